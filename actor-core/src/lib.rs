@@ -27,14 +27,12 @@ pub use self::{
         forward::{AnyRef, Forward, MethodList},
         group::{Group, broadcast},
         has_budget,
-        header::CallHeader,
-        once::{OnceId, OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
-        parts::{IncomingCall, RemoteCall},
+        once::{OnceKey, OnceNumbers, OnceReply, PostMark, PostNumber, Repeat},
         peer::Peer,
         reference::{ActorRef, Termination, WeakRef},
+        remote_call::{CallHeader, IncomingCall, RemoteCall},
         scope::CallScope,
-        trace::{ParseTraceParentError, TraceParent, TracePropagator},
-        wire_form::ChainLink,
+        trace::TracePropagator,
     },
     cell::any_local::execute_distributed_target,
     durable::{
@@ -84,12 +82,7 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use self::{
-    call::{
-        credential::Credential,
-        frame::in_method,
-        peer::PeerProcess,
-        wire_form::{ChainContent, Refusal, StoreNews},
-    },
+    call::{frame::in_method, header::Header, peer::PeerProcess},
     cell::mailbox::KEPT_LENGTH_MAX,
     lifecycle::{
         draining::{Drain, stop_parents_first},
@@ -113,14 +106,15 @@ pub use actor_wire::ConnectionLost;
 #[cfg(feature = "protobuf")]
 pub use actor_wire::Protobuf;
 pub use actor_wire::{
-    ActorId, ActorIdentity, Arguments, As, BoxFuture, CallError, Cause, Codec, CodecError, DeadLetter, DecodeContext,
-    DecodeLimits, DecodeMemory, EncodeBuffer, Exit, ExitReason, Follows, InvocationDecoder, InvocationEncoder,
-    LogLimit, LogLine, Member, MethodInfo, MethodSchema, MethodTypes, Mismatch, NetworkError, Never, NodeId, OneLine,
-    Outcome, Parameter, ParseIdError, Pauses, Permit, Postcard, Reply, ResultHandler, Results, Schema, Segments, Shape,
-    SystemError, SystemFailure, Terminated, TextError, Trial, catch_panic, later,
+    ActorId, ActorIdentity, Arguments, As, BoxFuture, CallError, Cause, ChainLink, Codec, CodecError, DeadLetter,
+    DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Exit, ExitReason, Follows, InvocationDecoder,
+    InvocationEncoder, LogLimit, LogLine, Member, MethodInfo, MethodSchema, MethodTypes, Mismatch, NetworkError, Never,
+    NodeId, OnceId, OneLine, Outcome, Parameter, ParseIdError, ParseTraceParentError, Pauses, Permit, Postcard, Reply,
+    ResultHandler, Results, Schema, Segments, Shape, SystemError, SystemFailure, Terminated, TextError, TraceParent,
+    Trial, catch_panic, later,
 };
 #[doc(hidden)]
-pub use actor_wire::{EntityNames, NameTable};
+pub use actor_wire::{Credential, EntityNames, NameTable};
 
 /// Items with which gateways pass JSON. Do not use them directly.
 #[doc(hidden)]

@@ -18,7 +18,6 @@
 mod assembly;
 mod backlogs;
 mod byte_stream;
-mod chain;
 mod close;
 mod congestion;
 mod counted;
@@ -56,11 +55,7 @@ mod window;
 mod wire;
 
 #[doc(hidden)]
-pub use self::{
-    byte_stream::ByteStreamId,
-    chain::{begin_chain, split_chain},
-    loopback::LoopbackPorts,
-};
+pub use self::{byte_stream::ByteStreamId, loopback::LoopbackPorts};
 pub use self::{
     close::{CloseReason, Fault, Goodbye},
     event::{

@@ -37,7 +37,7 @@ pub use self::{
     extensions::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
-        gateway::named_actor::{EncodedCall, NamedActor},
+        gateway::named_actor::NamedActor,
     },
     node::{
         Node,
@@ -45,6 +45,7 @@ pub use self::{
             admission::Admission,
             encoded::{Encoded, EncodedItems, WrittenArguments},
             error_policy::ErrorPolicy,
+            here::EncodedCall,
         },
         connect::{
             given::{Accept, PeerConnection},
@@ -78,8 +79,10 @@ pub mod __private {
     pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
-        extensions::gateway::json_callee::{GatewayForms, decode_base64},
-        node::calls::encoded::{ErrorJudge, ErrorReport},
+        node::calls::{
+            encoded::{ErrorJudge, ErrorReport},
+            json::{GatewayForms, decode_base64},
+        },
         transport::{
             bound::BoundSocket,
             connection::{Carries, Proven},

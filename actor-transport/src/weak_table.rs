@@ -1,35 +1,71 @@
-//! Things that are shared by key for as long as they are in use.
+//! A table of things that references keep alive.
 
 use std::{
     collections::HashMap,
     hash::Hash,
-    sync::{Arc, Mutex, Weak},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use actor_wire::lock;
 
-pub(crate) struct WeakTable<K, V: ?Sized>(Mutex<HashMap<K, Weak<V>>>);
+/// Finds values by their keys, and does not keep them alive.
+///
+/// The entries of dropped values are removed before the table grows, or at once by [`forget`](Self::forget).
+pub(crate) struct WeakTable<K, V> {
+    values: Mutex<HashMap<K, Weak<V>>>,
+    /// Most tables are empty, and need not take the lock to find that out.
+    has_any: AtomicBool,
+}
 
-impl<K: Hash + Eq, V> WeakTable<K, V> {
-    /// Returns the value for a key, or makes one if there is none that `is_usable`.
-    pub(crate) fn get_or_add(&self, key: K, is_usable: fn(&V) -> bool, make: impl FnOnce() -> V) -> Arc<V> {
-        let mut table = lock(&self.0);
-        table.get(&key).and_then(Weak::upgrade).filter(|value| is_usable(value)).unwrap_or_else(|| {
-            if table.len() == table.capacity() {
-                table.retain(|_, value| value.strong_count() > 0);
-                let count = table.len();
-                table.reserve(count);
-            }
-            let value = Arc::new(make());
-            table.insert(key, Arc::downgrade(&value));
-            value
-        })
+impl<K, V> Default for WeakTable<K, V> {
+    fn default() -> Self {
+        Self { values: Mutex::default(), has_any: AtomicBool::new(false) }
     }
 }
 
-impl<K, V: ?Sized> Default for WeakTable<K, V> {
-    fn default() -> Self {
-        Self(Mutex::default())
+impl<K: Eq + Hash, V> WeakTable<K, V> {
+    pub(crate) fn is_empty(&self) -> bool {
+        !self.has_any.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn get(&self, key: &K) -> Option<Arc<V>> {
+        if self.is_empty() { None } else { lock(&self.values).get(key)?.upgrade() }
+    }
+
+    pub(crate) fn get_or_add(&self, key: K, make: impl FnOnce() -> V) -> Arc<V> {
+        self.get_usable_or_add(key, |_| true, make)
+    }
+
+    /// Returns the value for a key, or makes one if there is none that `is_usable`.
+    pub(crate) fn get_usable_or_add(&self, key: K, is_usable: fn(&V) -> bool, make: impl FnOnce() -> V) -> Arc<V> {
+        let mut values = lock(&self.values);
+        values.get(&key).and_then(Weak::upgrade).filter(|value| is_usable(value)).unwrap_or_else(|| {
+            if values.len() == values.capacity() {
+                values.retain(|_, value| value.strong_count() > 0);
+                let count = values.len();
+                values.reserve(count);
+            }
+            let value = Arc::new(make());
+            values.insert(key, Arc::downgrade(&value));
+            self.has_any.store(true, Ordering::Release);
+            value
+        })
+    }
+
+    pub(crate) fn values(&self) -> Vec<Arc<V>> {
+        lock(&self.values).values().filter_map(Weak::upgrade).collect()
+    }
+
+    /// Removes the entry of a value that is being dropped. One that was added in the meantime stays.
+    pub(crate) fn forget(&self, key: &K) {
+        let mut values = lock(&self.values);
+        if values.get(key).is_some_and(|value| value.strong_count() == 0) {
+            values.remove(key);
+        }
+        self.has_any.store(!values.is_empty(), Ordering::Release);
     }
 }
 
@@ -40,11 +76,11 @@ mod tests {
     #[test]
     fn values_that_are_not_in_use_are_not_remembered() {
         let table = WeakTable::default();
-        let retained = table.get_or_add(1, |_| true, || ());
+        let retained = table.get_or_add(1, || ());
         for key in 2..1000 {
-            table.get_or_add(key, |_| true, || ());
+            table.get_or_add(key, || ());
         }
-        assert!(lock(&table.0).len() < 40, "{}", lock(&table.0).len());
-        assert!(Arc::ptr_eq(&table.get_or_add(1, |_| true, || ()), &retained));
+        assert!(lock(&table.values).len() < 40, "{}", lock(&table.values).len());
+        assert!(Arc::ptr_eq(&table.get_or_add(1, || ()), &retained));
     }
 }

@@ -20,12 +20,17 @@ mod entity_names;
 mod error;
 mod exit;
 mod identity;
+mod once_id;
 mod text_error;
+mod trace_parent;
 
 // Encoding, and the descriptions of methods.
 mod codec;
+#[doc(hidden)]
+pub mod compat;
 mod invocation;
 mod method_info;
+mod rare_fields;
 mod reply;
 
 #[cfg(feature = "protobuf")]
@@ -36,6 +41,7 @@ pub use self::{
         Codec, CodecError, DecodeContext, DecodeLimits, DecodeMemory, EncodeBuffer, Follows, Member, MethodSchema,
         MethodTypes, Mismatch, Postcard, Results, Schema, Segments, Shape, Trial,
     },
+    compat::ChainLink,
     dead_letter::DeadLetter,
     error::{CallError, ConnectionLost, NetworkError, Never, Outcome, SystemError, SystemFailure},
     exit::{Cause, Exit, ExitReason, Terminated},
@@ -44,10 +50,12 @@ pub use self::{
     invocation::{Arguments, InvocationDecoder, InvocationEncoder, Permit, ResultHandler},
     log::{LogLimit, LogLine, OneLine},
     method_info::{MethodInfo, Parameter},
+    once_id::OnceId,
     panics::catch_panic,
     pauses::Pauses,
     reply::{As, Reply},
     text_error::TextError,
+    trace_parent::{ParseTraceParentError, TraceParent},
 };
 // For the other crates of the project.
 #[doc(hidden)]
@@ -62,5 +70,6 @@ pub use self::{
     lock::{lock, try_lock},
     method_info::{MethodParts, OF_PROTOCOLS, Registered, estimate_place},
     panics::{OnDrop, drop_safely},
+    rare_fields::{Credential, RareFields},
     reply::{NotResult, Probe},
 };

@@ -12,8 +12,8 @@ use super::{
     result_to::Receiver,
 };
 use crate::{
-    ActorSystem, Arguments, CallResult, Callable, FailureOf, InvocationDecoder, Method, MethodInfo, MethodTypes,
-    RemoteCall, SystemError,
+    ActorSystem, Arguments, CallResult, Callable, FailureOf, Header, InvocationDecoder, Method, MethodInfo,
+    MethodTypes, SystemError,
     cell::{ActorCell, AnyActor, Enqueued, Job, MethodTable, Refused, ViewOf},
     system::{
         any_result::{AnyResult, Awaited, ResultSlot},
@@ -68,7 +68,7 @@ pub(crate) trait AnyCall<S: ActorSystem>: Send {
     /// Records the arguments and the types of the results.
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error>;
     /// Passes the recorded call to the system.
-    fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, call: RemoteCall) -> Awaited<'a, S>;
+    fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, header: Header) -> Awaited<'a, S>;
     /// Runs a `fn`.
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>);
     /// Returns an `Option` of the arguments, the place for the result, and the methods of a protocol's implementation.
@@ -153,11 +153,11 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
         record_arguments::<M, A>(args, encoder)
     }
 
-    fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, call: RemoteCall) -> Awaited<'a, S> {
+    fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, header: Header) -> Awaited<'a, S> {
         if const { M::INFO.is_local() } {
             not_encoded();
         }
-        system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), encoder, call)
+        system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), Self::FACTS.types, encoder, header)
     }
 
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>) {

@@ -174,12 +174,12 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     let job = if options.is_bare() {
         local.send_message::<M>(args, WhenFull::Fail)?
     } else {
-        let opened = match options.open_one_way(target.system()) {
-            Ok(opened) => opened,
+        let header = match options.open_one_way(target.system()) {
+            Ok(header) => header,
             Err(error) => return over(Err(error.into())),
         };
-        (deadline, timeout) = (opened.deadline, opened.timeout);
-        Job::invoke::<M, A>(local.1, args, Receiver::OneWay, CallParts::of_message(opened))
+        (deadline, timeout) = (header.deadline, header.timeout);
+        Job::invoke::<M, A>(local.1, args, Receiver::OneWay, CallParts::of_message(header))
     };
     match local.0.enqueue(job, EnqueueMode::QUEUED) {
         Ok(Some(ticket)) if !ticket.has_room => {
@@ -293,7 +293,9 @@ impl<S: ActorSystem> RemoteMessage<S> {
         }
         let method = info_of!(M, A);
         let span = options.span(target.system().settings(), method, target.id());
-        let call = RemoteCall::of(options.open_one_way(target.system())?, types_of::<A, M>(), target.credential());
+        let mut header = options.open_one_way(target.system())?;
+        target.callee().add_credential(&mut header);
+        let call = RemoteCall::of(header, Some(types_of::<A, M>()));
         let encoder = record::<M, A>(target, &args)?;
         let args = if mem::needs_drop::<M::Args>() { Some(Box::new(args) as _) } else { None };
         Ok(Self { method, encoder, call, span, args })

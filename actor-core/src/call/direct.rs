@@ -5,12 +5,13 @@ use std::{any::Any, task::Poll};
 use actor_wire::now_or_never;
 
 use super::{
-    parts::{CallParts, Opened},
+    header::Header,
+    parts::CallParts,
     result_to::{MethodSource, Receiver, note_result},
     spans::note_thrown,
 };
 use crate::{
-    ActorSystem, CallScope, Callable, Method,
+    ActorSystem, Callable, Method,
     cell::{AnyActor, Downcast, ViewOf, access::Access},
     system::{
         BeginMethod,
@@ -25,14 +26,14 @@ pub(crate) trait Recipient<S: ActorSystem> {
     /// Sees the result, while the method still counts as running. It may leave the result where it is.
     fn receive(&mut self, _: &mut dyn AnyResult<S>) {}
     /// Prepares to wait for a method that has not returned at once. Returns where its result goes.
-    fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>);
+    fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>);
 }
 
 /// The caller of a `fn`, who finds the result in its place.
 pub(crate) struct InPlace;
 
 impl<S: ActorSystem> Recipient<S> for InPlace {
-    fn wait(&mut self, _: Opened) -> (Receiver<S>, Box<CallParts>) {
+    fn wait(&mut self, _: Header) -> (Receiver<S>, Box<CallParts>) {
         (Receiver::OneWay, Box::default())
     }
 }
@@ -66,7 +67,7 @@ pub(crate) struct Attempt<'a, S: ActorSystem> {
     pub(crate) args: &'a mut dyn Any,
     pub(crate) result: &'a mut dyn AnyResult<S>,
     pub(crate) recipient: &'a mut dyn Recipient<S>,
-    pub(crate) opened: &'a mut Opened,
+    pub(crate) header: &'a mut Header,
     /// `Pending` if the recipient has to wait.
     pub(crate) polled: Poll<()>,
 }
@@ -85,9 +86,9 @@ impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
         self.result.take_from(result);
     }
 
-    fn wait(&mut self, parent: Option<&CallScope>) -> (Receiver<S>, Option<Box<CallParts>>) {
+    fn wait(&mut self, header: &Header) -> (Receiver<S>, Option<Box<CallParts>>) {
         self.polled = Poll::Pending;
-        let (receiver, parts) = self.recipient.wait(Opened { parent: parent.cloned(), ..*self.opened });
+        let (receiver, parts) = self.recipient.wait(header.clone());
         (receiver, Some(parts))
     }
 }

@@ -18,8 +18,7 @@ use super::{
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Call, CallError, Callable, Credential, DecodeContext, DecoderOf, ErrorType,
-    HandlerOf, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, Permit, RemoteCall, Reply, ResultHandler,
-    SystemError,
+    HandlerOf, Header, IdOf, IncomingCall, Method, MethodInfo, MethodTypes, Permit, Reply, ResultHandler, SystemError,
     system::{
         instance::{Instance, info_of},
         method::types_of,
@@ -220,12 +219,13 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
     args: M::Args,
     permit: Option<Permit>,
     handler: HandlerOf<A>,
-    call: IncomingCall,
+    mut call: IncomingCall,
 ) {
-    let IncomingCall { timeout, parent, trace, repeat, .. } = call;
+    let (repeat, mut header) = (call.repeat.take(), call.into_header());
     // The call inherits the metadata, and belongs to the chain of calls that has led here.
-    let mut frame = Frame::from(parent);
-    let mut calling = Call::<M, A>::new(actor.target(), args).timeout(timeout);
+    let mut frame = Frame::from(header.parent.take());
+    let trace = header.trace();
+    let mut calling = Call::<M, A>::with(actor.target(), args, CallOptions::passed_on(header));
     if let Some(trace) = trace {
         calling = calling.trace_parent(trace);
     }
@@ -271,16 +271,15 @@ impl IncomingCall {
     pub fn pass_on<'a, T: Send + 'a>(
         self,
         system: &impl ActorSystem,
-        (actor, method, types): (&dyn fmt::Display, &'static MethodInfo, MethodTypes),
-        send: impl FnOnce(RemoteCall) -> BoxFuture<'a, Result<T, SystemError>>,
+        actor: &dyn fmt::Display,
+        method: &'static MethodInfo,
+        send: impl FnOnce(Header) -> BoxFuture<'a, Result<T, SystemError>>,
     ) -> Result<BoxFuture<'a, Result<T, SystemError>>, SystemError> {
-        let mut options = CallOptions { timeout: Some(self.timeout), ..CallOptions::default() };
-        if self.trace.is_some() {
-            options.extras.get_or_insert_default().trace = self.trace;
-        }
+        let mut header = self.into_header();
+        let (mut frame, mut options) = (Frame::from(header.parent.take()), CallOptions::passed_on(header));
         let open = || (options.span(system.settings(), method, actor), options.open(system));
-        let (span, opened) = within(&mut Frame::from(self.parent), open);
-        let sending = send(RemoteCall::of(opened?, types, None));
+        let (span, header) = within(&mut frame, open);
+        let sending = send(header?);
         Ok(match span {
             Some(span) => spans::in_span(sending, span, spans::note_failure),
             None => sending,

@@ -6,10 +6,9 @@
 use std::{
     cell::{Cell, OnceCell},
     sync::Arc,
-    time::Instant,
 };
 
-use super::{metadata::Metadata, scope::Named};
+use super::{header::Header, metadata::Metadata, scope::Named};
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 
 scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> Current<'a>);
@@ -78,9 +77,8 @@ pub(crate) struct Frame {
     /// `None` for work that is not a method call.
     pub(crate) method: Option<&'static MethodInfo>,
     pub(crate) kind: MethodKind,
-    pub(crate) deadline: Option<Instant>,
-    /// The scope of the caller.
-    pub(crate) parent: Option<CallScope>,
+    /// Empty for a plain message, and for a `fn` that cannot see it.
+    pub(crate) header: Header,
     /// Created when it is needed, as when the method calls another actor. Most methods do not.
     scope: OnceCell<CallScope>,
 }
@@ -94,7 +92,7 @@ pub(crate) trait OpensScope {
 impl Frame {
     #[inline(always)]
     pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { method, kind, deadline: None, parent: None, scope: OnceCell::new() }
+        Self { method, kind, header: Header::default(), scope: OnceCell::new() }
     }
 
     /// Returns the scope, if it has been created.
@@ -103,13 +101,13 @@ impl Frame {
         self.scope.get()
     }
 
-    /// Returns the scope, and creates it if necessary. A call with a trace or metadata has to do this when it begins.
-    pub(crate) fn open(&self, actor: &dyn OpensScope, trace: Option<TraceParent>) -> Option<&CallScope> {
+    /// Returns the scope, and creates it if necessary. A call with rare fields or metadata has to do this when it begins.
+    pub(crate) fn open(&self, actor: &dyn OpensScope) -> Option<&CallScope> {
         if let Some(scope) = self.scope() {
             return Some(scope);
         }
         let (method, (call, actor)) = (self.method?.name(), actor.open_call(self.kind)?);
-        let scope = CallScope::enter_method(call, actor, method, self.deadline, trace, self.parent.clone());
+        let scope = CallScope::enter_method(call, actor, method, self.header.clone());
         Some(self.scope.get_or_init(|| scope))
     }
 
@@ -167,7 +165,7 @@ impl CallScope {
 }
 
 fn current_scope() -> Option<CallScope> {
-    CURRENT.with(|Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?, None)).cloned())
+    CURRENT.with(|Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?)).cloned())
 }
 
 /// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for
@@ -275,11 +273,10 @@ impl Drop for RestoreMode {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ChainLink;
 
     #[test]
     fn the_outer_scope_is_back_after_a_panic() {
-        let link = ChainLink { call: 1, actor: "a".into(), method: "m".into() };
+        let link = actor_wire::compat::link(1, "a".into(), "m".into());
         let mut inner = Frame::from(CallScope::from_links(vec![link], None));
         let result =
             std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| within(&mut inner, || panic!("expected"))));

@@ -1,42 +1,116 @@
-//! What an actor system sends with each call beside the method and its arguments.
+//! The header of a call: all that travels with it beside its method and its arguments.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use serde::{Deserialize, Serialize};
+use actor_wire::{FOR_EVER, RareFields, after, compat, now};
 
-use crate::{CallScope, ChainLink, IncomingCall, RemoteCall};
+use crate::{CallScope, CodecError, Outcome, SystemError, TraceParent, later};
 
-/// The timeout, the chain of calls, the metadata and the trace of a call, in a form that serde can encode.
+/// The options of a call that has begun.
 ///
-/// An actor system takes it from [`RemoteCall::header`] and sends it with the arguments. The receiving system converts
-/// it to the [`IncomingCall`] that it passes to [`execute_distributed_target`](crate::execute_distributed_target).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CallHeader {
-    timeout: Duration,
-    /// The metadata travels among these links.
-    chain: Vec<ChainLink>,
-    /// A W3C `traceparent`.
-    trace: Option<String>,
+/// It is made at the call's first poll, and ends in the frame of the running method. On its way it may wait in a
+/// mailbox, or be encoded for another node.
+#[doc(hidden)]
+#[derive(Debug, Clone, Default)]
+pub struct Header {
+    /// The time that the call was given.
+    pub timeout: Duration,
+    /// The end of that time. `None` for a one-way message without a timeout.
+    pub deadline: Option<Instant>,
+    /// The call that has made this one. It holds the metadata.
+    pub parent: Option<CallScope>,
+    /// Behind a pointer, because the header is moved several times. `None` if no field is set.
+    pub rare: Option<Box<RareFields>>,
 }
 
-impl RemoteCall {
-    /// Returns what the callee's system has to know about this call.
+impl Header {
+    /// Creates the header of a root call with this timeout, counted from now.
     #[must_use]
-    pub fn header(&self) -> CallHeader {
-        CallHeader {
-            timeout: self.timeout,
-            chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
-            trace: self.trace.map(|trace| trace.to_string()),
-        }
+    pub fn new(timeout: Duration) -> Self {
+        Self::begun(now(), timeout)
     }
-}
 
-/// The call's timeout counts from this conversion. As W3C requires, a malformed trace is dropped.
-impl From<CallHeader> for IncomingCall {
-    fn from(header: CallHeader) -> Self {
-        let mut call = Self::new(header.timeout);
-        call.parent = CallScope::from_links(header.chain, None);
-        call.trace = header.trace.and_then(|trace| trace.parse().ok());
-        call
+    /// Creates the header of a root call that had `timeout` left at this time. A century or more means no deadline.
+    #[inline]
+    #[must_use]
+    pub fn begun(at: Instant, timeout: Duration) -> Self {
+        Self { timeout, deadline: (timeout < FOR_EVER).then(|| later(at, timeout)), parent: None, rare: None }
+    }
+
+    /// Returns the deadline, or a time in a century if there is none.
+    #[inline]
+    #[must_use]
+    pub fn end(&self) -> Instant {
+        self.deadline.unwrap_or_else(|| after(FOR_EVER))
+    }
+
+    /// Returns the error for a deadline that has passed.
+    #[must_use]
+    pub fn deadline_passed(&self, outcome: Outcome) -> SystemError {
+        SystemError::Deadline { after: self.timeout, outcome }
+    }
+
+    /// Returns the trace context.
+    #[inline]
+    #[must_use]
+    pub fn trace(&self) -> Option<TraceParent> {
+        self.rare.as_ref()?.trace
+    }
+
+    /// Returns `true` if the arguments and the result are the pieces of JSON.
+    #[inline]
+    #[must_use]
+    pub fn is_json(&self) -> bool {
+        self.rare.as_ref().is_some_and(|rare| rare.is_json)
+    }
+
+    /// Reads or changes the rare fields.
+    pub fn with_rare<R>(&mut self, change: impl FnOnce(&mut RareFields) -> R) -> R {
+        let result = change(self.rare.get_or_insert_default());
+        self.rare.take_if(|rare| rare.is_empty());
+        result
+    }
+
+    /// Returns `true` if the call has neither rare fields nor metadata. Its method then needs no scope.
+    #[inline]
+    pub(crate) fn is_bare(&self) -> bool {
+        self.rare.is_none() && self.parent.as_ref().is_none_or(|parent| parent.metadata().is_none())
+    }
+
+    /// Returns a header with only the timeout and the deadline of this one.
+    #[inline]
+    #[must_use]
+    pub fn times(&self) -> Self {
+        Self { parent: None, rare: None, ..*self }
+    }
+
+    /// Moves the header out, and leaves a copy of its times.
+    #[inline]
+    pub(crate) fn take(&mut self) -> Self {
+        Self { parent: self.parent.take(), rare: self.rare.take(), ..*self }
+    }
+
+    /// Encodes the parent, and the fields that the wire protocol has no place for.
+    #[inline]
+    #[must_use]
+    pub fn encode_chain(&self) -> Vec<u8> {
+        if self.parent.is_none() && self.rare.is_none() {
+            return Vec::new();
+        }
+        let links = self.parent.as_ref().map(CallScope::to_links);
+        compat::encode_chain(links, self.rare.as_deref().unwrap_or(&RareFields::default()))
+    }
+
+    /// Reads a peer's [chain](Self::encode_chain) and trace. The header's parent has to be the scope of that peer.
+    ///
+    /// # Errors
+    /// If the bytes are no chain.
+    pub fn decode_chain(&mut self, chain: &[u8], trace: Option<TraceParent>) -> Result<(), CodecError> {
+        let mut rare = RareFields { trace, ..RareFields::default() };
+        let links = compat::decode_chain(chain, &mut rare)?;
+        let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
+        self.parent = CallScope::from_links(links, peer).or(self.parent.take());
+        self.rare = (!rare.is_empty()).then(|| Box::new(rare));
+        Ok(())
     }
 }

@@ -7,60 +7,22 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use actor_wire::lock;
+use actor_wire::{compat::Refusal, lock};
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-use super::{reply_cell::ReplyReceiver, wire_form::Refusal};
-use crate::{CallScope, DecodeContext, MethodSchema, MethodTypes, Outcome, SystemError};
+use super::reply_cell::ReplyReceiver;
+use crate::{
+    CallScope, CodecError, DecodeContext, EncodeBuffer, EntityNames, MethodSchema, MethodTypes, OnceId, Outcome,
+    SystemError,
+};
 
-/// Identifies a call that is to take effect once.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct OnceId {
-    /// The caller, as a random number. One system may appear as several callers.
-    pub caller: u64,
-    /// The call's number. Each call of a caller has a higher one than those before.
-    pub number: u64,
-    /// The caller's oldest call that has no result yet. Results of earlier ones are no longer needed.
-    pub oldest: u64,
-}
-
-/// What a store returns for a key that another call has used.
-const REUSED: &[u8] = b"\xffreused!";
-
-impl OnceId {
-    /// The key of the metadata that names the owner of an idempotency key, in a call without a `user`.
-    #[doc(hidden)]
-    pub const OWNER: &str = "idempotency-owner";
-
-    /// Returns the user whose limits a call's result counts for. It is empty for the program's own calls.
-    pub(crate) fn user_in(scope: Option<&CallScope>) -> Box<str> {
-        scope
-            .and_then(|scope| scope.metadata_value("user").or_else(|| scope.metadata_value(Self::OWNER)))
-            .unwrap_or_default()
-            .into()
-    }
-
-    /// Returns the id of a call with a key of its caller's choice. `fingerprint` stands for its method and arguments.
-    ///
-    /// Such an id reports all other numbers of its caller as over. So a node that knows nothing of keys also refuses a
-    /// key that is reused.
-    #[cfg(feature = "keys")]
-    pub(crate) fn of_key(key: OnceKey, fingerprint: u64) -> Self {
-        Self { caller: key.0, number: fingerprint >> 1, oldest: u64::MAX }
-    }
-
-    /// Returns `true` if the call has a key of its caller's choice. `caller` then stands for the key.
-    #[must_use]
-    pub fn has_key(self) -> bool {
-        self.oldest == u64::MAX
-    }
-
-    /// Returns what [`Storage::result_of`](crate::Storage::result_of) returns for a key that another call has used.
-    #[must_use]
-    pub fn reused_key() -> Bytes {
-        Bytes::from_static(REUSED)
-    }
+/// Returns the user whose limits a call's result counts for. It is empty for the program's own calls.
+pub(crate) fn user_in(scope: Option<&CallScope>) -> Box<str> {
+    scope
+        .and_then(|scope| scope.metadata_value("user").or_else(|| scope.metadata_value(OnceId::OWNER)))
+        .unwrap_or_default()
+        .into()
 }
 
 /// The hash of an idempotency key.
@@ -214,7 +176,7 @@ type Deliver = Box<dyn FnOnce(Result<Bytes, SystemError>) + Send>;
 
 /// Records a value, or else an error, that another version of the method has written.
 #[cfg(feature = "keys")]
-pub(crate) type Convert = fn(Arc<OnceReply>, bool, &mut Bytes, &DecodeContext) -> Result<(), crate::CodecError>;
+pub(crate) type Convert = fn(Arc<OnceReply>, bool, &mut Bytes, &DecodeContext) -> Result<(), CodecError>;
 
 /// What a stored result needs to know of its method.
 #[derive(Clone, Copy)]
@@ -303,6 +265,25 @@ impl OnceReply {
         self.set_result(Ok(result.into()));
     }
 
+    /// Records the value or the own error of `method`, which `encode` writes.
+    #[doc(hidden)]
+    pub fn encode(&self, method: &str, is_value: bool, encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>) {
+        if !self.wants_result {
+            return self.record(is_value, &[]);
+        }
+        let mut buffer = EncodeBuffer::new();
+        // The result is dropped before it is decoded, and with it what knows the names of its entities.
+        let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
+        names.to_table().inspect(|table| buffer.put_slice(table.bytes()));
+        match encoded {
+            Ok(()) => self.record(is_value, &buffer.into_bytes()),
+            Err(error) => {
+                let why = format!("it could not be encoded: {error}").into();
+                self.fail(SystemError::BadReply { method: method.into(), why });
+            }
+        }
+    }
+
     /// Splits a result that was recorded. Returns `true` for a value, and `false` for the method's own error.
     #[must_use]
     pub fn split(mut result: Bytes) -> (bool, Bytes) {
@@ -359,7 +340,7 @@ impl OnceReply {
             self.set_result(Ok(stored.split_off(structure.len())));
         } else if let Some(text) = stored.strip_prefix(FAILURE) {
             self.set_result(Err(SystemError::Opaque { text: String::from_utf8_lossy(text).into() }));
-        } else if stored == REUSED {
+        } else if stored == OnceId::reused_key() {
             // The call that has used the key may not be saved yet.
             self.set_result(Err(Refusal::ReusedKey.error(method)));
         } else if stored.is_empty() {
@@ -464,16 +445,6 @@ impl fmt::Debug for OnceReply {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_id_travels_at_the_end_of_a_chain() {
-        let caller = crate::ChainLink { call: 7, actor: "a".into(), method: "m".into() };
-        let id = OnceId { caller: 1, number: 2, oldest: 1 };
-        let mut links = vec![caller.clone(), id.to_link()];
-        assert_eq!(OnceId::take_from(&mut links), Some(id));
-        assert_eq!(OnceId::take_from(&mut links), None);
-        assert_eq!(links, [caller]);
-    }
 
     #[test]
     fn no_id_reports_a_pending_call_as_over_and_nothing_stays_behind() {

@@ -14,8 +14,9 @@ use super::{
     any_call::{AnyCall, MethodFacts},
     direct::{InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
+    header::Header,
     overdue::limit_call,
-    parts::{CallParts, Opened},
+    parts::CallParts,
     queued::QueuedCall,
     reply_cell::ReplyReceiver,
     result_to::Receiver,
@@ -23,7 +24,7 @@ use super::{
     target::Callee,
 };
 use crate::{
-    ActorSystem, CallSide, ErrorType, MethodInfo, Outcome, RemoteCall, SystemError, SystemFailure,
+    ActorSystem, CallSide, ErrorType, MethodInfo, Outcome, SystemError, SystemFailure,
     cell::ActorCell,
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult},
@@ -97,26 +98,26 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     fn queue(&mut self, actor: &'a ActorCell<S>, cx: &mut Context<'_>) -> Ended<S> {
         actor.note_call(self.info);
-        let mut opened = match self.options.open_queued(self.callee.system, self.info) {
-            Ok(opened) => opened,
+        let mut header = match self.options.open_queued(self.callee.system, self.info) {
+            Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
         if self.method.may_begin_now {
             let caller = &mut LocalCaller { actor, method: self.info, reply: self.reply };
-            match actor.try_begin(self.info, self.call, &mut opened, caller) {
+            match actor.try_begin(self.info, self.call, &mut header, caller) {
                 Some(Poll::Ready(())) => return self.returned(),
                 Some(Poll::Pending) => return self.poll_waiting(cx),
                 None => {}
             }
         }
-        self.enqueue(actor, opened, cx)
+        self.enqueue(actor, header, cx)
     }
 
     #[inline(never)]
-    fn enqueue(&mut self, actor: &'a ActorCell<S>, opened: Opened, cx: &mut Context<'_>) -> Ended<S> {
-        let (mut queued, mut parts) = QueuedCall::new(actor, opened, self.info, self.method.delegates);
+    fn enqueue(&mut self, actor: &'a ActorCell<S>, header: Header, cx: &mut Context<'_>) -> Ended<S> {
+        let (mut queued, mut parts) = QueuedCall::new(actor, header, self.info, self.method.delegates);
         if self.callee.may_move_here() {
-            parts.unsent = Some(self.options.expect_move(parts.deadline));
+            parts.unsent = Some(self.options.expect_move(parts.header.deadline));
         }
         match self.call.enqueue(actor, Receiver::Caller(Arc::clone(&queued.cell)), parts, EnqueueMode::INLINE) {
             Ok(ticket) => queued.ticket = ticket,
@@ -135,19 +136,14 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[inline(never)]
     fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
-        let (Callee { system, id, credential, .. }, info, types) = (self.callee, self.info, self.method.types);
-        let opened = match self.options.open_remote(system, id, info, self.callee.may_move_here()) {
-            Ok(opened) => opened,
+        let (Callee { system, id, .. }, info) = (self.callee, self.info);
+        let header = match self.options.open_remote(self.callee, info) {
+            Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
         let encoder = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
         let encoder = encoder.inspect_err(|_| drop(self.options.take_span()))?;
-        let timeout = opened.timeout;
-        *self.reply = Some(limit_call(
-            system,
-            timeout,
-            self.call.send(system, id, encoder, RemoteCall::of(opened, types, credential)),
-        ));
+        *self.reply = Some(limit_call(system, header.timeout, self.call.send(system, id, encoder, header)));
         self.poll_waiting(cx)
     }
 
@@ -249,8 +245,8 @@ struct LocalCaller<'a, 'poll, S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Recipient<S> for LocalCaller<'_, '_, S> {
-    fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>) {
-        let (queued, parts) = QueuedCall::new(self.actor, opened, self.method, false);
+    fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>) {
+        let (queued, parts) = QueuedCall::new(self.actor, header, self.method, false);
         let cell = queued.cell.clone();
         cell.begin();
         *self.reply = Some(Box::pin(queued));

@@ -9,7 +9,8 @@ use std::{
 
 use super::{
     deadline::{Expiry, poll_expired},
-    parts::{CallParts, Opened},
+    header::Header,
+    parts::CallParts,
     reply_cell::{ReplyCell, Waited},
     result_to::ResultCell,
 };
@@ -39,13 +40,13 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(crate) fn new(
         actor: &'a ActorCell<S>,
-        opened: Opened,
+        header: Header,
         method: &MethodInfo,
         delegates: bool,
     ) -> (Self, Box<CallParts>) {
-        let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &opened, method, delegates));
-        let Opened { deadline, timeout, .. } = opened;
-        let mut parts = CallParts::of_call(cell.clone(), opened);
+        let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &header, method, delegates));
+        let Header { deadline, timeout, .. } = header;
+        let mut parts = CallParts::of_call(cell.clone(), header);
         (parts.cancel, parts.is_local) = (cancel.clone(), true);
         (Self { cell, actor, ticket: None, deadline, timeout, expiry: None, cancel, is_over: false }, parts)
     }
@@ -102,11 +103,11 @@ impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
 /// or if the method may call back, which is no deadlock then.
 fn cancel_token<S: ActorSystem>(
     actor: &ActorCell<S>,
-    opened: &Opened,
+    header: &Header,
     method: &MethodInfo,
     delegates: bool,
 ) -> Option<CancelToken> {
-    let may_call_back = opened.parent.is_some() && (method.is_async() || method.uses_context());
+    let may_call_back = header.parent.is_some() && (method.is_async() || method.uses_context());
     let may_be_cut = || method.is_async() && actor.completes_method(method) == Some(false);
     (delegates || may_call_back || may_be_cut()).then(CancelToken::new)
 }

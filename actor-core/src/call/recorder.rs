@@ -2,7 +2,7 @@
 
 use std::{marker::PhantomData, sync::Arc};
 
-use crate::{Codec, CodecError, EncodeBuffer, EntityNames, OnceReply, ResultHandler, SystemError};
+use crate::{Codec, OnceReply, ResultHandler, SystemError};
 
 /// Encodes the result of a local call.
 pub(crate) struct Recorder<Q> {
@@ -14,19 +14,6 @@ impl<Q> Recorder<Q> {
     pub(crate) fn new(once: Arc<OnceReply>) -> Self {
         Self { once, requirement: PhantomData }
     }
-
-    fn record(&self, is_value: bool, encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>) {
-        let mut buffer = EncodeBuffer::new();
-        // The result is dropped before it is decoded, and with it what knows the names of its entities.
-        let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
-        if let Some(table) = names.to_table() {
-            buffer.put_slice(table.bytes());
-        }
-        match encoded {
-            Ok(()) => self.once.record(is_value, &buffer.into_bytes()),
-            Err(error) => self.once.fail(bad_reply("exactly_once", &error)),
-        }
-    }
 }
 
 impl<Q: 'static> ResultHandler for Recorder<Q> {
@@ -36,14 +23,14 @@ impl<Q: 'static> ResultHandler for Recorder<Q> {
     where
         Q: Codec<T>,
     {
-        self.record(true, &|out| Q::encode(value, out));
+        self.once.encode("exactly_once", true, &|out| Q::encode(value, out));
     }
 
     fn on_throw<E: 'static>(self, error: &E)
     where
         Q: Codec<E>,
     {
-        self.record(false, &|out| Q::encode(error, out));
+        self.once.encode("exactly_once", false, &|out| Q::encode(error, out));
     }
 
     fn on_failure(self, error: SystemError) {
@@ -58,12 +45,8 @@ pub(crate) fn record_converted<Q: 'static, R: crate::Reply<Q>>(
     is_value: bool,
     stored: &mut bytes::Bytes,
     context: &crate::DecodeContext,
-) -> Result<(), CodecError> {
+) -> Result<(), crate::CodecError> {
     let result = if is_value { Ok(R::decode_value(stored, context)?) } else { Err(R::decode_error(stored, context)?) };
     R::answer(result, Recorder::<Q>::new(once));
     Ok(())
-}
-
-pub(crate) fn bad_reply(method: &str, error: &CodecError) -> SystemError {
-    SystemError::BadReply { method: method.into(), why: error.to_string().into() }
 }

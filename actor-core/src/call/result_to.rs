@@ -9,7 +9,7 @@ use std::{
 
 use super::{parts::CallParts, peer_answer::PeerAnswer, reply_cell::ReplyCell, spans::note_thrown};
 use crate::{
-    ActorSystem, CallScope, ErrorType, Never, Permit, SystemError,
+    ActorSystem, ErrorType, Header, Never, Permit, SystemError,
     cell::{access::Access, spare},
     system::any_result::{AnyResult, BegunMethod},
 };
@@ -64,7 +64,7 @@ pub(crate) trait MethodSource<S: ActorSystem> {
     }
 
     /// Called if it has not. Returns where the result goes, and the parts of a call whose caller has to wait now.
-    fn wait(&mut self, _parent: Option<&CallScope>) -> (Receiver<S>, Option<Box<CallParts>>) {
+    fn wait(&mut self, _: &Header) -> (Receiver<S>, Option<Box<CallParts>>) {
         (Receiver::OneWay, None)
     }
 }

@@ -9,7 +9,10 @@ use std::{
     time::Instant,
 };
 
+use actor_wire::compat;
+
 use super::{
+    header::Header,
     metadata::Metadata,
     trace::{TRACE_STATE, checked_trace_state},
 };
@@ -24,12 +27,10 @@ pub(crate) struct CallFrame {
     call: u64,
     actor: ActorName,
     method: Cow<'static, str>,
-    deadline: Option<Instant>,
-    trace: Option<TraceParent>,
+    pub(crate) header: Header,
     pub(crate) metadata: Option<Arc<Metadata>>,
     /// The node that calls made by this one come from, if it is not this node.
     peer: Option<Peer>,
-    parent: Option<CallScope>,
     /// Cancelled when the parent no longer waits for this call.
     given_up: OnceLock<CancelToken>,
     /// Zero if this is not a call, but stands for code outside of any actor.
@@ -55,29 +56,26 @@ enum ActorName {
 }
 
 impl CallScope {
-    pub(crate) fn enter_method(
-        call: u64,
-        actor: Arc<dyn Named>,
-        method: &'static str,
-        deadline: Option<Instant>,
-        trace: Option<TraceParent>,
-        parent: Option<Self>,
-    ) -> Self {
-        let depth = parent.as_ref().map_or(0, |parent| parent.0.depth) + 1;
-        let metadata = parent.as_ref().and_then(|parent| parent.0.metadata.clone());
-        Self(Arc::new(CallFrame {
-            call,
-            actor: ActorName::Here(actor),
-            method: method.into(),
-            deadline,
-            trace,
-            metadata,
-            // Calls made by this method come from this node, wherever the chain began.
-            peer: None,
-            parent,
-            given_up: OnceLock::new(),
-            depth,
-        }))
+    pub(crate) fn enter_method(call: u64, actor: Arc<dyn Named>, method: &'static str, header: Header) -> Self {
+        // Calls made by this method come from this node, wherever the chain began.
+        Self::enter(call, ActorName::Here(actor), method.into(), header, None)
+    }
+
+    fn enter(call: u64, actor: ActorName, method: Cow<'static, str>, header: Header, peer: Option<Peer>) -> Self {
+        let depth = header.parent.as_ref().map_or(0, Self::depth) + 1;
+        let metadata = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
+        Self(Arc::new(CallFrame { call, actor, method, header, metadata, peer, given_up: OnceLock::new(), depth }))
+    }
+
+    /// Creates the scope for a call that is an attempt of the post with this id. For actor systems.
+    #[must_use]
+    pub fn of_post(id: String, call: u64, peer: Option<Peer>) -> Option<Self> {
+        Self::from_links(vec![compat::post_link(call, id)], peer)
+    }
+
+    /// Returns the id of the post, if this scope stands for one.
+    pub(crate) fn post_id(&self) -> Option<String> {
+        compat::is_post(self.method()).then(|| self.actor())
     }
 
     /// Creates the scope for a call that was made on another node by code outside of any actor.
@@ -92,11 +90,9 @@ impl CallScope {
             call: 0,
             actor: ActorName::Elsewhere("".into()),
             method: "".into(),
-            deadline: None,
-            trace: None,
+            header: Header::default(),
             metadata,
             peer,
-            parent: None,
             given_up: OnceLock::new(),
             depth: 0,
         }))
@@ -191,34 +187,23 @@ impl CallScope {
     /// Returns the chain that came with a call from another node, root first; `None` if it is empty.
     #[must_use]
     pub fn from_links(mut links: Vec<ChainLink>, peer: Option<Peer>) -> Option<Self> {
-        let metadata = Metadata::take_from(&mut links).map(Arc::new);
-        let outside = metadata.is_some().then(|| Self::outside(peer.clone(), metadata.clone()));
-        links.into_iter().fold(outside, |parent, link| {
-            let depth = parent.as_ref().map_or(0, |parent: &Self| parent.0.depth) + 1;
-            Some(Self(Arc::new(CallFrame {
-                call: link.call,
-                actor: ActorName::Elsewhere(link.actor.into()),
-                method: link.method.into(),
-                deadline: None,
-                trace: None,
-                metadata: metadata.clone(),
-                peer: peer.clone(),
-                parent,
-                given_up: OnceLock::new(),
-                depth,
-            })))
+        let mut metadata = Metadata::default();
+        links.retain(|link| compat::metadata_in(link).map(|(key, value)| metadata.push(key, value)).is_none());
+        let outside = (!metadata.is_empty()).then(|| Self::outside(peer.clone(), Some(Arc::new(metadata))));
+        links.into_iter().fold(outside, |parent, ChainLink { call, actor, method, .. }| {
+            let header = Header { parent, ..Header::default() };
+            Some(Self::enter(call, ActorName::Elsewhere(actor.into()), method.into(), header, peer.clone()))
         })
     }
 
     /// Returns the chain in the form that is sent to other nodes, root first.
     #[must_use]
     pub fn to_links(&self) -> Vec<ChainLink> {
-        let mut links: Vec<_> = self
-            .chain()
-            .map(|scope| ChainLink { call: scope.0.call, actor: scope.actor(), method: scope.method().into() })
-            .collect();
+        let mut links: Vec<_> =
+            self.chain().map(|scope| compat::link(scope.0.call, scope.actor(), scope.method().into())).collect();
         links.reverse();
-        links.extend(self.metadata().into_iter().flat_map(Metadata::to_links));
+        let metadata = self.metadata().into_iter().flat_map(Metadata::iter);
+        links.extend(metadata.map(|(key, value)| compat::metadata_link(key, value)));
         links
     }
 
@@ -231,13 +216,13 @@ impl CallScope {
     /// Returns the call's deadline.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        self.0.deadline
+        self.0.header.deadline
     }
 
     /// Returns the trace context of the call.
     #[must_use]
     pub fn trace(&self) -> Option<TraceParent> {
-        self.0.trace
+        self.0.header.trace()
     }
 
     /// Returns how many calls are nested in one another, including this one.
@@ -247,7 +232,7 @@ impl CallScope {
     }
 
     pub(crate) fn parent(&self) -> Option<&Self> {
-        self.0.parent.as_ref()
+        self.0.header.parent.as_ref()
     }
 
     /// Returns the node that calls made by this one come from; `None` for this node.
@@ -293,16 +278,16 @@ impl CallScope {
 /// limit is checked.
 impl Drop for CallFrame {
     fn drop(&mut self) {
-        let mut next = self.parent.take();
+        let mut next = self.header.parent.take();
         while let Some(scope) = next {
-            next = Arc::into_inner(scope.0).and_then(|mut inner| inner.parent.take());
+            next = Arc::into_inner(scope.0).and_then(|mut inner| inner.header.parent.take());
         }
     }
 }
 
 impl fmt::Debug for CallScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CallScope").field("chain", &self.describe()).field("deadline", &self.0.deadline).finish()
+        f.debug_struct("CallScope").field("chain", &self.describe()).field("deadline", &self.deadline()).finish()
     }
 }
 
@@ -321,8 +306,7 @@ mod tests {
 
     #[test]
     fn a_chain_survives_its_way_over_the_wire() {
-        let links: Vec<_> =
-            (1..=3).map(|call| ChainLink { call, actor: format!("a{call}"), method: format!("m{call}") }).collect();
+        let links: Vec<_> = (1..=3).map(|call| compat::link(call, format!("a{call}"), format!("m{call}"))).collect();
         let scope = CallScope::from_links(links.clone(), None).unwrap();
         assert_eq!(scope.to_links(), links);
         assert_eq!(scope.depth(), 3);
@@ -331,7 +315,7 @@ mod tests {
 
     #[test]
     fn a_very_long_chain_is_dropped_without_recursion() {
-        let links = (0..200_000).map(|call| ChainLink { call, actor: String::new(), method: String::new() }).collect();
+        let links = (0..200_000).map(|call| compat::link(call, String::new(), String::new())).collect();
         drop(CallScope::from_links(links, None));
     }
 }

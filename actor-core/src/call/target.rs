@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use crate::{
-    ActorSystem, Callable, Credential, DistributedActor, Hold, IdOf, Local, Presence, Protocol, Target,
+    ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, Presence, Protocol, Target,
     cell::{ActorCell, ViewOf},
     system::{RemoteTarget, TargetPlace},
 };
@@ -121,7 +121,7 @@ pub(crate) struct Callee<'a, S: ActorSystem> {
     pub(crate) cell: Option<&'a ActorCell<S>>,
     /// Set for an actor that can move.
     presence: Option<&'a Presence>,
-    pub(crate) credential: Option<&'a Credential>,
+    credential: Option<&'a Credential>,
 }
 
 impl<'a, S: ActorSystem> Callee<'a, S> {
@@ -129,6 +129,14 @@ impl<'a, S: ActorSystem> Callee<'a, S> {
     #[inline]
     pub(crate) fn local(self) -> Option<&'a ActorCell<S>> {
         self.cell.filter(|_| self.presence.is_none_or(Presence::is_here))
+    }
+
+    /// Adds the reference's credential to the header of a call that leaves this system.
+    #[inline]
+    pub(crate) fn add_credential(self, header: &mut Header) {
+        if let Some(credential) = self.credential {
+            header.rare.get_or_insert_default().credential = Some(credential.clone());
+        }
     }
 
     /// Returns `true` for an entity that this system may have to run one day.

@@ -47,7 +47,7 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     let reply_to = cell.clone();
     let mut job = local.job(move |actor, _| reply_to.fill(Ok(run(actor))), cell.clone());
     if let Some(call) = &mut job.head.call {
-        call.parent = CallScope::current();
+        call.header.parent = CallScope::current();
     }
     let ticket = local.0.enqueue(job, EnqueueMode { inline: false, full }).ok()?;
     /// Removes the job from the mailbox when the waiting future is dropped.

@@ -237,7 +237,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         let mut job = None;
         if RunningJob::is_needed(method, mode) {
-            job.insert(RunningJob::new(Some(method), MethodKind::Sync)).begin(self, method, None, mode.measured());
+            job.insert(RunningJob::new(Some(method), MethodKind::Sync)).begin(self, method, mode.measured());
         }
         let Err(error) = self.run_sync(&mut state, Some(method), job.as_mut(), |actor| actor.run_message()) else {
             return Ok((state, JobEnd::Done));
@@ -249,7 +249,7 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline(never)]
     fn begin_message(&self, state: Box<CellState<S>>, method: &'static MethodInfo, mode: RunMode) -> Ran<S> {
         let mut job = RunningJob::new(Some(method), MethodKind::Async);
-        job.begin(self, method, None, mode.measured());
+        job.begin(self, method, mode.measured());
         self.begin_async(state, &mut job, &mut NextMessage(self.actor_type))
     }
 

@@ -19,7 +19,7 @@ use crate::{
         direct::{Attempt, Recipient},
         enqueue::{EnqueueMode, Tried, WhenFull},
         frame::MethodKind,
-        parts::Opened,
+        header::Header,
         scope::Named,
         trace::spans_are_wanted,
     },
@@ -86,7 +86,7 @@ impl<S: ActorSystem> ActorCell<S> {
         &self,
         method: &'static MethodInfo,
         is_bare: bool,
-        open: &mut dyn FnMut() -> Result<Opened, SystemError>,
+        open: &mut dyn FnMut() -> Result<Header, SystemError>,
         run: &mut dyn FnMut(&mut dyn AnyActor<S>),
     ) -> Tried {
         match if self.rare.is_none() { self.take_if_short(method) } else { None } {
@@ -100,7 +100,7 @@ impl<S: ActorSystem> ActorCell<S> {
         &self,
         method: &'static MethodInfo,
         is_bare: bool,
-        open: &mut dyn FnMut() -> Result<Opened, SystemError>,
+        open: &mut dyn FnMut() -> Result<Header, SystemError>,
         run: &mut dyn FnMut(&mut dyn AnyActor<S>),
     ) -> Tried {
         // Kept until the method has ended.
@@ -118,7 +118,7 @@ impl<S: ActorSystem> ActorCell<S> {
         (mut state, mode): (Box<CellState<S>>, RunMode),
         method: &'static MethodInfo,
         is_bare: bool,
-        open: &mut dyn FnMut() -> Result<Opened, SystemError>,
+        open: &mut dyn FnMut() -> Result<Header, SystemError>,
         run: &mut dyn FnMut(&mut dyn AnyActor<S>),
     ) -> Tried {
         let mut job = None;
@@ -126,12 +126,12 @@ impl<S: ActorSystem> ActorCell<S> {
         if shows_call || RunningJob::is_needed(method, mode) {
             let job = job.insert(RunningJob::new(Some(method), MethodKind::Sync));
             match (shows_call || method.is_async() || spans_are_wanted()).then(open) {
-                Some(Ok(mut opened)) => job.begin_call(self, method, &mut opened, mode),
+                Some(Ok(mut header)) => job.begin_call(self, method, &mut header, mode),
                 Some(Err(error)) => {
                     self.give_back(state);
                     return Tried::Refused(error);
                 }
-                None => job.begin(self, method, None, mode.measured()),
+                None => job.begin(self, method, mode.measured()),
             }
         }
         self.note_call(method);
@@ -153,12 +153,12 @@ impl<S: ActorSystem> ActorCell<S> {
         &self,
         method: &'static MethodInfo,
         call: &mut dyn AnyCall<S>,
-        opened: &mut Opened,
+        header: &mut Header,
         recipient: &mut dyn Recipient<S>,
     ) -> Option<Poll<()>> {
         let (args, result, protocol) = call.parts();
         let entry = self.entry_in(protocol.unwrap_or(self.actor_type.own_methods), method)?;
-        let mut attempt = Attempt { begin: entry.begin?, args, result, recipient, opened, polled: Poll::Ready(()) };
+        let mut attempt = Attempt { begin: entry.begin?, args, result, recipient, header, polled: Poll::Ready(()) };
         if entry.lend.is_some() {
             return self.try_begin_shared(method, &mut attempt);
         }
@@ -167,7 +167,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         let (state, mode) = if self.is_within() { self.take_within()? } else { self.take_if_short(method)? };
         let mut job = RunningJob::new(Some(method), MethodKind::Async);
-        job.begin_call(self, method, attempt.opened, mode);
+        job.begin_call(self, method, attempt.header, mode);
         match self.begin_async(state, &mut job, &mut attempt) {
             Ok((state, JobEnd::Done)) => self.give_back(state),
             Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
@@ -181,7 +181,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let mode = self.mode_beside(method)?;
         let mut set = PendingSet::borrow(self)?;
         let mut job = RunningJob::new(Some(method), MethodKind::Shared);
-        job.begin_call(self, method, attempt.opened, mode);
+        job.begin_call(self, method, attempt.header, mode);
         self.begin_shared(&mut set, &mut job, attempt);
         self.mailbox.leave_pending(set);
         Some(attempt.polled)

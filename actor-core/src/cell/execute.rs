@@ -16,7 +16,8 @@ use crate::{
         any_call::{AnyCall, MethodFacts, TypedCall},
         direct::{Recipient, may_begin_now},
         enqueue::{EnqueueMode, Tried},
-        parts::{CallParts, Opened},
+        header::Header,
+        parts::CallParts,
         peer_answer::PeerAnswer,
         reply_cell::ReplyReceiver,
         result_to::Receiver,
@@ -146,7 +147,7 @@ fn serve<S: ActorSystem>(
     method: &'static MethodFacts,
     decoder: S::Decoder,
     handler: S::ResultHandler,
-    incoming: IncomingCall,
+    mut incoming: IncomingCall,
 ) -> Option<CancelToken> {
     let info = method.info();
     let permit = match decode_with(info, decoder, &mut |decoder| call.decode(decoder)) {
@@ -156,15 +157,12 @@ fn serve<S: ActorSystem>(
             return None;
         }
     };
-    let IncomingCall { inline, ref once, ref parent, trace, .. } = incoming;
-    let is_bare = trace.is_none() && parent.as_ref().is_none_or(|parent| parent.metadata().is_none());
-    let once = once.clone();
+    let (inline, once, mut header) = (incoming.inline, incoming.once.take(), incoming.into_header());
     let may_run_now = inline && once.is_none();
     let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None };
-    let mut incoming = Some(incoming);
     if !method.can_wait && may_run_now {
-        let open = &mut || incoming.take().map(IncomingCall::open).ok_or(SystemError::Cancelled);
-        match cell.try_run(info, is_bare, open, &mut |actor| call.run(actor, &mut caller)) {
+        match cell.try_run(info, header.is_bare(), &mut || Ok(header.take()), &mut |actor| call.run(actor, &mut caller))
+        {
             Tried::Ran => return None,
             Tried::Panicked(error) | Tried::Refused(error) => {
                 caller.handler?.on_failure(error);
@@ -173,18 +171,17 @@ fn serve<S: ActorSystem>(
             Tried::NotNow => {}
         }
     }
-    let mut opened = incoming?.open();
     if method.may_begin_now
         && may_run_now
-        && !opened.timeout.is_zero()
-        && cell.try_begin(info, call, &mut opened, &mut caller).is_some()
+        && !header.timeout.is_zero()
+        && cell.try_begin(info, call, &mut header, &mut caller).is_some()
     {
         return caller.cancel;
     }
     if let Some(once) = &once {
         once.set_method(method.result_types());
     }
-    let (receiver, parts) = caller.wait_for(opened, once);
+    let (receiver, parts) = caller.wait_for(header, once);
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
     match call.enqueue(cell, receiver, parts, mode) {
         Ok(Some(Ticket { number, redirected: None, .. })) => caller.cancel.inspect(|cancel| cancel.set_ticket(number)),
@@ -206,13 +203,13 @@ struct RemoteCaller<S: ActorSystem> {
 
 impl<S: ActorSystem> RemoteCaller<S> {
     /// Returns the receiver and the parts of a call that waits.
-    fn wait_for(&mut self, opened: Opened, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
+    fn wait_for(&mut self, header: Header, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
         let answer = Arc::new(PeerAnswer::new(self.handler.take()));
         let receiver: Arc<dyn ReplyReceiver> = match &once {
             Some(once) => once.clone(),
             None => answer.clone(),
         };
-        let mut parts = CallParts::of_call(receiver, opened);
+        let mut parts = CallParts::of_call(receiver, header);
         // A caller may come back for the result of a call that takes effect once, so that call is not cancelled.
         parts.cancel = if once.is_none() { Some(CancelToken::new()) } else { None };
         parts.once = once;
@@ -232,7 +229,7 @@ impl<S: ActorSystem> Recipient<S> for RemoteCaller<S> {
         }
     }
 
-    fn wait(&mut self, opened: Opened) -> (Receiver<S>, Box<CallParts>) {
-        self.wait_for(opened, None)
+    fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>) {
+        self.wait_for(header, None)
     }
 }

@@ -72,7 +72,7 @@ impl<S: ActorSystem> Envelope<S> {
     pub(crate) fn parent(&self) -> Option<&CallScope> {
         match self {
             Self::Message(_) => None,
-            Self::Job(job) => job.head.call.as_ref()?.parent.as_ref(),
+            Self::Job(job) => job.head.call.as_ref()?.header.parent.as_ref(),
         }
     }
 
@@ -80,7 +80,7 @@ impl<S: ActorSystem> Envelope<S> {
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         let Self::Job(job) = self else { return false };
         job.head.call.as_ref().is_some_and(|call| {
-            call.deadline.is_some_and(|deadline| deadline <= now)
+            call.header.deadline.is_some_and(|deadline| deadline <= now)
                 || call.cancel.as_ref().is_some_and(CancelToken::is_cancelled)
         })
     }

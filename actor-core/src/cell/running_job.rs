@@ -13,12 +13,13 @@ use tracing::Span;
 
 use super::{ActorCell, JobEnd, JobHead, mailbox::LongRun};
 use crate::{
-    ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError, TraceParent,
+    ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
         deadline::{Expiry, poll_expired},
         enqueue::panicked,
         frame::{Frame, MethodKind, OpensScope, PanicText},
-        parts::{CallParts, Opened},
+        header::Header,
+        parts::CallParts,
         result_to::Delivering,
         spans::{JobSpans, callee_span, note_failure},
         trace::spans_are_wanted,
@@ -85,8 +86,8 @@ impl Interruption {
         if call.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
             return Some(Self::GivenUp(SystemError::Cancelled));
         }
-        let late = SystemError::Deadline { after: call.timeout, outcome: Outcome::Unknown };
-        poll_expired(expiry, system, call.deadline?, cx).is_ready().then_some(Self::GivenUp(late))
+        let is_late = poll_expired(expiry, system, call.header.deadline?, cx).is_ready();
+        is_late.then(|| Self::GivenUp(call.header.deadline_passed(Outcome::Unknown)))
     }
 }
 
@@ -128,10 +129,10 @@ impl RunningJob {
         }
         if let Some(method) = job.method {
             if let Some(call) = &mut call {
-                (self.frame.deadline, self.frame.parent) = (call.deadline, call.parent.take());
+                self.frame.header = call.header.take();
             }
             let _entered = call.as_ref().and_then(|call| call.span.as_deref()).map(Span::enter);
-            self.begin(cell, method, call.as_ref().and_then(|call| call.trace), measured);
+            self.begin(cell, method, measured);
         }
         if let Some(call) = call {
             self.follow_caller(cell, call);
@@ -145,32 +146,30 @@ impl RunningJob {
         &mut self,
         cell: &ActorCell<S>,
         method: &'static MethodInfo,
-        opened: &mut Opened,
+        header: &mut Header,
         mode: RunMode,
     ) {
-        (self.frame.deadline, self.frame.parent) = (opened.deadline, opened.parent.take());
-        self.begin(cell, method, opened.trace, mode.measured());
+        self.frame.header = header.take();
+        self.begin(cell, method, mode.measured());
     }
 
-    /// Begins a call of `method`, whose deadline and parent are in the frame. This is not a constructor, so that the large
+    /// Begins a call of `method`, whose header is in the frame. This is not a constructor, so that the large
     /// struct need not be moved.
     #[inline(always)]
     pub(super) fn begin<S: ActorSystem>(
         &mut self,
         cell: &ActorCell<S>,
         method: &'static MethodInfo,
-        trace: Option<TraceParent>,
         measured: Option<Measured>,
     ) {
         cell.count_begun(method);
         // Most calls need a scope only if their method calls another actor.
-        let Frame { deadline, parent, .. } = &self.frame;
-        let shows_call = method.uses_context() && (deadline.is_some() || parent.is_some());
-        if shows_call || trace.is_some() || parent.as_ref().is_some_and(|parent| parent.metadata().is_some()) {
-            self.frame.open(cell, trace);
+        let header = &self.frame.header;
+        if !header.is_bare() || (method.uses_context() && (header.deadline.is_some() || header.parent.is_some())) {
+            self.frame.open(cell);
         }
         if measured.is_some() || spans_are_wanted() {
-            self.begin_record(cell, method, trace, measured);
+            self.begin_record(cell, method, measured);
         }
     }
 
@@ -179,10 +178,10 @@ impl RunningJob {
         &mut self,
         cell: &ActorCell<S>,
         method: &'static MethodInfo,
-        trace: Option<TraceParent>,
         measured: Option<Measured>,
     ) {
-        let span = callee_span(cell.system.settings(), method, &cell.id, self.frame.scope(), || trace);
+        let span =
+            callee_span(cell.system.settings(), method, &cell.id, self.frame.scope(), || self.frame.header.trace());
         self.record = Some(JobRecord { spans: JobSpans::new(None, span), measured, ..JobRecord::default() });
     }
 
@@ -193,9 +192,9 @@ impl RunningJob {
             *spans = JobSpans::new(Some(*span), spans.take().and_then(|spans| spans.own));
         }
         if let Some(given_up) = &call.cancel
-            && self.frame.parent.as_ref().is_some_and(|parent| parent.depth() > 0)
+            && self.frame.header.parent.as_ref().is_some_and(|parent| parent.depth() > 0)
             && (self.frame.kind != MethodKind::Sync || self.frame.scope().is_some())
-            && let Some(scope) = self.frame.open(cell, None)
+            && let Some(scope) = self.frame.open(cell)
         {
             scope.part_from_caller_on(given_up.clone());
         }
@@ -345,7 +344,7 @@ impl RunningJob {
         record.measured = Some(Measured::Always);
         let since = if let Time::Since(since) = record.time { since } else { now() };
         record.time = Time::Since(since);
-        let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.parent.clone() };
+        let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.header.parent.clone() };
         record.long = Some(cell.mailbox.begin_long(run));
         self.set_waiting(&cell.system, true);
     }
@@ -478,9 +477,9 @@ fn is_wanted(call: &CallParts) -> Result<(), Option<SystemError>> {
     match &call.answer {
         // No local caller waits for the result: this is a call from another node, or a one-way message.
         _ if (call.cancel.is_some() || call.answer.is_none())
-            && call.deadline.is_some_and(|deadline| deadline <= now()) =>
+            && call.header.deadline.is_some_and(|deadline| deadline <= now()) =>
         {
-            Err(Some(SystemError::Deadline { after: call.timeout, outcome: Outcome::NotExecuted }))
+            Err(Some(call.header.deadline_passed(Outcome::NotExecuted)))
         }
         _ if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) => Err(Some(SystemError::Cancelled)),
         Some(answer) if !answer.begin() => Err(None),

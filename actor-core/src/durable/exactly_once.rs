@@ -18,17 +18,18 @@ use super::arguments;
 use super::fingerprint::{fingerprint, of_other_versions, stable_hash};
 use crate::{
     ActorSystem, Arguments, BoxFuture, Call, CallError, CallResult, Callable, DecodeContext, FailureOf,
-    InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, RemoteCall,
-    Repeat, Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
+    InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, Repeat,
+    Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
     call::{
         self, CallOptions,
         any_call::{AnyCall, MethodFacts, TypedCall},
         enqueue::EnqueueMode,
+        header::Header,
         local_only::check_encodable,
         once::{self, OnceTicket},
         overdue::limit_call,
-        parts::{CallParts, Opened},
-        recorder::{Recorder, bad_reply},
+        parts::CallParts,
+        recorder::Recorder,
         reply_cell::ReplyCell,
         result_to::Receiver,
         target::Callee,
@@ -250,8 +251,8 @@ async fn repeat_untyped<S: ActorSystem>(
     let Callee { system, id, .. } = callee;
     let info = method.info();
     check_encodable(info, "`exactly_once` encodes the arguments to repeat the call")?;
-    let opened = options.open(system)?;
-    let mut deadline = opened.deadline.unwrap_or_else(now);
+    let header = options.open(system)?;
+    let mut deadline = header.end();
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
     let (mut pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
@@ -266,18 +267,14 @@ async fn repeat_untyped<S: ActorSystem>(
             return Err(SystemError::Deadline { after: REPEAT_TIME_MAX, outcome: Outcome::Unknown }.into());
         }
         let ended = if callee.local().is_some() {
-            call_here(repeated, method, system, pending.id(), opened.clone()).await
+            call_here(repeated, method, system, pending.id(), header.clone()).await
         } else {
             let call = repeated.call();
             let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
-            let once = Some(pending.id());
-            let reply = call.send(
-                system,
-                id,
-                encoder,
-                RemoteCall { once, ..RemoteCall::of(opened.clone(), method.types, callee.credential) },
-            );
-            let mut reply = limit_call(system, opened.timeout, reply);
+            let mut attempt = header.clone();
+            attempt.rare.get_or_insert_default().once = Some(pending.id());
+            callee.add_credential(&mut attempt);
+            let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else { return Ok(()) };
@@ -293,7 +290,7 @@ async fn repeat_untyped<S: ActorSystem>(
             && let Some(fingerprint) =
                 fingerprints.get_or_insert_with(|| of_other_versions(info, &|it| repeated.encode(it))).pop()
         {
-            pending.own = OnceId::of_key(key, fingerprint);
+            pending.own = OnceId::of_key(key.0, fingerprint);
             continue;
         }
         if let Some(SystemError::Storage { actor, why, .. }) = known {
@@ -310,7 +307,7 @@ async fn repeat_untyped<S: ActorSystem>(
             return Err(if !may_have_run || error.outcome() != Outcome::NotExecuted {
                 error
             } else if is_late {
-                SystemError::Deadline { after: opened.timeout, outcome: Outcome::Unknown }.into()
+                SystemError::Deadline { after: header.timeout, outcome: Outcome::Unknown }.into()
             } else {
                 let why = format!("an earlier attempt may have run, and the last one has failed: {error}");
                 let actor = id.to_string().into();
@@ -346,7 +343,7 @@ fn given_id<S: ActorSystem>(
         Repeat::Key(OnceKey::EMPTY) => refused("its idempotency key is empty"),
         #[cfg(feature = "keys")]
         Repeat::Key(key) => match fingerprint(method, &|is_json| call.encode(is_json)) {
-            Ok(fingerprint) => Ok(OnceId::of_key(key, fingerprint)),
+            Ok(fingerprint) => Ok(OnceId::of_key(key.0, fingerprint)),
             Err(error) => Err(arguments::unencodable(method, &error)),
         },
         #[cfg(not(feature = "keys"))]
@@ -380,14 +377,14 @@ async fn call_here<S: ActorSystem>(
     method: &'static MethodFacts,
     system: &S,
     id: OnceId,
-    opened: Opened,
+    header: Header,
 ) -> Result<(), S::Error> {
-    let (deadline, timeout) = (opened.deadline.unwrap_or_else(now), opened.timeout);
+    let (deadline, timeout) = (header.end(), header.timeout);
     let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
     let reply_to = cell.clone();
     let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));
     once.set_method(method.result_types());
-    let mut parts = CallParts::of_call(once.clone(), opened);
+    let mut parts = CallParts::of_call(once.clone(), header);
     parts.once = Some(once.clone());
     repeated.enqueue_copy(once.clone(), parts)?;
     let mut expiry = system.sleep_until(deadline);
@@ -400,8 +397,9 @@ async fn call_here<S: ActorSystem>(
     });
     let (is_value, mut result) = OnceReply::split(result.await.map_err(SystemError::from)?);
     let (names, context) = (NameTable::at_end_of(&result), DecodeContext::new(system.clone()));
-    NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context))
-        .map_err(|error| bad_reply(method.info().name(), &error).into())
+    NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context)).map_err(
+        |why| SystemError::BadReply { method: method.info().name().into(), why: why.to_string().into() }.into(),
+    )
 }
 
 /// A call without a result, which is over when this is dropped.

@@ -6,7 +6,7 @@ use actor_wire::{FOR_EVER, drop_safely, lock, now_or_never, system_error};
 
 use crate::{
     ActorSystem, DeadLetter, MethodInfo, RemoteCall, SystemError,
-    call::parts::{CallParts, Opened},
+    call::parts::CallParts,
     cell::{ActorCell, Envelope},
     system::{encoding::record_with, report},
 };
@@ -33,13 +33,15 @@ fn forward<S: ActorSystem>(
     mut args: Box<dyn Any + Send>,
     parts: Option<Box<CallParts>>,
 ) {
-    let CallParts { answer, parent, trace, deadline, timeout, .. } = parts.map(|parts| *parts).unwrap_or_default();
-    let timeout = if deadline.is_some() { timeout } else { FOR_EVER };
+    let CallParts { answer, mut header, .. } = parts.map(|parts| *parts).unwrap_or_default();
+    if header.deadline.is_none() {
+        header.timeout = FOR_EVER;
+    }
     let (system, id, entry) = (cell.system.clone(), cell.id.clone(), cell.entry(method));
     let mut forwarding = Box::pin(async move {
         let sent = match entry.and_then(|entry| Some((entry.types, entry.record?))) {
             Some((types, record)) => {
-                let call = RemoteCall::of(Opened { deadline, timeout, parent, trace }, types, None);
+                let call = RemoteCall::of(header, Some(types));
                 let recorded = record_with(&system, &id, method, &mut |encoder| record(&mut *args, encoder));
                 match recorded {
                     Ok(encoder) => system.remote_call_void(&id, method, encoder, call).await,

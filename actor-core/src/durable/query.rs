@@ -130,9 +130,9 @@ type CursorIn<Args> = fn(&mut Args) -> &mut dyn Any;
 impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
     fn new(call: Unopened<'_, A, M::Args>, cursor: Option<CursorIn<M::Args>>) -> Result<Self, SystemError> {
         check_encodable(info_of!(M, A), "a live value is encoded for its subscribers")?;
-        let opened = (call.open)()?;
-        let peer = opened.parent.as_ref().and_then(CallScope::peer).cloned().map(CallScope::of_peer);
-        let scope = match opened.parent.as_ref().and_then(CallScope::metadata) {
+        let header = (call.open)()?;
+        let peer = header.parent.as_ref().and_then(CallScope::peer).cloned().map(CallScope::of_peer);
+        let scope = match header.parent.as_ref().and_then(CallScope::metadata) {
             Some(metadata) => {
                 let mut metadata = metadata.clone();
                 metadata.remove(TRACE_STATE);
@@ -141,7 +141,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
             None => peer,
         };
         let args = call.args.take().ok_or(SystemError::Cancelled)?;
-        Ok(Self { target: call.target.clone(), args, scope, timeout: opened.timeout, cursor })
+        Ok(Self { target: call.target.clone(), args, scope, timeout: header.timeout, cursor })
     }
 
     /// Returns the system of the caller.

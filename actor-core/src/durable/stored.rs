@@ -13,7 +13,7 @@ use std::{
     time::SystemTime,
 };
 
-use actor_wire::{lock, now};
+use actor_wire::{compat::Refusal, lock, now};
 
 use super::{
     effects::EntityPart,
@@ -24,13 +24,13 @@ use super::{
 };
 use crate::{
     ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
-    OnceId, OnceReply, Outcome, Presence, SpawnOptions, SystemError,
+    OnceReply, Outcome, Presence, SpawnOptions, SystemError,
     call::{
         enqueue::Stop,
         frame::as_unloading,
+        once::user_in,
         parts::Purpose,
         reply_cell::{ReplyCell, ReplyReceiver},
-        wire_form::Refusal,
     },
     cell::{
         ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, OnFailure, PendingMethod,
@@ -271,7 +271,7 @@ fn saves_after<A: DistributedActor>(
     let Envelope::Job(mut job) = mail else { return mail };
     let (method, kind, call) = (job.head.method, job.head.kind, job.head.call.take());
     let once = call.as_ref().and_then(|call| call.once.clone());
-    let user = OnceId::user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.parent.as_ref()));
+    let user = user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.header.parent.as_ref()));
     let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
         Some(answer) => answer,
         None => dead_letter_on_failure(cell.clone(), method),

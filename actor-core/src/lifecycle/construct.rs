@@ -9,11 +9,7 @@ use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
-    call::{
-        parts::{CallParts, Opened},
-        scope::Named,
-        spans::callee_span,
-    },
+    call::{header::Header, parts::CallParts, scope::Named, spans::callee_span},
     cell::running_job::{Interruption, RunningJob},
     scheduler::{
         estimate::{Estimates, RunMode},
@@ -137,13 +133,13 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
         }
     };
     let inline = call.inline;
-    let mut opened = call.open();
+    let mut header = call.into_header();
     // A constructor always has a deadline, even if the peer has sent none.
     let limit = system.settings().call_timeout_max;
-    opened.deadline.get_or_insert_with(|| after(limit));
+    header.deadline.get_or_insert_with(|| after(limit));
     let mode = pace.0.judge(0, system.settings().inline_time_max);
     let cancel = CancelToken::new();
-    let mut construction = Construction::of::<M>(args, opened);
+    let mut construction = Construction::of::<M>(args, header);
     construction.call.parts.cancel = Some(cancel.clone());
     construction.call.pace = (mode != RunMode::Inline).then(|| pace.clone());
     let (making, cancelled) = (construction.spawn(system.clone()), cancel.clone());
@@ -193,20 +189,20 @@ pub(super) fn for_caller<T, E, F: From<SystemError>>(made: Made<T, E>) -> Result
 }
 
 impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
-    pub(super) fn of<M: Constructor<A, Error = E>>(args: M::Args, opened: Opened) -> Self {
+    pub(super) fn of<M: Constructor<A, Error = E>>(args: M::Args, header: Header) -> Self {
         let make: Make<A, E> =
             Box::new(|context, made| Box::pin(async move { *made = Some(M::construct(context, args).await) }));
-        Self { make, call: ConstructorCall::new(M::INFO.name(), Some(M::INFO), opened) }
+        Self { make, call: ConstructorCall::new(M::INFO.name(), Some(M::INFO), header) }
     }
 
     /// Creates the call of a function. Errors show `name` in place of a constructor's name.
-    pub(super) fn with(name: &'static str, function: BoxFuture<'static, Result<A, E>>, opened: Opened) -> Self {
+    pub(super) fn with(name: &'static str, function: BoxFuture<'static, Result<A, E>>, header: Header) -> Self {
         let make: Make<A, E> = Box::new(|_, made| Box::pin(async move { *made = Some(function.await) }));
-        Self { make, call: ConstructorCall::new(name, None, opened) }
+        Self { make, call: ConstructorCall::new(name, None, header) }
     }
 
     pub(super) fn timeout(&self) -> Duration {
-        self.call.parts.timeout
+        self.call.parts.header.timeout
     }
 
     /// Makes the state of an actor with this context. Ends early if it is cancelled, or at its deadline.
@@ -256,27 +252,26 @@ struct ConstructorCall {
 }
 
 impl ConstructorCall {
-    fn new(name: &'static str, info: Option<&'static MethodInfo>, opened: Opened) -> Self {
-        let Opened { deadline, timeout, parent, trace } = opened;
-        let deadline = deadline.or_else(|| Some(after(timeout)));
-        Self { name, info, parts: CallParts { deadline, timeout, parent, trace, ..CallParts::default() }, pace: None }
+    fn new(name: &'static str, info: Option<&'static MethodInfo>, mut header: Header) -> Self {
+        header.deadline = header.deadline.or_else(|| Some(after(header.timeout)));
+        Self { name, info, parts: CallParts { header, ..CallParts::default() }, pace: None }
     }
 
     /// Returns what is left of the call once the constructor has ended.
     fn rest(&self) -> Self {
-        let CallParts { deadline, timeout, .. } = self.parts;
-        let parts = CallParts { deadline, timeout, cancel: self.parts.cancel.clone(), ..CallParts::default() };
-        Self { parts, pace: None, ..*self }
+        let (header, cancel) = (self.parts.header.times(), self.parts.cancel.clone());
+        Self { parts: CallParts { header, cancel, ..CallParts::default() }, pace: None, ..*self }
     }
 
     fn begin<S: ActorSystem>(&self, system: &S, id: &S::ActorId) -> Result<RunningJob, SystemError> {
-        let (CallParts { deadline, timeout, trace, .. }, parent) = (&self.parts, self.parts.parent.clone());
-        let span = self.info.and_then(|info| callee_span(system.settings(), info, id, parent.as_ref(), || *trace));
-        if deadline.is_some_and(|deadline| deadline <= now()) {
-            return Err(SystemError::Deadline { after: *timeout, outcome: Outcome::NotExecuted });
+        let (header, settings) = (&self.parts.header, system.settings());
+        let span =
+            self.info.and_then(|info| callee_span(settings, info, id, header.parent.as_ref(), || header.trace()));
+        if header.end() <= now() {
+            return Err(header.deadline_passed(Outcome::NotExecuted));
         }
         let actor = Arc::new(FutureActor(id.clone()));
-        let scope = CallScope::enter_method(system.mint_call_id(), actor, self.name, *deadline, *trace, parent);
+        let scope = CallScope::enter_method(system.mint_call_id(), actor, self.name, header.clone());
         Ok(RunningJob::of_constructor(scope, span))
     }
 

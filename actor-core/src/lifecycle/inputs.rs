@@ -254,15 +254,15 @@ impl<S: ActorSystem> Queued<S> {
 
     fn send(self, actor: &ActorCell<S>, mut job: Box<Job<S>>, options: &CallOptions) -> Self {
         let mut answer = self.answer(job.head.method);
-        let opened = match options.open_one_way(&actor.system) {
-            Ok(opened) => opened,
+        let header = match options.open_one_way(&actor.system) {
+            Ok(header) => header,
             Err(error) => {
                 answer.fail(error);
                 return self;
             }
         };
-        answer.deadline = opened.deadline.map(|deadline| (deadline, opened.timeout));
-        job.head.call = Some(CallParts::of_call(Arc::new(answer), opened));
+        answer.deadline = header.deadline.map(|deadline| (deadline, header.timeout));
+        job.head.call = Some(CallParts::of_call(Arc::new(answer), header));
         // Each input has one call at most, which limits their number.
         let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
         if let Err(refused) = actor.enqueue(job.meant_as(Purpose::Timer), mode) {

@@ -17,7 +17,7 @@ use crate::{
     ActorRef, ActorSystem, Arguments, BoxFuture, CallError, CodecError, Constructor, DecodeContext, DecoderOf,
     DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply, Started,
     SystemError,
-    call::{CallOptions, parts::Opened},
+    call::{CallOptions, header::Header},
     system::constructor::constructor_types,
 };
 
@@ -111,7 +111,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     pub fn open(&self, system: &A::System) -> Result<RemoteCall, SystemError> {
         let mut options = CallOptions::default();
         options.timeout = self.timeout;
-        Ok(RemoteCall::of(options.open(system)?, self.recipe.types(), None))
+        Ok(RemoteCall::of(options.open(system)?, Some(self.recipe.types())))
     }
 
     /// Records the arguments in the order that [`InvocationEncoder`] specifies.
@@ -155,7 +155,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     ) -> BoxFuture<'static, Started<A, E>> {
         let (recipe, system) = (self.recipe.clone(), system.clone());
         Box::pin(async move {
-            let construction = recipe.decode(decoder, call.open()).map_err(FailureOf::<A>::from)?;
+            let construction = recipe.decode(decoder, call.into_header()).map_err(FailureOf::<A>::from)?;
             for_caller(construction.spawn(system).await)
         })
     }
@@ -167,7 +167,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     {
         let (call, mut encoder) = (self.open(system)?, system.make_invocation_encoder());
         self.record(&mut encoder)?;
-        Ok(self.recipe.decode(system.reread(encoder)?, call.open())?)
+        Ok(self.recipe.decode(system.reread(encoder)?, call.into_header())?)
     }
 }
 
@@ -196,7 +196,7 @@ trait Recipe<A: DistributedActor, E>: Send + Sync {
     fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError>;
     fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<E, CodecError>;
     /// Returns a call of the constructor with the arguments that `decoder` reads.
-    fn decode(&self, decoder: DecoderOf<A>, opened: Opened) -> Result<Construction<A, E>, SystemError>;
+    fn decode(&self, decoder: DecoderOf<A>, header: Header) -> Result<Construction<A, E>, SystemError>;
 }
 
 struct Recorded<A: DistributedActor, M: Constructor<A>> {
@@ -229,8 +229,8 @@ impl<A: DistributedActor, M: Constructor<A>> Recipe<A, M::Error> for Recorded<A,
         M::Answer::decode_error(input, context)
     }
 
-    fn decode(&self, decoder: DecoderOf<A>, opened: Opened) -> Result<Construction<A, M::Error>, SystemError> {
-        Ok(Construction::of::<M>(decode_arguments(M::INFO, decoder)?.0, opened))
+    fn decode(&self, decoder: DecoderOf<A>, header: Header) -> Result<Construction<A, M::Error>, SystemError> {
+        Ok(Construction::of::<M>(decode_arguments(M::INFO, decoder)?.0, header))
     }
 }
 

@@ -148,7 +148,7 @@ pub(crate) const fn kind_of<M: Method<A>, A: ?Sized + Callable>() -> MethodKind 
 pub struct Unopened<'a, A: ?Sized + Callable, Args> {
     pub(crate) target: &'a crate::Target<A>,
     pub(crate) args: &'a mut Option<Args>,
-    pub(crate) open: &'a dyn Fn() -> Result<crate::call::parts::Opened, crate::SystemError>,
+    pub(crate) open: &'a dyn Fn() -> Result<crate::Header, crate::SystemError>,
 }
 
 /// The rest of a call that follows a log, or `None` for any other.

@@ -23,9 +23,9 @@ use std::{any::Any, sync::Arc, time::Instant};
 use self::any_result::{Awaited, untyped};
 pub use self::{actor::*, entry::*, handles::*};
 use crate::{
-    ActorIdentity, BoxFuture, CallError, DeadLetter, InvocationDecoder, InvocationEncoder, LinkSignal, MethodInfo,
-    OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, SystemFailure, Terminated,
-    catch_panic,
+    ActorIdentity, BoxFuture, CallError, DeadLetter, Header, InvocationDecoder, InvocationEncoder, LinkSignal,
+    MethodInfo, MethodTypes, OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError,
+    SystemFailure, Terminated, catch_panic,
 };
 
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].
@@ -121,10 +121,11 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         &'a self,
         target: &'a Self::ActorId,
         method: &'static MethodInfo,
+        types: MethodTypes,
         invocation: Self::Encoder,
-        call: RemoteCall,
+        header: Header,
     ) -> Awaited<'a, Self> {
-        untyped::<R, Self>(self.remote_call::<R>(target, method, invocation, call))
+        untyped::<R, Self>(self.remote_call::<R>(target, method, invocation, RemoteCall::of(header, Some(types))))
     }
 
     /// Sends a recorded invocation one way. Completes when the message is handed over, without waiting for the method.

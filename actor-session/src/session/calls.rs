@@ -6,12 +6,15 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_wire::{CodecError, EncodeBuffer, FOR_EVER, Postcard, Reads, SystemError, store_waker};
+use actor_wire::{
+    CodecError, EncodeBuffer, FOR_EVER, Postcard, Reads, SystemError,
+    compat::{has_credential, without_credential},
+    store_waker,
+};
 use bytes::Bytes;
 
 use super::{Leaving, Session, keep_earlier};
 use crate::{
-    chain::split_chain,
     close::clip,
     event::{CallKey, CastKey, OutgoingCall, Recipient, ReplyBody},
     flights::FlightStage,
@@ -231,7 +234,7 @@ impl Session {
     /// Returns the call without its credential, if the peer reads none.
     #[inline(always)]
     fn for_peer<'a>(&self, call: &OutgoingCall<'a>) -> OutgoingCall<'a> {
-        let chain = if self.lacking & feature::CREDENTIALS == 0 { call.chain } else { split_chain(call.chain).1 };
+        let chain = if self.lacking & feature::CREDENTIALS == 0 { call.chain } else { without_credential(call.chain) };
         OutgoingCall { chain, ..*call }
     }
 
@@ -243,7 +246,7 @@ impl Session {
             self.waiting_bytes = self.waiting_bytes.saturating_sub(pending.length());
             pending.body.fit(reads, self.agreed.message_length_max);
             if self.lacking & feature::CREDENTIALS != 0 {
-                pending.chain = pending.chain.slice_ref(split_chain(&pending.chain).1);
+                pending.chain = pending.chain.slice_ref(without_credential(&pending.chain));
             }
             self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
             if reads == Reads::Compact
@@ -269,9 +272,10 @@ impl Session {
             return Err(SystemError::MessageTooLarge { length: length as u64, limit });
         }
         let why = if call.chain.len() > CHAIN_LENGTH_MAX {
-            match call.chain {
-                [0, ..] => "the credential, with the metadata and the call chain, is longer than 8 KiB",
-                _ => "the call chain is longer than 8 KiB",
+            if has_credential(call.chain) {
+                "the credential, with the metadata and the call chain, is longer than 8 KiB"
+            } else {
+                "the call chain is longer than 8 KiB"
             }
         } else if call.method.name.len() > METHOD_NAME_LENGTH_MAX {
             "the method's name is longer than 1 KiB"

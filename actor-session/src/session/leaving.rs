@@ -1,6 +1,6 @@
 //! The last steps of a node that shuts down: it learns what the peer has received (`docs/protocol.md`, section 7).
 
-use actor_wire::{ActorId, DeadLetter, NodeId};
+use actor_wire::{ActorId, DeadLetter, NodeId, compat::RECEIPT_INSTANCE};
 
 use super::{Session, closing::errors_of};
 use crate::{
@@ -8,10 +8,6 @@ use crate::{
     frame::Frame,
     methods::MethodKey,
 };
-
-/// An instance number that no actor has. Nodes of all releases answer a watch of it at once, when they have served all
-/// requests before it. Unlike a call, that needs no slot, credit or permission.
-pub(super) const RECEIPT_INSTANCE: u64 = u64::MAX;
 
 /// How far this node has come in leaving.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
+use actor_wire::compat::RECEIPT_INSTANCE;
 use bytes::{Bytes, BytesMut};
 
-use super::{Session, leaving::RECEIPT_INSTANCE};
+use super::Session;
 use crate::{
     byte_stream::ByteStreamId,
     close::CloseReason,

@@ -10,7 +10,6 @@ use crate::{
     extensions::{
         cluster::{join::Joined, state::ClusterState},
         foreign::table::ForeignActors,
-        gateway::json_callee::JsonCalls,
         inspect::snapshot::Inspection,
         relay::tunnels::Tunnels,
         services::Services,
@@ -20,7 +19,7 @@ use crate::{
         Inner, Node,
         actors::SharedActors,
         connect::{accept, announced::Advertised, identity::mint_id, transports::Transports},
-        extension::{Extension, Extensions},
+        extension::{Extension, Extensions, Route},
         own_runtime::OwnRuntime,
         runtimes::Runtimes,
     },
@@ -129,22 +128,31 @@ impl NodeBuilder {
 
 /// Returns the extensions of a node. Their hooks are called in this order.
 fn extensions(cluster: ClusterState) -> Extensions {
-    Extensions::new(vec![
+    #[cfg(feature = "entities")]
+    let entities = Arc::new(crate::extensions::entities::table::Entities::default());
+    let (foreign, services) = (Arc::new(ForeignActors::default()), Arc::new(Services::default()));
+    let routes: Vec<Arc<dyn Route>> = vec![
+        #[cfg(feature = "entities")]
+        entities.clone(),
+        foreign.clone(),
+        services.clone(),
+    ];
+    let all: Vec<Arc<dyn Extension>> = vec![
         Arc::new(SharedActors),
         Arc::new(cluster),
         #[cfg(feature = "entities")]
-        Arc::new(crate::extensions::entities::table::Entities::default()),
+        entities,
         #[cfg(feature = "entities")]
         Arc::new(crate::extensions::entities::live::feed::Feeds::default()),
         #[cfg(feature = "entities")]
         Arc::new(crate::extensions::entities::live::shared::Queries::default()),
-        Arc::new(ForeignActors::default()),
-        Arc::new(Services::default()),
-        Arc::new(JsonCalls),
+        foreign,
+        services,
         Arc::new(Spawning::default()),
         Arc::new(Tunnels::default()),
         Arc::new(Inspection::new()),
-    ])
+    ];
+    Extensions::new(all, routes)
 }
 
 /// Copies the limits that apply to local actors into their settings.

@@ -7,29 +7,22 @@ use std::{
 
 use actor_core::{
     ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    SystemError, Terminated,
+    SystemError,
 };
 use bytes::Bytes;
 
 use super::{
     Inner, Link, Node,
     calls::{
-        arguments::NodeDecoder,
-        encoded::WrittenArguments,
-        operation::Handler,
-        passing::Passed,
-        reply::NodeReply,
-        send::{RoutedCall, RoutedReply},
+        arguments::NodeDecoder, operation::Handler, passing::Passed, reply::NodeReply, request::Request, send::Replying,
     },
+    forwarder::Locator,
 };
 use crate::{
     Address,
     protocol::{CloseReason, RemoteMethod},
     transport::Connection,
 };
-
-/// Returns the decoder for the arguments of a call in JSON, and the handler that answers it in JSON.
-pub(crate) type OpenJsonCall = fn(&'static MethodInfo, Bytes, NodeReply) -> (NodeDecoder, super::system::NodeHandler);
 
 /// A feature of a node: its state, and the hooks that the node calls.
 ///
@@ -51,11 +44,6 @@ pub(crate) trait Extension: Any + Send + Sync {
     /// A handler replaces that of an earlier extension for the same operation.
     fn operations(&self) -> Vec<Handler> {
         Vec::new()
-    }
-
-    /// Returns the extension's route, if it has one. Called once.
-    fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {
-        None
     }
 
     /// Makes the connection to `node`, if the address is one for this extension and not for a transport.
@@ -85,31 +73,8 @@ pub(crate) trait Extension: Any + Send + Sync {
     fn system_message(&self, link: &Link, payload: &Bytes) {}
 
     /// Finds the method that a peer calls, for an instance number that no actor has.
-    fn service(
-        &self,
-        inner: &Arc<Inner>,
-        instance: u64,
-        method: &RemoteMethod,
-    ) -> Option<Result<Service, SystemError>> {
+    fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
         None
-    }
-
-    /// Returns the function that prepares a peer's calls in JSON, if the extension serves those.
-    fn json_calls(&self) -> Option<OpenJsonCall> {
-        None
-    }
-
-    /// Removes the references from a message that the extension sends in a way of its own. `names` follow the message.
-    ///
-    /// # Errors
-    /// Fails with the reason if the message cannot be sent to this peer.
-    fn send_references(
-        &self,
-        link: &Link,
-        references: &mut Vec<Passed>,
-        names: &mut EntityNames,
-    ) -> Result<(), Box<str>> {
-        Ok(())
     }
 
     /// Returns `true` for a request of a peer that is served although the node is shutting down.
@@ -126,9 +91,9 @@ pub(crate) trait Extension: Any + Send + Sync {
     fn closed(&self) {}
 }
 
-/// Claims ids that are not those of plain actors, and takes their calls.
+/// Claims ids that are not those of plain actors, and takes their requests.
 ///
-/// Calls and results are encoded, so a route is compiled once and not for each method.
+/// Requests and replies are encoded, so a route is compiled once and not for each method.
 #[allow(unused_variables, reason = "some methods do nothing by default")]
 pub(crate) trait Route: Send + Sync {
     /// Returns `true` if the id belongs to this route.
@@ -137,50 +102,39 @@ pub(crate) trait Route: Send + Sync {
     /// Returns the actor for a new reference of the type `protocol`, or `None` if its calls take the route.
     fn resolve(&self, id: &ActorId, protocol: TypeId, type_name: &str) -> Result<Option<AnyLocal<Node>>, SystemError>;
 
-    /// Returns what keeps the actor known while a message refers to it.
-    fn keep(&self, id: &ActorId) -> Option<Hold>;
+    /// Returns what keeps the id known while a reference or a message has it.
+    fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold>;
 
-    /// Returns what a new reference keeps.
-    fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
-        self.keep(id)
-    }
+    /// Sends a request at the first poll. Dropping the future cancels it.
+    fn send(&self, inner: &Arc<Inner>, request: Request) -> Replying;
 
-    /// Returns `false` if a call would go to another node at this time.
-    fn is_here(&self, inner: &Inner, id: &ActorId) -> bool {
-        true
-    }
-
-    /// Runs a call. Dropping the future cancels it.
-    fn call(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>>;
-
-    /// Sends a one-way message. The future completes when the message is handed over.
-    fn cast(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<(), SystemError>>;
-
-    /// Returns what errors call the actor, if not by its id.
-    fn name(&self, id: &ActorId) -> Option<String> {
+    /// Returns what another node needs to make a reference with this id: texts that are separated by zero bytes.
+    fn description(&self, id: &ActorId) -> Option<String> {
         None
     }
 
-    /// Called when a reference is encoded, for a message or for any other purpose.
-    fn reference_encoded(&self, id: &ActorId) {}
+    /// Removes the references from a message that the route sends in a way of its own. `names` follow the message.
+    ///
+    /// # Errors
+    /// Fails with the reason if the message cannot be sent to this peer.
+    fn send_references(
+        &self,
+        link: &Link,
+        references: &mut Vec<Passed>,
+        names: &mut EntityNames,
+    ) -> Result<(), Box<str>> {
+        Ok(())
+    }
 
     /// Called when the local actor with this id has ended.
     fn resign(&self, inner: &Inner, id: &ActorId) {}
 
-    /// Returns `true` if the actors store the results of calls that are to take effect once.
-    fn stores_results(&self) -> bool {
-        false
-    }
-
-    /// Returns what waits for the actor's end, if that is not found by the id.
-    fn watch(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+    /// Returns the locator of a plain actor that takes the watches and signals for this id.
+    fn signals_through(&self, id: &ActorId) -> Option<Arc<dyn Locator>> {
         None
     }
 
-    /// Calls `signal` with the plain actor that the id stands for, if there is one.
-    fn signal(&self, inner: &Arc<Inner>, id: &ActorId, signal: Signal) {}
-
-    /// Returns what kills the actor, or `None` if it cannot be killed.
+    /// Returns what kills the actor, if no signal does.
     fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {
         None
     }
@@ -189,22 +143,21 @@ pub(crate) trait Route: Send + Sync {
 /// Kills an actor, and waits until its state is gone.
 pub(crate) type Killing = BoxFuture<'static, Result<(), SystemError>>;
 
-/// Stops a plain actor, or links to it.
-pub(crate) type Signal = Box<dyn Fn(&Node, &ActorId) + Send + Sync>;
-
 /// A connection that an extension is making.
 pub(crate) type Dialing = BoxFuture<'static, Result<Box<dyn Connection>, SystemError>>;
 
 /// A method that peers can call, and that no actor runs.
-pub(crate) struct Service {
+pub(crate) struct ExtensionMethod {
     pub(crate) info: &'static MethodInfo,
     pub(crate) types: MethodTypes,
-    pub(crate) begin: BeginService,
+    pub(crate) begin: BeginCall,
 }
 
+/// Such a method, or why the instance number has none of that name.
+pub(crate) type FoundMethod = Result<ExtensionMethod, SystemError>;
+
 /// Begins a call that is authorized. Returns the token that cancels it, unless it has ended.
-pub(crate) type BeginService =
-    Box<dyn Fn(&Arc<Link>, NodeDecoder, Option<WrittenArguments>, NodeReply, IncomingCall) -> Option<CancelToken>>;
+pub(crate) type BeginCall = Box<dyn Fn(&Arc<Link>, NodeDecoder, NodeReply, IncomingCall) -> Option<CancelToken>>;
 
 /// The steps of a graceful shutdown, in their order.
 #[derive(Clone, Copy)]
@@ -227,8 +180,7 @@ pub(crate) struct Extensions {
 }
 
 impl Extensions {
-    pub(crate) fn new(all: Vec<Arc<dyn Extension>>) -> Self {
-        let routes = all.iter().filter_map(|extension| extension.clone().into_route()).collect();
+    pub(crate) fn new(all: Vec<Arc<dyn Extension>>, routes: Vec<Arc<dyn Route>>) -> Self {
         let operations = all.iter().flat_map(|extension| extension.operations()).collect();
         Self { all, routes, operations }
     }
@@ -237,9 +189,13 @@ impl Extensions {
         self.all.iter().map(|extension| &**extension)
     }
 
+    pub(crate) fn routes(&self) -> impl Iterator<Item = &dyn Route> {
+        self.routes.iter().map(|route| &**route)
+    }
+
     /// Returns the route that claims an id.
     pub(crate) fn route(&self, id: &ActorId) -> Option<&dyn Route> {
-        self.routes.iter().map(|route| &**route).find(|route| route.claims(id))
+        self.routes().find(|route| route.claims(id))
     }
 
     /// Returns the operation that a peer calls by this name.

@@ -222,7 +222,8 @@ impl Inner {
 
     /// Returns the error for a reference that is not of its actor's type.
     pub(crate) fn wrong_type(&self, id: &ActorId, expected: &str) -> SystemError {
-        let actor = self.extensions.route(id).and_then(|route| route.name(id)).unwrap_or_else(|| id.to_string());
+        let description = self.extensions.route(id).and_then(|route| route.description(id));
+        let actor = description.map_or_else(|| id.to_string(), |texts| texts.replacen('\0', "/", 1));
         SystemError::WrongType { actor: actor.into(), expected: expected.into() }
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod actors;
 pub(crate) mod calls;
 pub(crate) mod connect;
 pub(crate) mod extension;
+pub(crate) mod forwarder;
 pub(crate) mod handle;
 pub(crate) mod inner;
 pub(crate) mod link;

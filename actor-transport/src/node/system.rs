@@ -2,26 +2,26 @@
 
 use std::{
     any::{TypeId, type_name},
-    sync::atomic::Ordering,
+    sync::{Arc, atomic::Ordering},
     time::Instant,
 };
 
 use actor_core::{
-    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, Hold,
-    LinkSignal, Local, MethodInfo, OnceNumbers, Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics,
-    SystemError, Terminated, WeakLocal, typed_result,
+    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EntityNames,
+    Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard, RemoteCall, Reply,
+    ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
 };
 
 use super::{
     Node,
-    actors::signals::{LINK, STOP, ask_to_stop_after_queue, kill},
+    actors::signals::{Signal, kill, signal},
     calls::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
         passing::{is_noting, note},
-        recorded_reply::RecordedReply,
         reply::NodeReply,
+        request::Request,
     },
     link::takeover,
 };
@@ -78,7 +78,8 @@ impl ActorSystem for Node {
         invocation: NodeEncoder,
         call: RemoteCall,
     ) -> impl Future<Output = Result<R::Value, CallError<R::Error>>> + Send {
-        typed_result::<R, Self>(self.begin_call(*target, method, invocation, call))
+        let request = Request::of(*target, method, invocation, call);
+        async move { typed_result::<R, Self>(self.begin_call(request)).await }
     }
 
     #[inline(always)]
@@ -86,10 +87,12 @@ impl ActorSystem for Node {
         &'a self,
         target: &'a ActorId,
         method: &'static MethodInfo,
-        invocation: NodeEncoder,
-        call: RemoteCall,
+        types: MethodTypes,
+        arguments: NodeEncoder,
+        header: Header,
     ) -> Awaited<'a, Self> {
-        self.begin_call(*target, method, invocation, call)
+        let (target, types) = (*target, Some(types));
+        self.begin_call(Request { target, method, types, header, arguments, is_one_way: false, is_new: true })
     }
 
     fn remote_call_void(
@@ -99,27 +102,16 @@ impl ActorSystem for Node {
         invocation: NodeEncoder,
         call: RemoteCall,
     ) -> impl Future<Output = Result<(), SystemError>> + Send {
-        self.send_cast(target, method, invocation, call)
+        let request = Request { is_one_way: true, ..Request::of(*target, method, invocation, call) };
+        async move { self.send(request).await.map(drop) }
     }
 
     fn remote_stop(&self, target: &ActorId) {
-        if let Some(route) = self.inner.extensions.route(target) {
-            route.signal(&self.inner, target, Box::new(Self::remote_stop));
-        } else if target.node() != self.inner.id {
-            let _ = self.inner.link_by_id(target.node()).map(|link| STOP.tell(&link, &target.instance()));
-        } else if let Ok(actor) = self.inner.local(target) {
-            actor.stop();
-        }
+        signal(&self.inner, target, Signal::Stop);
     }
 
     fn remote_stop_after_queue(&self, target: &ActorId) {
-        if let Some(route) = self.inner.extensions.route(target) {
-            route.signal(&self.inner, target, Box::new(Self::remote_stop_after_queue));
-        } else if target.node() != self.inner.id {
-            let _ = self.inner.link_by_id(target.node()).map(|link| ask_to_stop_after_queue(&link, target.instance()));
-        } else if let Ok(actor) = self.inner.local(target) {
-            actor.stop_after_queue();
-        }
+        signal(&self.inner, target, Signal::StopAfterQueue);
     }
 
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
@@ -131,16 +123,8 @@ impl ActorSystem for Node {
         Box::pin(async move { crate::node::actors::watch::watch(&node.inner, target).await })
     }
 
-    fn remote_link(&self, target: &ActorId, from: &ActorId, signal: LinkSignal) {
-        if let Some(route) = self.inner.extensions.route(target) {
-            let from = *from;
-            route.signal(&self.inner, target, Box::new(move |node, to| node.remote_link(to, &from, signal.clone())));
-        } else if target.node() != self.inner.id {
-            let _ =
-                self.inner.link_by_id(target.node()).map(|link| LINK.tell(&link, &(target.instance(), *from, signal)));
-        } else if let Ok(actor) = self.inner.local(target) {
-            actor.link_signal(*from, signal);
-        }
+    fn remote_link(&self, target: &ActorId, from: &ActorId, news: LinkSignal) {
+        signal(&self.inner, target, Signal::Link(*from, news));
     }
 
     #[inline]
@@ -166,7 +150,7 @@ impl ActorSystem for Node {
     }
 
     fn stores_results(&self, id: &ActorId) -> bool {
-        self.inner.extensions.route(id).is_some_and(|route| route.stores_results())
+        id.is_entity() && self.inner.extensions.route(id).is_some()
     }
 
     fn dead_letter(&self, letter: DeadLetter) {
@@ -189,7 +173,7 @@ impl ActorSystem for Node {
 
     fn reference_encoded(&self, id: &ActorId) {
         if let Some(route) = self.inner.extensions.route(id) {
-            route.reference_encoded(id);
+            EntityNames::note(id.node(), || route.description(id));
         }
         if is_noting() {
             note(self.inner.passed(id));
@@ -198,6 +182,10 @@ impl ActorSystem for Node {
 
     fn hold(&self, id: &ActorId) -> Option<Hold> {
         match self.inner.extensions.route(id) {
+            // An id of this node is lent to peers like that of a plain actor.
+            Some(route) if id.node() == self.inner.id => {
+                Some(Arc::new((self.inner.hold(id), route.hold(&self.inner, id))))
+            }
             Some(route) => route.hold(&self.inner, id),
             None => Some(self.inner.hold(id)?),
         }
@@ -211,7 +199,7 @@ pub enum NodeHandler {
     /// Keeps the result encoded.
     Encoded(EncodedReply),
     /// Records the result of a post.
-    Recorded(RecordedReply),
+    Recorded(&'static MethodInfo, Arc<OnceReply>),
 }
 
 impl NodeHandler {
@@ -219,7 +207,7 @@ impl NodeHandler {
         match self {
             Self::Peer(reply) => reply.returned(value),
             Self::Encoded(reply) => reply.returned(value),
-            Self::Recorded(reply) => reply.record(true, value),
+            Self::Recorded(method, once) => once.encode(method.name(), true, &|out| value.encode(out)),
         }
     }
 
@@ -227,7 +215,7 @@ impl NodeHandler {
         match self {
             Self::Peer(reply) => reply.threw(thrown),
             Self::Encoded(reply) => reply.threw(thrown),
-            Self::Recorded(reply) => reply.record(false, thrown.encodable),
+            Self::Recorded(method, once) => once.encode(method.name(), false, &|out| thrown.encodable.encode(out)),
         }
     }
 }
@@ -265,15 +253,15 @@ impl ResultHandler for NodeHandler {
         match self {
             Self::Peer(reply) => reply.on_failure(error),
             Self::Encoded(reply) => reply.on_failure(error),
-            Self::Recorded(reply) => reply.once.fail(error),
+            Self::Recorded(_, once) => once.fail(error),
         }
     }
 
     fn is_one_way(&self) -> bool {
         match self {
             Self::Peer(reply) => reply.is_one_way(),
-            Self::Encoded(reply) => reply.message_to.is_some(),
-            Self::Recorded(_) => false,
+            Self::Encoded(reply) => reply.is_one_way(),
+            Self::Recorded(..) => false,
         }
     }
 

@@ -1,21 +1,20 @@
 //! What a node that shuts down does for entities, so that no call fails and no message is lost.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{Postcard, ResultHandler};
-use actor_wire::now;
+use actor_wire::{compat::is_about_entities, now};
 use tokio::time::{sleep, sleep_until};
 
-use super::{line::PLACE_TIME_MAX, names::is_name, table::Entities};
+use super::{search::Whereabouts, table::Entities};
 use crate::node::{
     Inner, NodeStage,
     actors::lookup::LOOK_UP,
     calls::{operation::NODE_INSTANCE, reply::NodeReply},
     extension::Extension,
+    forwarder::{Locator, PROMISE_TIME},
 };
 
-/// How long a message may be in the network.
-const TRAVEL_TIME_MAX: Duration = Duration::from_millis(250);
 /// How long the node waits for its own messages, if their entities are not found.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -27,7 +26,7 @@ pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &Nod
     }
     if instance == NODE_INSTANCE {
         let name = Postcard::take_own::<String>(body);
-        return *request.method().name == *LOOK_UP.name() && name.is_ok_and(|(name, _)| is_name(&name));
+        return *request.method().name == *LOOK_UP.name() && name.is_ok_and(|(name, _)| is_about_entities(&name));
     }
     request.is_one_way() && inner.actors.get(instance).is_some_and(|actor| actor.is_stored())
 }
@@ -35,7 +34,7 @@ pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &Nod
 /// Waits until no peer sends messages to this node's entities any more.
 pub(crate) async fn await_last_messages(inner: &Inner) {
     if let Some(found_at) = Entities::of(inner).moves.found_at() {
-        sleep_until((found_at + PLACE_TIME_MAX + TRAVEL_TIME_MAX).into()).await;
+        sleep_until((found_at + PROMISE_TIME).into()).await;
     }
 }
 
@@ -43,7 +42,8 @@ pub(crate) async fn await_last_messages(inner: &Inner) {
 pub(crate) async fn save_entities(inner: &Inner) {
     Entities::of(inner).save_all().await;
     let end = now() + SEARCH_TIME_MAX;
-    while Entities::of(inner).moves.has_waiting_messages() && now() < end {
+    let has_messages = |route: &Arc<Whereabouts>| route.forwarder().queue().has_waiting_messages();
+    while Entities::of(inner).routes.values().iter().any(has_messages) && now() < end {
         sleep(Duration::from_millis(5)).await;
     }
 }

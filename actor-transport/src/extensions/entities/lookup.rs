@@ -2,14 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{ActorId, AnyLocal, NodeId, StoreNews, SystemError};
+use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
 use actor_entity::EntityId;
+use actor_wire::compat::{ASK_THERE, StoreNews, is_about_entities};
 
 use super::{
-    names::{entity_named, is_name, not_hosted},
+    names::{entity_named, not_hosted},
     placement::owner_of,
     route::deliver_messages,
-    search::ASK_THERE,
     stand_ins::hear_of_store,
     table::{Entities, Introduced},
     types::with_current_kind,
@@ -39,7 +39,7 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
 /// Answers a peer that looks for an entity. The node answers for any other name.
 pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<ActorId>) {
     let name = &*sought.0;
-    if !is_name(name) {
+    if !is_about_entities(name) {
         return serve(link, sought, reply);
     }
     if let Some(news) = StoreNews::from_name(name) {

@@ -1,13 +1,6 @@
 //! What a node has to know when entities move between nodes.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Instant,
-};
+use std::{collections::BTreeMap, sync::Mutex, time::Instant};
 
 use actor_core::NodeId;
 use actor_wire::{lock, now};
@@ -20,10 +13,6 @@ pub(crate) struct Moves {
     without_store: Mutex<BTreeMap<HostOfKind, Option<Instant>>>,
     /// When this node has last told a peer that it runs an entity.
     found_at: Mutex<Option<Instant>>,
-    /// The number of one-way messages that wait until their entity is found.
-    pub(crate) waiting_messages: AtomicUsize,
-    /// The number of tasks that look for entities.
-    pub(crate) searches: AtomicUsize,
 }
 
 impl Moves {
@@ -50,13 +39,5 @@ impl Moves {
 
     pub(crate) fn found_at(&self) -> Option<Instant> {
         *lock(&self.found_at)
-    }
-
-    pub(crate) fn has_waiting_messages(&self) -> bool {
-        self.waiting_messages.load(Ordering::Acquire) > 0
-    }
-
-    pub(crate) fn has_searches(&self) -> bool {
-        self.searches.load(Ordering::Acquire) > 0
     }
 }

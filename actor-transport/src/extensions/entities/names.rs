@@ -2,6 +2,7 @@
 
 use actor_core::SystemError;
 use actor_entity::EntityId;
+use actor_wire::compat::{entity_of_name, name_of_entity};
 
 use crate::extensions::cluster::Member;
 
@@ -36,17 +37,9 @@ pub(crate) fn moving(id: &EntityId) -> SystemError {
     SystemError::WrongNode { actor: id.to_string().into(), why: "it is moving to another node".into() }
 }
 
-/// The scheme of an address that names an entity.
-const SCHEME: &str = "entity";
-
 /// Returns the name by which nodes look up an entity. It is also the entity's address in an introduction.
 pub(crate) fn look_up_name(id: &EntityId) -> String {
-    format!("{SCHEME}://{id}")
-}
-
-/// Returns `true` if this is the name of an entity, and not of a registered actor.
-pub(crate) fn is_name(name: &str) -> bool {
-    name.starts_with("entity://")
+    name_of_entity(id.kind(), id.key())
 }
 
 /// Returns the error of a node that neither hosts an entity's type, nor knows a node that does.
@@ -57,8 +50,7 @@ pub(crate) fn not_hosted(id: &EntityId) -> SystemError {
 
 /// Returns the entity with this name.
 pub(crate) fn entity_named(name: &str) -> Option<EntityId> {
-    let (kind, key) = name.strip_prefix(SCHEME)?.strip_prefix("://")?.split_once('/')?;
-    Some(EntityId::new(kind, key))
+    entity_of_name(name).map(|(kind, key)| EntityId::new(kind, key))
 }
 
 /// Returns the error of a node that cannot host this kind of entities.

@@ -6,7 +6,8 @@ use actor_core::EntityNames;
 
 use super::{
     names::look_up_name,
-    table::{Introduced, Whereabouts, table_name},
+    search::Whereabouts,
+    table::{Introduced, table_name},
 };
 use crate::{
     node::{Link, actors::lent::KeepAlive, calls::passing::Passed},

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     extensions::cluster::state::board,
-    node::{Inner, extension::Extension},
+    node::{Inner, extension::Extension, forwarder::Locator},
 };
 
 /// The placement of a node's entities.
@@ -28,8 +28,7 @@ impl Placement for Owners {
     }
 
     fn is_settled(&self, id: &EntityId) -> bool {
-        let entities = Entities::of(&self.0);
-        !entities.moves.has_searches() || entities.existing(id).is_none_or(|route| !route.line.lock().has_task)
+        Entities::of(&self.0).existing(id).is_none_or(|route| !route.forwarder().queue().is_searching)
     }
 
     fn has_stand_ins(&self, kind: &str) -> bool {

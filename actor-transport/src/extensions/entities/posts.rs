@@ -4,14 +4,13 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{
     ActorId, ActorRef, AnyLocal, BoxFuture, CallScope, Callable, DistributedActor, EntitySystem, IncomingCall,
-    MethodInfo, NameTable, PostAddress, RemoteCall, Signature, SystemError,
+    MethodInfo, NameTable, PostAddress, Signature, SystemError,
 };
 use actor_entity::{Attempt, Delivery, EntityId, Receipt};
-use actor_wire::Reads;
+use actor_wire::{Reads, compat::is_unknown_operation};
 use bytes::Bytes;
 
 use super::{
-    line::Destination,
     names::not_hosted,
     placement::owner_of,
     route::ask_at_entity,
@@ -24,7 +23,6 @@ use crate::node::{
         arguments::{NodeDecoder, NodeEncoder},
         operation::{Needs, Operation, Permission, Responder},
         passing::Passed,
-        recorded_reply::RecordedReply,
     },
     extension::Extension,
     system::NodeHandler,
@@ -96,14 +94,14 @@ pub(crate) fn deliver(
             Box::pin(async move { receive(&inner, &id, None, &delivery).await })
         }
         _ => Box::pin(async move {
-            let (node, entity) = (inner.clone(), id.clone());
-            ask_at_entity(&inner, id, &RemoteCall::new(SEARCH_TIME_MAX), move |place| match place {
-                Destination::Actor(actor) => {
-                    Ok(Box::pin(send(node.link_by_id(actor.node())?, to.clone(), delivery.clone())))
-                }
-                Destination::Here => Err(not_hosted(&entity)),
-            })
-            .await
+            let entity = id.clone();
+            let ask = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
+                let link =
+                    there.ok_or_else(|| not_hosted(&entity)).and_then(|actor| node.inner.link_by_id(actor.node()));
+                let (to, delivery) = (to.clone(), delivery.clone());
+                Box::pin(async move { send(link?, to, delivery).await })
+            };
+            ask_at_entity(&inner, id, SEARCH_TIME_MAX, ask).await
         }),
     }
 }
@@ -121,7 +119,7 @@ async fn send(link: Arc<Link>, to: PostAddress, mut delivery: Delivery) -> Resul
         Err(too_long @ (SystemError::MessageTooLarge { .. } | SystemError::ReplyTooLarge { .. })) => {
             match transfer::ask(&LONG_POST, &link, &request).await {
                 // The peer is of version 0.1.1.
-                Err(SystemError::UnknownConstructor { .. }) => Err(too_long),
+                Err(error) if is_unknown_operation(&error) => Err(too_long),
                 answer => answer,
             }
         }
@@ -176,7 +174,7 @@ fn run(
     let (context, names) = (inner.decode_context(), NameTable::at_end_of(bytes));
     // A post that was stored by another version is read like a call of a peer with that version.
     let (written, own) = (signature.written_for(types, &context)?, Signature::of(method, types, &context));
-    let mut decoder = NodeDecoder::new(bytes.clone(), context);
+    let mut decoder = NodeDecoder::new(bytes.clone(), Vec::new(), context);
     // With a structure, even an empty one, the decoder accepts the names behind the arguments.
     decoder.set_written(written.or_else(|| names.is_some().then(Arc::default)));
     let mut call = IncomingCall::new(Delivery::TIME_MAX);
@@ -185,7 +183,7 @@ fn run(
         call.parent = CallScope::of_post(attempt.id(), inner.mint_call(), peer);
     }
     call.once = Some(attempt.reply.clone());
-    let handler = NodeHandler::Recorded(RecordedReply { method, once: attempt.reply });
+    let handler = NodeHandler::Recorded(method, attempt.reply);
     NameTable::scope(names.as_ref(), || actor.execute(method, decoder, handler, call));
     Ok(own)
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use actor_core::{BoxFuture, NodeId, OneLine, Outcome, Pauses, SystemError};
 use actor_entity::{AnyHost, EntityId, KeyRange, OpenPost};
-use actor_wire::{later, now};
+use actor_wire::{compat::is_unknown_operation, later, now};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
@@ -32,53 +32,57 @@ const HOPS_MAX: usize = 4;
 /// Maximum length of most requests, with the kind and the key.
 const SHORT_LENGTH_MAX: usize = 1 << 16;
 
-pub(crate) static KEYS: Request<Keys, KeyPage> =
-    Request::new("distributed_actor::Node::entity_keys", Needs::Own, Effect::Lists, |host, _, keys| {
+pub(crate) static KEYS: HostRequest<Keys, KeyPage> =
+    HostRequest::new("distributed_actor::Node::entity_keys", Needs::Own, Effect::Lists, |host, _, keys| {
         Box::pin(keys.read(host))
     });
 
-pub(crate) static EXPORT: Request<(), Option<String>> =
-    Request::new("distributed_actor::Node::export_entity", Needs::Own, Effect::Repeatable, |host, key, ()| {
+pub(crate) static EXPORT: HostRequest<(), Option<String>> =
+    HostRequest::new("distributed_actor::Node::export_entity", Needs::Own, Effect::Repeatable, |host, key, ()| {
         host.export(key)
     });
 
-pub(crate) static IMPORT: Request<String, ()> = Request {
+pub(crate) static IMPORT: HostRequest<String, ()> = HostRequest {
     length_max: transfer::LENGTH_MAX,
-    ..Request::new("distributed_actor::Node::import_entity", Needs::Own, Effect::Changes, |host, key, json| {
+    ..HostRequest::new("distributed_actor::Node::import_entity", Needs::Own, Effect::Changes, |host, key, json| {
         Box::pin(async move { host.import(key, &json).await })
     })
 };
 
-pub(crate) static DELETE: Request<(), bool> =
-    Request::new("distributed_actor::Node::delete_entity", Needs::Own, Effect::Changes, |host, key, ()| {
+pub(crate) static DELETE: HostRequest<(), bool> =
+    HostRequest::new("distributed_actor::Node::delete_entity", Needs::Own, Effect::Changes, |host, key, ()| {
         host.delete(key)
     });
 
 // The operations on posts need the permissions of older ones, so that a hook which refuses those by name refuses these.
 
-pub(crate) static SENDERS: Request<(), Vec<String>> =
-    Request::new("distributed_actor::Node::post_senders", KEYS.permission(), Effect::Lists, |host, _, ()| {
+pub(crate) static SENDERS: HostRequest<(), Vec<String>> =
+    HostRequest::new("distributed_actor::Node::post_senders", KEYS.permission(), Effect::Lists, |host, _, ()| {
         host.senders()
     });
 
-pub(crate) static POSTS: Request<(), Vec<OpenPost>> =
-    Request::new("distributed_actor::Node::open_posts", EXPORT.permission(), Effect::Repeatable, |host, key, ()| {
-        host.posts(key)
-    });
+pub(crate) static POSTS: HostRequest<(), Vec<OpenPost>> = HostRequest::new(
+    "distributed_actor::Node::open_posts",
+    EXPORT.permission(),
+    Effect::Repeatable,
+    |host, key, ()| host.posts(key),
+);
 
-pub(crate) static RETRY_POSTS: Request<(), ()> =
-    Request::new("distributed_actor::Node::retry_posts", IMPORT.permission(), Effect::Repeatable, |host, key, ()| {
-        Box::pin(std::future::ready(host.retry_posts(key)))
-    });
+pub(crate) static RETRY_POSTS: HostRequest<(), ()> = HostRequest::new(
+    "distributed_actor::Node::retry_posts",
+    IMPORT.permission(),
+    Effect::Repeatable,
+    |host, key, ()| Box::pin(std::future::ready(host.retry_posts(key))),
+);
 
-pub(crate) static DROP_POSTS: Request<Vec<String>, usize> = Request {
+pub(crate) static DROP_POSTS: HostRequest<Vec<String>, usize> = HostRequest {
     length_max: transfer::LENGTH_MAX,
-    ..Request::new("distributed_actor::Node::drop_posts", DELETE.permission(), Effect::Changes, |host, key, ids| {
+    ..HostRequest::new("distributed_actor::Node::drop_posts", DELETE.permission(), Effect::Changes, |host, key, ids| {
         Box::pin(async move { host.drop_posts(key, &ids).await })
     })
 };
 
-pub(crate) static KILL: Request<(), ()> = Request::new(
+pub(crate) static KILL: HostRequest<(), ()> = HostRequest::new(
     "distributed_actor::Node::kill_entity",
     Needs::Other(&STOP.permission),
     Effect::Changes,
@@ -91,7 +95,7 @@ pub(crate) fn handlers() -> impl Iterator<Item = Handler> {
 }
 
 /// A request for the host of an entity. It carries the kind, the key and `A`, and is answered with `R`.
-pub(crate) struct Request<A, R> {
+pub(crate) struct HostRequest<A, R> {
     operation: Transfer,
     effect: Effect,
     /// Maximum length of the encoded request.
@@ -119,7 +123,7 @@ enum Served<T> {
     Elsewhere(u128),
 }
 
-impl<A, R> Request<A, R>
+impl<A, R> HostRequest<A, R>
 where
     A: Clone + Serialize + DeserializeOwned + Send + Sync + 'static,
     R: Serialize + DeserializeOwned + Send + 'static,
@@ -226,9 +230,11 @@ where
     }
 }
 
-/// A node of version 0.1.0 takes an operation that it does not know for a constructor.
+/// Says why a node does not have an operation on entities.
 fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
-    let SystemError::UnknownConstructor { .. } = error else { return error };
+    if !is_unknown_operation(&error) {
+        return error;
+    }
     let why = format!(
         "node {node} has no operations on entities, or not this one: it is of an earlier version, or lacks the feature"
     );

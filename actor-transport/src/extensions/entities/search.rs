@@ -1,35 +1,34 @@
-//! Looks for an entity that runs on another node, and sends the requests that wait for it.
-//!
-//! There is one task for each such entity, so that requests keep their order.
+//! Looks for an entity that may run on another node.
 
 use std::{
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, NodeId, Pauses, RemoteCall, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
 use actor_entity::EntityId;
-use actor_wire::{lock, now};
-use tokio::time::{sleep, timeout};
+use actor_wire::{compat::ASK_THERE, lock, now};
+use tokio::time::sleep;
 
 use super::{
-    line::{Destination, PLACE_TIME_MAX, Place},
     names::{look_up_name, moving, not_hosted},
     placement::{arrive, owner_of},
-    table::{Entities, Whereabouts},
+    table::Entities,
 };
 use crate::{
-    extensions::cluster::state::board,
+    extensions::cluster::{ClusterView, state::board},
     node::{
-        Inner,
-        actors::lookup::{LOOK_UP, Sought},
+        Inner, Node,
+        actors::{
+            held::HeldActor,
+            lookup::{LOOK_UP, Sought},
+        },
         calls::operation::NODE_INSTANCE,
         extension::Extension,
+        forwarder::{Destination, Forwarder, Locator, TRUST_TIME},
     },
+    weak_table::WeakTable,
 };
-
-/// The instance number in the answer of a node that does not run the entity, but knows the node that does.
-pub(crate) const ASK_THERE: u64 = 0;
 
 /// How many nodes a node asks, each named by the one before, to find an entity.
 const HOPS_MAX: usize = 4;
@@ -38,195 +37,183 @@ const ANSWER_TIME: Duration = Duration::from_secs(2);
 /// How long waiting requests leave room for earlier ones, which the entity's former node may be about to refuse.
 const REFUSAL_TIME_MAX: Duration = Duration::from_millis(100);
 
-/// The task of a route. If it is dropped before its end, the waiting requests fail.
-pub(crate) struct Search {
-    inner: Arc<Inner>,
-    route: Arc<Whereabouts>,
-    is_over: bool,
+/// Knows where an entity runs. Kept by the references to the entity.
+pub(crate) struct Whereabouts {
+    pub(crate) id: EntityId,
+    table: Arc<WeakTable<NodeId, Self>>,
+    forwarder: Forwarder,
+    clues: Mutex<Clues>,
 }
 
-impl Search {
-    /// Starts the task. The caller has set `has_task`.
-    pub(crate) fn start(inner: &Arc<Inner>, route: &Arc<Whereabouts>) {
-        Entities::of(inner).moves.searches.fetch_add(1, Ordering::AcqRel);
-        let search = Self { inner: inner.clone(), route: route.clone(), is_over: false };
-        inner.clone().run_until_closed(|_| search.run());
+#[derive(Default)]
+struct Clues {
+    found: Option<Found>,
+    /// The node that has sent a reference to the entity, or that another one has named.
+    via: Option<NodeId>,
+    /// Counts the nodes that were asked because none was known to host the entity.
+    guesses: usize,
+}
+
+/// Where an entity was found.
+struct Found {
+    actor: Arc<HeldActor>,
+    asked_at: Instant,
+    /// The members at that time, and which of them should have run the entity.
+    view: ClusterView,
+    owner: Option<NodeId>,
+}
+
+impl Locator for Whereabouts {
+    fn forwarder(&self) -> &Forwarder {
+        &self.forwarder
     }
 
-    async fn run(mut self) {
-        let mut pauses = Pauses::OF_CALLS;
-        let mut last = self.route.line.lock().place.as_ref().map(|place| Destination::Actor(place.actor));
-        while self.has_work().await {
-            if self.route.line.lock().misses > 1 {
-                sleep(pauses.take()).await;
-            } else {
-                pauses = Pauses::OF_CALLS;
-            }
-            match self.locate().await {
-                Ok(Some(found)) => {
-                    if last.replace(found) != Some(found) {
-                        self.await_refusals().await;
-                    }
-                    self.send_waiting(found);
-                }
-                Ok(None) => {}
-                Err(error) => self.missed(error),
-            }
-        }
-        // The references of a host do not keep the route. Its next calls need not look again.
-        if !arrive(&self.inner, &self.route.id) && Entities::of(&self.inner).host(self.route.id.kind()).is_some() {
-            sleep(PLACE_TIME_MAX).await;
-        }
+    fn name(&self) -> String {
+        self.id.to_string()
     }
 
-    /// Waits until the entity has to be looked for. Returns `false` if there is no need any more.
-    async fn has_work(&mut self) -> bool {
-        let rest_ends = now() + PLACE_TIME_MAX / 2;
-        loop {
-            {
-                let mut line = self.route.line.lock();
-                if line.has_waiting() || (line.unconfirmed.is_some() && now() >= rest_ends) {
-                    return true;
-                }
-                if line.unconfirmed.is_none() {
-                    (line.has_task, self.is_over) = (false, true);
-                    return false;
-                }
+    fn known(&self, inner: &Arc<Inner>, is_repeatable: bool) -> Option<(Destination, Duration)> {
+        let Some(found) = &mut lock(&self.clues).found else {
+            let is_here = owner_of(inner, &self.id) == Some(inner.id);
+            return is_here.then(|| (destination(inner, self.id.actor_id()), Duration::MAX));
+        };
+        let view = board(inner).view();
+        if view != found.view {
+            if owner_of(inner, &self.id) != found.owner {
+                return None;
             }
-            let _ = timeout(rest_ends.saturating_duration_since(now()), self.route.line.changed.notified()).await;
+            found.view = view;
         }
+        let trusted = || TRUST_TIME.saturating_sub(now().saturating_duration_since(found.asked_at));
+        Some((destination(inner, found.actor.id()), if is_repeatable { Duration::MAX } else { trusted() }))
     }
 
-    /// Returns where the entity runs. Returns `None` if its former node has to be asked again, or nothing waits for it.
-    async fn locate(&self) -> Result<Option<Destination>, SystemError> {
-        let Self { inner, route, .. } = self;
-        let (view, owner) = (board(inner).view(), owner_of(inner, &route.id));
-        let unconfirmed = route.line.lock().unconfirmed.take();
-        let former = unconfirmed.filter(|node| inner.peers.attached(*node).is_some());
-        let mut node = former.map_or_else(|| self.first_to_ask(owner), Ok)?;
-        for hop in 0..HOPS_MAX {
+    fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>> {
+        Box::pin(async {
+            match self.find(inner).await {
+                Ok(found) => Ok(found.map(|actor| destination(inner, actor))),
+                Err(error) => self.missed(inner, error).map(|()| None),
+            }
+        })
+    }
+
+    fn await_refusals<'a>(&'a self, _: &'a Arc<Inner>, _: ActorId) -> BoxFuture<'a, ()> {
+        Box::pin(sleep(REFUSAL_TIME_MAX))
+    }
+
+    /// The references of a host do not keep this. So the task does for a while, and the next calls need not look again.
+    fn after_search(&self, inner: &Inner) -> Option<BoxFuture<'static, ()>> {
+        let lingers = !arrive(inner, &self.id) && Entities::of(inner).host(self.id.kind()).is_some();
+        lingers.then(|| Box::pin(sleep(TRUST_TIME)) as _)
+    }
+}
+
+impl Whereabouts {
+    pub(super) fn new(id: EntityId, table: Arc<WeakTable<NodeId, Self>>) -> Self {
+        Self { forwarder: Forwarder::new(id.actor_id(), true), id, table, clues: Mutex::default() }
+    }
+
+    /// Records that a node has sent a reference to the entity.
+    pub(crate) fn heard_from(&self, peer: NodeId) {
+        lock(&self.clues).via = Some(peer);
+    }
+
+    /// Returns the id that the entity has on its node, or its own id if it runs here. Returns `None` if its former node
+    /// has to be asked again, or nothing waits for it.
+    async fn find(&self, inner: &Arc<Inner>) -> Result<Option<ActorId>, SystemError> {
+        let (view, owner) = (board(inner).view(), owner_of(inner, &self.id));
+        let (messages, is_lost, misses) = {
+            let queue = self.forwarder.queue();
+            (queue.unconfirmed, queue.is_lost, queue.misses)
+        };
+        let confirm = || self.forwarder.queue().unconfirmed.take_if(|latest| Some(*latest) == messages);
+        let messaged = messages.map(|(actor, _)| actor);
+        // A node that was sent messages is asked first. Its answer follows those that it passes on.
+        let former = messaged.map(|actor| actor.node()).filter(|node| inner.peers.attached(*node).is_some());
+        if former.is_none() {
+            confirm();
+        }
+        lock(&self.clues).found.take_if(|_| is_lost);
+        let mut node = former.map_or_else(|| self.first_to_ask(inner, owner), Ok)?;
+        for _ in 0..HOPS_MAX {
             if node == inner.id {
-                match owner_of(inner, &route.id) {
+                match owner_of(inner, &self.id) {
                     Some(owner) if owner != inner.id => node = owner,
-                    _ if Entities::of(inner).host(route.id.kind()).is_none() => return Err(not_hosted(&route.id)),
+                    _ if Entities::of(inner).host(self.id.kind()).is_none() => return Err(not_hosted(&self.id)),
                     _ => {
-                        route.line.lock().place = None;
-                        return Ok(Some(Destination::Here));
+                        lock(&self.clues).found = None;
+                        return Ok(Some(self.id.actor_id()));
                     }
                 }
             }
-            let asked_at = now();
-            let found = self.ask(node).await.inspect_err(|error| {
-                let is_busy = matches!(error, SystemError::Deadline { .. } | SystemError::ShuttingDown);
-                if is_busy && hop == 0 && former.is_some() {
-                    route.line.lock().unconfirmed = former;
-                }
-            })?;
-            if found.node() == node && found.instance() != ASK_THERE {
-                let place = Place { actor: found, held: inner.hold_from(node, &found), asked_at, view, owner };
-                let mut line = route.line.lock();
-                (line.place, line.error) = (Some(place), None);
-                return Ok(Some(Destination::Actor(found)));
+            let behind = messaged.filter(|actor| actor.node() == node).unwrap_or(ActorId::new(node, NODE_INSTANCE));
+            let (asked_at, timeout) = (now(), ANSWER_TIME * (1 + misses.min(15)));
+            let answer = ask_behind(inner, behind, &self.id, timeout).await;
+            if !matches!(answer, Err(SystemError::Deadline { .. } | SystemError::ShuttingDown)) {
+                confirm();
             }
-            let mut line = route.line.lock();
-            line.place = None;
-            if line.unconfirmed.is_some() || !line.has_waiting() {
-                *lock(&route.via) = Some(found.node());
+            let actor = answer?;
+            if actor.node() == node && actor.instance() != ASK_THERE {
+                lock(&self.clues).found = Some(Found { actor: inner.hold_from(node, &actor), asked_at, view, owner });
+                return Ok(Some(actor));
+            }
+            lock(&self.clues).found = None;
+            let queue = self.forwarder.queue();
+            if queue.unconfirmed.is_some() || !queue.has_waiting() {
+                self.heard_from(actor.node());
                 return Ok(None);
             }
-            node = found.node();
+            node = actor.node();
         }
-        Err(moving(&route.id))
+        Err(moving(&self.id))
     }
 
-    fn first_to_ask(&self, owner: Option<NodeId>) -> Result<NodeId, SystemError> {
-        let Self { inner, route, .. } = self;
-        let last = || route.line.lock().place.as_ref().map(|place| place.actor.node());
+    fn first_to_ask(&self, inner: &Inner, owner: Option<NodeId>) -> Result<NodeId, SystemError> {
+        let Clues { found, via, guesses } = &mut *lock(&self.clues);
+        let host = || Entities::of(inner).host(self.id.kind()).map(|_| inner.id);
         let any_peer = || {
             let mut peers = inner.peers.list();
             peers.retain(|peer| peer.id != inner.id);
             peers.sort_by_key(|peer| !peer.connected);
             // The next attempt asks the next one.
-            let mut line = route.line.lock();
-            line.guesses = line.guesses.wrapping_add(1);
-            peers.get(line.guesses.wrapping_sub(1).checked_rem(peers.len())?).map(|peer| peer.id)
+            *guesses = guesses.wrapping_add(1);
+            peers.get(guesses.wrapping_sub(1).checked_rem(peers.len())?).map(|peer| peer.id)
         };
-        let host = || Entities::of(inner).host(route.id.kind()).map(|_| inner.id);
-        let known = owner.or_else(host).or_else(last).or_else(|| *lock(&route.via));
-        known.or_else(any_peer).ok_or_else(|| not_hosted(&route.id))
+        let last = found.as_ref().map(|found| found.actor.id().node());
+        owner.or_else(host).or(last).or(*via).or_else(any_peer).ok_or_else(|| not_hosted(&self.id))
     }
 
-    async fn ask(&self, node: NodeId) -> Result<ActorId, SystemError> {
-        let call = RemoteCall::new(ANSWER_TIME * (1 + self.route.line.lock().misses.min(15)));
-        let messaged = self.route.line.lock().messaged.filter(|actor| actor.node() == node);
-        let behind = messaged.map_or(NODE_INSTANCE, |actor| actor.instance());
-        ask_behind(&self.inner, ActorId::new(node, behind), &self.route.id, &call).await
-    }
-
-    /// Gives requests that are in flight to the former node time to line up again, ahead of later ones.
-    async fn await_refusals(&self) {
-        let end = now() + REFUSAL_TIME_MAX;
-        while self.route.line.lock().in_flight > 0 && now() < end {
-            sleep(Duration::from_millis(1)).await;
-        }
-    }
-
-    fn send_waiting(&self, to: Destination) {
-        let end = now() + PLACE_TIME_MAX / 2;
-        loop {
-            let mut line = self.route.line.lock();
-            let is_there = to == Destination::Here || line.place.is_some();
-            let next = if is_there && now() < end { line.pop() } else { None };
-            line.is_sending = next.is_some();
-            drop(line);
-            let Some(waiting) = next else { return };
-            (waiting.send)(Ok(to));
-        }
-    }
-
-    fn missed(&self, error: SystemError) {
+    /// Records a look-up that has failed. Returns its error if the next one would fail, too.
+    fn missed(&self, inner: &Inner, error: SystemError) -> Result<(), SystemError> {
         // The node that had sent the reference may be gone, or was started again with another id.
-        *lock(&self.route.via) = match &error {
+        lock(&self.clues).via = match &error {
             SystemError::NodeReplaced { old, new } => {
-                self.inner.peers.hear(*new, self.inner.peers.addresses(*old));
+                inner.peers.hear(*new, inner.peers.addresses(*old));
                 Some(*new)
             }
             _ => None,
         };
-        let mut line = self.route.line.lock();
-        line.misses = line.misses.saturating_add(1);
-        if matches!(error, SystemError::Deadline { .. }) && line.unconfirmed.is_some() {
-            return;
+        let (mut queue, is_late) = (self.forwarder.queue(), matches!(error, SystemError::Deadline { .. }));
+        if is_late && queue.unconfirmed.is_some() {
+            // The node is busy with the messages, so the entity is still there.
+            queue.misses = queue.misses.saturating_add(1);
+            return Ok(());
         }
-        line.place = None;
-        if error.may_have_moved() || matches!(error, SystemError::Deadline { .. }) {
-            line.error = Some(error);
-        } else {
-            drop(line);
-            self.fail_waiting(&error, false);
-        }
-    }
-
-    fn fail_waiting(&self, error: &SystemError, ends: bool) {
-        let mut line = self.route.line.lock();
-        let failed: Vec<_> = std::iter::from_fn(|| line.pop()).collect();
-        if ends {
-            (line.has_task, line.is_sending) = (false, false);
-        }
-        drop(line);
-        for waiting in failed {
-            (waiting.send)(Err(error.clone()));
-        }
+        queue.miss(&error);
+        lock(&self.clues).found = None;
+        if is_late || error.may_have_moved() { Ok(()) } else { Err(error) }
     }
 }
 
-impl Drop for Search {
+impl Drop for Whereabouts {
     fn drop(&mut self) {
-        Entities::of(&self.inner).moves.searches.fetch_sub(1, Ordering::AcqRel);
-        if !self.is_over {
-            self.fail_waiting(&SystemError::ShuttingDown, true);
-        }
+        self.table.forget(&self.id.actor_id().node());
     }
+}
+
+/// The handle is a new one, because a link may keep the entity known, and so must not be kept by it.
+fn destination(inner: &Arc<Inner>, actor: ActorId) -> Destination {
+    Destination { actor, node: Node::without_guard(inner.clone()) }
 }
 
 /// Asks the node of an actor for an entity, once the earlier calls and casts to that actor have been sent.
@@ -234,9 +221,8 @@ pub(crate) async fn ask_behind(
     inner: &Arc<Inner>,
     actor: ActorId,
     id: &EntityId,
-    call: &RemoteCall,
+    timeout: Duration,
 ) -> Result<ActorId, SystemError> {
-    LOOK_UP
-        .ask_behind(&inner.link_by_id(actor.node())?, Some(actor.instance()), &Sought(look_up_name(id), None), call)
-        .await
+    let (link, sought) = (inner.link_by_id(actor.node())?, Sought(look_up_name(id), None));
+    LOOK_UP.ask_behind(&link, Some(actor.instance()), &sought, &Header::new(timeout)).await
 }

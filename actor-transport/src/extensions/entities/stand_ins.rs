@@ -5,8 +5,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use actor_core::{NodeId, StoreNews, SystemError};
-use actor_wire::now;
+use actor_core::{NodeId, SystemError};
+use actor_wire::{compat::StoreNews, now};
 use tokio::time::sleep;
 
 use super::{names::can_stand_in, table::Entities};

@@ -4,7 +4,7 @@ use std::{
     any::TypeId,
     collections::{BTreeMap, HashMap, VecDeque},
     future::poll_fn,
-    sync::{Arc, Mutex, Weak, atomic::AtomicUsize},
+    sync::{Arc, Mutex, atomic::AtomicUsize},
     task::Poll,
     time::Instant,
 };
@@ -13,14 +13,15 @@ use actor_core::{ActorId, LogLimit, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
 use actor_wire::lock;
 
-use super::{line::Line, moves::Moves};
-use crate::{node::Node, snapshot::EntityTypeSnapshot};
+use super::{moves::Moves, search::Whereabouts};
+use crate::{node::Node, snapshot::EntityTypeSnapshot, weak_table::WeakTable};
 
 /// The entities extension.
 #[derive(Default)]
 pub(crate) struct Entities {
     hosts: Mutex<Arc<[HostedType]>>,
-    routes: Arc<KnownEntities>,
+    /// Entities that may run elsewhere, by the first part of their ids.
+    pub(super) routes: Arc<WeakTable<NodeId, Whereabouts>>,
     /// The numbers under which other nodes call the entities of this one.
     numbers: Mutex<HashMap<ActorId, u64>>,
     pub(crate) moves: Moves,
@@ -54,25 +55,25 @@ impl Entities {
 
     /// Returns what is known of an entity that may run elsewhere.
     pub(crate) fn route(&self, id: EntityId) -> Arc<Whereabouts> {
-        self.routes.get_or_add(id)
+        self.routes.get_or_add(id.actor_id().node(), || Whereabouts::new(id, self.routes.clone()))
     }
 
     /// Returns the route to an entity, if one is in use.
     pub(crate) fn existing(&self, id: &EntityId) -> Option<Arc<Whereabouts>> {
-        self.routes.get(id.actor_id().node())
+        self.routes.get(&id.actor_id().node())
     }
 
     /// Returns what is known of the entity with this id.
     pub(crate) fn known(&self, id: &ActorId) -> Result<Arc<Whereabouts>, SystemError> {
         let node = id.node();
-        let known = self.routes.get(node).or_else(|| Some(self.route(self.id_of(node)?)));
+        let known = self.routes.get(&node).or_else(|| Some(self.route(self.id_of(node)?)));
         known.ok_or(SystemError::UnknownNode { node })
     }
 
     /// Returns the entity whose references have this id, if this node knows it.
     pub(crate) fn id_of(&self, node: NodeId) -> Option<EntityId> {
         let hosted = self.hosts().iter().find_map(|hosted| hosted.host.id_of(node));
-        hosted.or_else(|| self.routes.get(node).map(|route| route.id.clone())).or_else(|| in_name_table(node))
+        hosted.or_else(|| self.routes.get(&node).map(|route| route.id.clone())).or_else(|| in_name_table(node))
     }
 
     /// Returns the number under which other nodes call an entity. `mint` makes a new one.
@@ -133,47 +134,6 @@ fn in_name_table(node: NodeId) -> Option<EntityId> {
     let (kind, key) = name.split_once('\0')?;
     // A peer cannot give an entity the id of another one.
     Some(EntityId::new(kind, key)).filter(|id| id.actor_id().node() == node)
-}
-
-/// Entities that run elsewhere, by the first part of their ids.
-#[derive(Default)]
-struct KnownEntities(Mutex<HashMap<NodeId, Weak<Whereabouts>>>);
-
-/// Knows where an entity runs. Kept by the references to the entity.
-pub(crate) struct Whereabouts {
-    pub(crate) id: EntityId,
-    table: Arc<KnownEntities>,
-    pub(crate) line: Line,
-    /// The node that has sent a reference to the entity.
-    pub(crate) via: Mutex<Option<NodeId>>,
-}
-
-impl KnownEntities {
-    fn get(&self, node: NodeId) -> Option<Arc<Whereabouts>> {
-        lock(&self.0).get(&node).and_then(Weak::upgrade)
-    }
-
-    fn get_or_add(self: &Arc<Self>, id: EntityId) -> Arc<Whereabouts> {
-        let (node, table) = (id.actor_id().node(), self.clone());
-        // Under one lock: a second route would replace the first one, and take the name with it when it is dropped.
-        let mut routes = lock(&self.0);
-        if let Some(route) = routes.get(&node).and_then(Weak::upgrade) {
-            return route;
-        }
-        let route = Arc::new(Whereabouts { id, table, line: Line::default(), via: Mutex::new(None) });
-        routes.insert(node, Arc::downgrade(&route));
-        route
-    }
-}
-
-impl Drop for Whereabouts {
-    fn drop(&mut self) {
-        let (node, mut routes) = (self.id.actor_id().node(), lock(&self.table.0));
-        // There may be a new one.
-        if routes.get(&node).is_some_and(|route| route.strong_count() == 0) {
-            routes.remove(&node);
-        }
-    }
 }
 
 /// The entities that a peer has introduced most recently. Keeps them known until their references have been read.

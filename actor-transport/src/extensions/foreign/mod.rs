@@ -2,15 +2,11 @@
 
 pub(crate) mod table;
 
-use std::{
-    any::TypeId,
-    future::{pending, poll_fn},
-    sync::Arc,
-};
+use std::{any::TypeId, future::poll_fn, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorRef, AnyLocal, AnyRef, BoxFuture, CallError, CallSide, CancelToken, DeadLetter, ErrorType, Hold,
-    MethodList, Outcome, SystemError, Terminated,
+    ActorId, ActorRef, AnyLocal, AnyRef, CallSide, CancelToken, DeadLetter, ErrorType, Hold, MethodList, RemoteCall,
+    SystemError,
 };
 use actor_wire::now;
 
@@ -20,10 +16,11 @@ use crate::{
         Inner, Node,
         calls::{
             encoded::Encoded,
-            send::{RoutedCall, RoutedReply},
+            here::await_result,
+            request::Request,
+            send::{Reply, Replying},
         },
-        extension::{BeginService, Extension, Route, Service},
-        runtimes::before,
+        extension::{BeginCall, Extension, ExtensionMethod, FoundMethod, Route},
     },
     protocol::RemoteMethod,
 };
@@ -35,105 +32,80 @@ impl Node {
     /// reference.
     pub fn foreign<A: MethodList<System = Self> + ?Sized>(&self, service: Arc<dyn Foreign>) -> ActorRef<A> {
         let any = |node: &Self, id| AnyRef::new(ActorRef::<A>::remote(node, id));
-        let actor = ForeignActors::of(&self.inner).add(&self.inner, service, TypeId::of::<A>(), any);
+        let (inner, protocol) = (self.inner.clone(), TypeId::of::<A>());
+        let id = ActorId::new(inner.id, inner.actors.mint());
+        let _actor =
+            ForeignActors::of(&self.inner).0.get_or_add(id, || ForeignActor { id, inner, service, protocol, any });
         // The reference holds the actor from now on.
-        ActorRef::remote(self, actor.id)
+        ActorRef::remote(self, id)
     }
 }
 
 impl Extension for ForeignActors {
-    fn into_route(self: Arc<Self>) -> Option<Arc<dyn Route>> {
-        Some(self)
-    }
-
-    fn service(
-        &self,
-        inner: &Arc<Inner>,
-        instance: u64,
-        method: &RemoteMethod,
-    ) -> Option<Result<Service, SystemError>> {
-        let actor = self.get(&ActorId::new(inner.id, instance))?.any();
+    fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
+        let foreign = self.0.get(&ActorId::new(inner.id, instance))?;
+        let actor = (foreign.any)(&Node::without_guard(inner.clone()), foreign.id);
         let Some((info, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash) else {
             return Some(Err(SystemError::UnknownMethod { method: method.name.clone() }));
         };
-        let begin: BeginService = Box::new(move |link, mut decoder, written, mut reply, incoming| {
+        let begin: BeginCall = Box::new(move |link, decoder, mut reply, incoming| {
             reply.found(info);
-            decoder.set_written(written);
             let (running, token) = (actor.call(info, decoder, reply.into(), incoming), CancelToken::new());
             let cancel = token.clone();
             link.inner.runtimes.run(Box::pin(async move { cancel.unless_cancelled(running).await }));
             Some(token)
         });
-        Some(Ok(Service { info, types, begin }))
+        Some(Ok(ExtensionMethod { info, types, begin }))
     }
 }
 
 impl Route for ForeignActors {
     fn claims(&self, id: &ActorId) -> bool {
-        self.get(id).is_some()
+        self.0.get(id).is_some()
     }
 
     fn resolve(&self, id: &ActorId, protocol: TypeId, type_name: &str) -> Result<Option<AnyLocal<Node>>, SystemError> {
-        self.find(id)?.check_type(protocol, type_name).map(|()| None)
+        if self.find(id)?.protocol != protocol {
+            return Err(SystemError::WrongType { actor: id.to_string().into(), expected: type_name.into() });
+        }
+        Ok(None)
     }
 
-    fn keep(&self, id: &ActorId) -> Option<Hold> {
-        Some(self.get(id)?)
-    }
-
-    fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
-        Some(Arc::new((inner.hold(id), self.get(id))))
-    }
-
-    fn call(&self, _: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<RoutedReply, SystemError>> {
-        let (actor, method) = (self.find(&call.target), call.method);
-        Box::pin(async move {
-            let (actor, begun) = (actor?, now());
-            let result = run(&actor, call).await;
-            let (statistics, elapsed) = (&actor.inner.statistics, now().saturating_duration_since(begun));
-            statistics.count_and_time(method, CallSide::Caller, elapsed);
-            let result = result.inspect_err(|error| {
-                statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed)
-            })?;
-            Ok(RoutedReply::OfThisNode { result, elapsed })
-        })
+    fn hold(&self, _: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
+        Some(self.0.get(id)?)
     }
 
     /// A message that fails is a dead letter.
-    fn cast(&self, inner: &Arc<Inner>, call: RoutedCall) -> BoxFuture<'static, Result<(), SystemError>> {
-        let sent = self.find(&call.target).map(|actor| {
-            inner.runtimes.run(Box::pin(async move {
-                let method = call.method;
-                if let Err(error) = run(&actor, call).await {
-                    actor.inner.dead_letter(&DeadLetter::new(actor.id.to_string(), method.name(), error));
-                }
-            }));
-        });
-        Box::pin(std::future::ready(sent))
-    }
-
-    /// Nothing tells when such a service ends, and the next call may find it again.
-    fn watch(&self, inner: &Arc<Inner>, _: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        let inner = inner.clone();
-        Some(Box::pin(async move { inner.unless_closed(pending()).await.unwrap_or(Terminated::Stopped) }))
+    fn send(&self, _: &Arc<Inner>, request: Request) -> Replying {
+        let (actor, method) = (self.find(&request.target), request.method);
+        Box::pin(async move {
+            let (actor, begun) = (actor?, now());
+            if request.is_one_way {
+                actor.inner.clone().runtimes.run(Box::pin(async move {
+                    if let Err(error) = run(&actor, request).await {
+                        actor.inner.dead_letter(&DeadLetter::new(actor.id.to_string(), method.name(), error));
+                    }
+                }));
+                return Ok(Reply::None);
+            }
+            let reply = run(&actor, request).await;
+            let (statistics, elapsed) = (&actor.inner.statistics, now().saturating_duration_since(begun));
+            statistics.count_and_time(method, CallSide::Caller, elapsed);
+            reply.inspect_err(|error| statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed))
+        })
     }
 }
 
-/// Runs a call until its deadline. Returns the service's value or its own error.
-async fn run(actor: &ForeignActor, call: RoutedCall) -> Result<Result<Encoded, Encoded>, SystemError> {
-    let (RoutedCall { method, arguments, options, .. }, runtimes) = (call, &actor.inner.runtimes);
+/// Runs a call until its deadline.
+async fn run(actor: &ForeignActor, request: Request) -> Result<Reply<'static>, SystemError> {
+    let Request { method, types, header, arguments, .. } = request;
     arguments.check(method.name())?;
-    let arguments = Encoded::departing(arguments.body, arguments.references);
-    let (passed, expired) = (options.deadline_passed(Outcome::Unknown), runtimes.sleep_until(options.deadline));
-    let mut running = actor.service.call(ForeignCall { method, arguments, options });
+    let (times, arguments) = (header.times(), Encoded::departing(arguments.body, arguments.references));
+    let mut running = actor.service.call(ForeignCall { method, arguments, options: RemoteCall::of(header, types) });
     let running = poll_fn(|cx| {
         // The caller may run outside of the node's runtime.
-        let _runtime = runtimes.actors.enter();
+        let _runtime = actor.inner.runtimes.actors.enter();
         running.as_mut().poll(cx)
     });
-    match before(expired, running).await.ok_or(passed)? {
-        Ok(value) => Ok(Ok(value)),
-        Err(CallError::Actor(error)) => Ok(Err(error)),
-        Err(CallError::System(error)) => Err(error),
-    }
+    await_result(&actor.inner, &times, running).await
 }

@@ -8,9 +8,9 @@ use std::{any::Any, time::Duration};
 use actor_core::{
     __json::{AnyError, JsonForms, Piece},
     ActorId, AnyRef, BoxFuture, CallError, CallSide, CodecError, DecodeContext, IncomingCall, MethodInfo, Outcome,
-    Refusal, SystemError,
+    SystemError,
 };
-use actor_wire::now;
+use actor_wire::{compat::Refusal, now};
 use bytes::Bytes;
 
 use crate::{
@@ -21,7 +21,8 @@ use crate::{
             encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
             encoded_reply::{EncodedReply, EncodedResult},
             error_policy::opaque_text_of,
-            send::{RoutedCall, RoutedReply},
+            request::Request,
+            send::Reply,
         },
         streams::{
             remote::{Reading, list_length},
@@ -39,12 +40,14 @@ pub(super) fn takes_json(
     arguments: &Encoded,
     call: &IncomingCall,
 ) -> bool {
-    let is_here =
-        || inner.extensions.route(target).map_or(target.node() == inner.id, |route| route.is_here(inner, target));
+    #[cfg(feature = "entities")]
+    if crate::extensions::entities::route::runs_here(inner, target) {
+        return false;
+    }
     // Only a typed call resumes the stream of a log.
     let may_follow = || method.parameters().iter().any(|parameter| parameter.ty.contains("Cursor"));
     // The result of a call that may be repeated is stored, and may be asked for again in another form.
-    call.repeat.is_none() && arguments.streams.is_empty() && !is_here() && !may_follow()
+    call.repeat.is_none() && arguments.streams.is_empty() && target.node() != inner.id && !may_follow()
 }
 
 /// Calls an actor of another node, and passes the result to `handler`.
@@ -61,7 +64,7 @@ pub(super) async fn call_in_json(
         Err(error) => handler.on_failure(error),
         Ok(None) => {
             call.timeout = call.timeout.saturating_sub(now().saturating_duration_since(begun));
-            let decoder = NodeDecoder::new(body, inner.decode_context().with_json(Some(forms)));
+            let decoder = NodeDecoder::new(body, Vec::new(), inner.decode_context().with_json(Some(forms)));
             actor.call(method, decoder, NodeHandler::Encoded(handler), call).await;
         }
     }
@@ -78,24 +81,24 @@ fn pass_on(
     let Some((_, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash()) else {
         return Box::pin(std::future::ready(Ok(None)));
     };
-    let mut arguments = NodeEncoder { is_json: true, ..NodeEncoder::default() };
+    let mut arguments = NodeEncoder::default();
     arguments.body.put_bytes(body);
     let (actor, judge) = (actor.clone(), handler.judge.as_deref().cloned());
-    let sending = call.pass_on(&node.clone(), (&target, method, types), |mut options| {
-        options.credential = actor.credential().cloned();
+    let sending = call.pass_on(&node.clone(), &target, method, |mut header| {
+        header.with_rare(|rare| (rare.credential, rare.is_json) = (actor.credential().cloned(), true));
         Box::pin(async move {
-            let (deadline, is_plain) = (options.deadline, node.is_plain_and_remote(&target));
-            let call = RoutedCall { target, method, arguments, options };
-            let replied = if is_plain { node.call_encoded(call).await } else { node.call_by_route(call).await };
-            match replied {
-                Ok(RoutedReply::OfPeer { link, reply, elapsed, .. }) => {
-                    let result = match reply {
+            let (deadline, is_plain) = (header.end(), node.inner.extensions.route(&target).is_none());
+            let types = Some(types);
+            match node.send(Request { target, method, types, header, arguments, is_one_way: false, is_new: true }).await
+            {
+                Ok(Reply::OfPeer { link, body, elapsed, .. }) => {
+                    let result = match body {
                         ReplyBody::Value(body) => read_value(&link, body).map(Ok),
                         ReplyBody::Thrown(body) => read_error(&link, &actor, method, body, judge, elapsed).map(Err),
                     };
                     result.map(Some).ok_or_else(|| not_json(method))
                 }
-                Ok(RoutedReply::OfThisNode { .. }) => Err(not_json(method)),
+                Ok(_) => Err(not_json(method)),
                 Err(error) if is_worth_types(&error, !is_plain && now() < deadline) => Ok(None),
                 Err(error) => Err(error),
             }

@@ -1,5 +1,4 @@
 //! What gateways to other protocols need of a node: calls of actors without their types, and calls in JSON between nodes.
 
-pub(crate) mod json_callee;
 mod json_caller;
 pub(crate) mod named_actor;

@@ -1,17 +1,10 @@
 //! Calls of actors whose type is not known when the program is compiled.
 
-use std::{
-    fmt,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-};
+use std::{fmt, sync::Arc};
 
 use actor_core::{
-    __json::JsonForms, ActorId, AnyLocal, AnyRef, BoxFuture, CallError, CancelToken, IncomingCall, MethodInfo,
-    MethodSchema, MethodTypes, SystemError,
+    __json::JsonForms, ActorId, AnyLocal, AnyRef, IncomingCall, MethodInfo, MethodSchema, MethodTypes, SystemError,
 };
-use tokio::sync::oneshot;
 
 use super::json_caller::{call_in_json, takes_json};
 use crate::{
@@ -20,7 +13,7 @@ use crate::{
         calls::{
             arguments::NodeDecoder,
             encoded::{Encoded, ErrorJudge, WrittenArguments},
-            encoded_reply::{EncodedReply, EncodedResult},
+            here::{EncodedCall, RunningCall},
         },
         system::NodeHandler,
     },
@@ -135,25 +128,24 @@ impl NamedActor {
         json: Option<&'static JsonForms>,
         judge: Option<ErrorJudge>,
     ) -> EncodedCall {
-        let (sender, reply) = oneshot::channel();
-        let mut handler = EncodedReply::new(&self.inner, method);
-        (handler.sender, handler.is_json, handler.judge) = (Some(sender), json.is_some(), judge.map(Box::new));
-        handler.wants_names = self.wants_names;
+        let (mut encoded, mut handler) = EncodedCall::new(&self.inner, method);
+        (handler.is_json, handler.wants_names, handler.judge) = (json.is_some(), self.wants_names, judge.map(Box::new));
         if self.inner.stage() != NodeStage::Running {
             handler.on_failure(SystemError::ShuttingDown);
-            return EncodedCall { reply, running: None };
+            return encoded;
         }
         if let (Way::Reference(actor), Some(forms)) = (&self.way, json)
             && takes_json(&self.inner, (&self.id, method), &arguments, &call)
         {
             let passing = call_in_json(actor.clone(), arguments.body, call, forms, handler);
-            return EncodedCall { reply, running: Some(RunningCall::Elsewhere(Box::pin(passing))) };
+            encoded.running = Some(RunningCall::Elsewhere(Box::pin(passing)));
+            return encoded;
         }
-        let mut decoder = NodeDecoder::new(arguments.body, self.inner.decode_context().with_json(json));
-        decoder.set_streams(arguments.streams);
+        let mut decoder =
+            NodeDecoder::new(arguments.body, arguments.streams, self.inner.decode_context().with_json(json));
         decoder.set_written(written);
         let handler = NodeHandler::Encoded(handler);
-        let running = match &self.way {
+        encoded.running = match &self.way {
             Way::Local(actor) => {
                 // As for a local call, the caller's own task runs short methods.
                 call.inline = true;
@@ -162,54 +154,12 @@ impl NamedActor {
             }
             Way::Reference(actor) => Some(RunningCall::Elsewhere(actor.call(method, decoder, handler, call))),
         };
-        EncodedCall { reply, running }
+        encoded
     }
 }
 
 impl fmt::Debug for NamedActor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("NamedActor").field(&self.id).finish()
-    }
-}
-
-/// A call with an encoded result. If it is dropped early, the call is cancelled.
-pub struct EncodedCall {
-    reply: oneshot::Receiver<EncodedResult>,
-    running: Option<RunningCall>,
-}
-
-enum RunningCall {
-    Here(CancelToken),
-    /// Passes the call on, and has to be polled.
-    Elsewhere(BoxFuture<'static, ()>),
-}
-
-impl fmt::Debug for EncodedCall {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("EncodedCall")
-    }
-}
-
-impl Future for EncodedCall {
-    type Output = EncodedResult;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<EncodedResult> {
-        if let Some(RunningCall::Elsewhere(running)) = &mut self.running
-            && running.as_mut().poll(cx).is_ready()
-        {
-            self.running = None;
-        }
-        Pin::new(&mut self.reply).poll(cx).map(|reply| {
-            self.running = None;
-            reply.unwrap_or(Err(CallError::System(SystemError::Cancelled)))
-        })
-    }
-}
-
-impl Drop for EncodedCall {
-    fn drop(&mut self) {
-        if let Some(RunningCall::Here(running)) = &self.running {
-            running.cancel();
-        }
     }
 }

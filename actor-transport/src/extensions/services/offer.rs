@@ -1,20 +1,18 @@
 //! Tells the clients of a service where to call it.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use actor_core::later;
 use actor_wire::{lock, now};
 
-use super::{Services, holder::TRUST_TIME};
+use super::Services;
 use crate::node::{
     Link,
     actors::lookup::{LOOK_UP, registered},
     calls::operation::{Needs, Operation, Permission, Responder},
     extension::Extension,
+    forwarder::PROMISE_TIME,
 };
-
-/// How long a message may be in the network.
-const TRAVEL_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// A name, the hashes of methods of which its actor has to have one, and `true` if the client sends one-way messages.
 type SoughtService = (String, Vec<u64>, bool);
@@ -27,7 +25,7 @@ pub(super) fn serve(link: &Arc<Link>, (name, methods, sends_messages): SoughtSer
     let inner = &link.inner;
     let number = registered(inner, &name, &methods).map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
     if sends_messages && number.is_ok() {
-        *lock(&Services::of(inner).promised_until) = Some(later(now(), TRUST_TIME + TRAVEL_TIME_MAX));
+        *lock(&Services::of(inner).promised_until) = Some(later(now(), PROMISE_TIME));
     }
     reply.send(number);
 }

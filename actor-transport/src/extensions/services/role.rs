@@ -2,16 +2,16 @@
 
 use std::{
     hash::Hasher,
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    sync::{Arc, Mutex},
 };
 
 use actor_core::{ActorId, MethodInfo, NodeId, SystemError};
 use actor_wire::lock;
 
-use super::{Services, queue::Queue};
+use super::{Services, search::Holder};
 use crate::{
     Address,
-    node::{Inner, extension::Extension},
+    node::{Inner, extension::Extension, forwarder::Forwarder},
 };
 
 /// The instance number in the ids of services. Actors are counted from one, and do not get that far.
@@ -27,7 +27,9 @@ pub(super) struct Role {
     pub(super) name: String,
     /// `None` if the references have several types, or have come in messages.
     expected: Mutex<Option<ExpectedType>>,
-    queue: Mutex<Queue>,
+    /// Where the name was found last.
+    pub(super) holder: Mutex<Option<Holder>>,
+    pub(super) forwarder: Forwarder,
 }
 
 /// The type of the references to a service.
@@ -67,12 +69,14 @@ impl Role {
 
     fn shared(inner: &Arc<Inner>, addresses: Vec<Address>, name: &str, expected: Option<ExpectedType>) -> Arc<Self> {
         let id = id_of(&describe(&addresses, name));
-        let mut roles = lock(&Services::of(inner).roles);
-        roles.get(&id).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let (expected, queue) = (Mutex::new(expected), Mutex::default());
-            let role = Arc::new(Self { id, inner: inner.clone(), addresses, name: name.into(), expected, queue });
-            roles.insert(id, Arc::downgrade(&role));
-            role
+        Services::of(inner).roles.get_or_add(id, || Self {
+            id,
+            inner: inner.clone(),
+            addresses,
+            name: name.into(),
+            expected: Mutex::new(expected),
+            holder: Mutex::default(),
+            forwarder: Forwarder::new(id, false),
         })
     }
 
@@ -88,19 +92,11 @@ impl Role {
     pub(super) fn expected(&self) -> Option<ExpectedType> {
         *lock(&self.expected)
     }
-
-    pub(super) fn queue(&self) -> MutexGuard<'_, Queue> {
-        lock(&self.queue)
-    }
 }
 
 impl Drop for Role {
     fn drop(&mut self) {
-        let mut roles = lock(&Services::of(&self.inner).roles);
-        // A reference that was made in the meantime has an entry of its own, which stays.
-        if roles.get(&self.id).is_some_and(|role| role.strong_count() == 0) {
-            roles.remove(&self.id);
-        }
+        Services::of(&self.inner).roles.forget(&self.id);
     }
 }
 
@@ -134,6 +130,6 @@ mod tests {
             assert!(Role::described(&node.inner, &id, other).is_none(), "{other:?}");
         }
         drop(role);
-        assert!(lock(&Services::of(&node.inner).roles).is_empty());
+        assert!(Services::of(&node.inner).roles.is_empty());
     }
 }

@@ -1,119 +1,116 @@
-//! Looks for the actor that has a service's name. One task does so for each service, while requests wait.
+//! Looks for the actor that has a service's name.
 
 use std::{
+    collections::BTreeMap,
     pin::pin,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, Outcome, Pauses, SystemError};
-use actor_wire::now;
+use actor_core::{ActorId, BoxFuture, Header, Outcome, Pauses, SystemError};
+use actor_wire::{compat::is_unknown_operation, lock, now};
 use tokio::{sync::watch, time::sleep};
 
-use super::{
-    holder::{Holder, Promise},
-    offer::LOOK_UP_SERVICE,
-    queue::{collect_refusals, fail_waiting, send_waiting},
-    role::Role,
-    usual_time,
-};
+use super::{offer::LOOK_UP_SERVICE, role::Role};
 use crate::{
     node::{
-        Link, Node,
+        Inner, Link, Node,
         actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type, registered},
+        forwarder::{Destination, Forwarder, Locator, TRUST_TIME},
         runtimes::before,
     },
     transport::sockets::{HEAD_START, first_success},
 };
 
-/// The task of a service. If it is dropped before its end, the waiting requests fail.
-pub(super) struct Search {
-    role: Arc<Role>,
-    is_over: bool,
+/// The actor that has the name, and where it was found.
+#[derive(Clone)]
+pub(super) struct Holder {
+    to: Destination,
+    /// `None` for an actor of this node.
+    link: Option<Arc<Link>>,
+    /// The position of the address among those of the service.
+    address: usize,
+    asked_at: Instant,
+    promise: Promise,
+}
+
+/// What a server has promised with its answer.
+#[derive(Clone, Copy)]
+enum Promise {
+    /// Nothing, because it is of version 0.1.2 or earlier. The actor may lose the name unnoticed.
+    Nothing,
+    /// The id stands for whichever actor has the name.
+    Name,
+    /// In addition, the server accepts requests for [`TRUST_TIME`], even if it shuts down.
+    NameAndTime,
 }
 
 /// Set for a link to a node of version 0.1.2 or earlier.
 #[derive(Default)]
 struct KnowsNoServices(AtomicBool);
 
-impl Search {
-    /// Starts the task, unless it runs. The caller must not hold the lock of a request.
-    pub(super) fn start(role: &Arc<Role>) {
-        if !std::mem::replace(&mut role.queue().is_searching, true) {
-            let search = Self { role: role.clone(), is_over: false };
-            role.inner.clone().run_until_closed(|_| search.run());
-        }
+/// Why the name was not found, by the positions of the addresses.
+type Causes = Mutex<BTreeMap<usize, SystemError>>;
+
+impl Locator for Role {
+    fn forwarder(&self) -> &Forwarder {
+        &self.forwarder
     }
 
-    async fn run(mut self) {
-        while !self.is_over {
-            let (former, is_open) = {
-                let queue = self.role.queue();
-                (queue.holder.clone(), queue.is_open)
-            };
-            match former {
-                Some(holder) if is_open => self.confirm(&holder).await,
-                former => match self.find(former).await {
-                    Ok(Some(holder)) => send_waiting(&self.role, holder),
-                    Ok(None) => {}
-                    Err(error) => fail_waiting(&self.role, &error),
-                },
-            }
-            let mut queue = self.role.queue();
-            queue.is_searching = queue.has_waiting();
-            self.is_over = !queue.is_searching;
-        }
+    fn name(&self) -> String {
+        format!("service `{}`", self.name)
     }
 
-    /// Asks the holder's node again, while requests go on.
-    async fn confirm(&self, holder: &Holder) {
-        let found = self.ask(holder.link.as_ref(), holder.address).await;
-        let mut queue = self.role.queue();
-        match found {
-            Ok(found) if found.actor == holder.actor => queue.holder = Some(Arc::new(found)),
-            _ => queue.is_open = false,
-        }
+    fn known(&self, inner: &Arc<Inner>, is_repeatable: bool) -> Option<(Destination, Duration)> {
+        let holder = lock(&self.holder);
+        let Holder { to, link, asked_at, promise, .. } = holder.as_ref()?;
+        let time_left = match (link, promise) {
+            (None, _) if inner.kept.id(&self.name) != Some(to.actor) => return None,
+            (None, _) => Duration::MAX,
+            (Some(link), _) if link.is_closed() => return None,
+            (_, Promise::Name | Promise::NameAndTime) if is_repeatable => Duration::MAX,
+            (_, Promise::Name) => return None,
+            _ => TRUST_TIME.saturating_sub(now().saturating_duration_since(*asked_at)),
+        };
+        Some((to.clone(), time_left))
     }
 
-    /// Returns `None` if no request waits any more.
-    async fn find(&self, former: Option<Arc<Holder>>) -> Result<Option<Holder>, SystemError> {
-        let Some(former) = former else { return self.try_addresses(0).await };
-        let misses = self.role.queue().misses;
-        if misses <= 1
-            && let Ok(found) = self.ask(former.link.as_ref(), former.address).await
-        {
-            if found.actor != former.actor || self.role.queue().has_refused {
-                self.await_refusals(&former).await;
-            }
-            return Ok(Some(found));
-        }
-        self.await_refusals(&former).await;
-        if misses > 1 {
-            let mut pauses = Pauses::OF_CALLS;
-            sleep((1..misses.min(16)).fold(Duration::ZERO, |_, _| pauses.take())).await;
-        }
-        // A load balancer or a host name may lead to another server by now.
-        self.role.addresses.get(former.address).inspect(|address| self.role.inner.connector.known_at.forget(address));
-        self.try_addresses(former.address + 1).await
+    fn locate<'a>(&'a self, _: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>> {
+        Box::pin(async {
+            let Some(found) = self.find().await? else { return Ok(None) };
+            let _former = lock(&self.holder).replace(found.clone());
+            Ok(Some(found.to))
+        })
     }
 
-    /// Waits until the former holder has refused the requests that it will refuse, so that later ones do not overtake them.
-    async fn await_refusals(&self, former: &Holder) {
-        let inner = &self.role.inner;
-        if collect_refusals(&self.role)
-            && former.link.is_some()
-            && let Ok(link) = inner.link_by_id(former.actor.node())
-        {
+    fn await_refusals<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let Some(link) = inner.peers.attached(former.node()) else { return };
             // Any answer follows those refusals. No actor has to have the empty name.
-            let (behind, nothing) = (Some(former.actor.instance()), Sought(String::new(), None));
-            if let Ok(id) = LOOK_UP.ask_behind(&link, behind, &nothing, &usual_time(inner)).await {
+            let (nothing, header) = (Sought(String::new(), None), Header::new(inner.settings.call_timeout));
+            if let Ok(id) = LOOK_UP.ask_behind(&link, Some(former.instance()), &nothing, &header).await {
                 drop(inner.hold_from(link.peer(), &id));
             }
-            collect_refusals(&self.role);
+        })
+    }
+}
+
+impl Role {
+    /// Asks the former holder's node, and then all addresses. Returns `None` if no request waits any more.
+    async fn find(&self) -> Result<Option<Holder>, SystemError> {
+        let Some(former) = lock(&self.holder).clone() else { return self.try_addresses(0).await };
+        if self.forwarder.queue().misses <= 1
+            && let Ok(found) = self.ask(former.link.as_ref(), former.address).await
+        {
+            return Ok(Some(found));
         }
+        self.forwarder.queue().is_lost = true;
+        // A load balancer or a host name may lead to another server by now.
+        self.addresses.get(former.address).inspect(|address| self.inner.connector.known_at.forget(address));
+        self.try_addresses(former.address + 1).await
     }
 
     /// Tries all addresses until one has the service. Each begins when the one before it has failed, or is slow.
@@ -121,12 +118,19 @@ impl Search {
     /// # Errors
     /// Fails if all of them have failed in ways that do not pass.
     async fn try_addresses(&self, first: usize) -> Result<Option<Holder>, SystemError> {
-        let (count, failed) = (self.role.addresses.len(), &watch::Sender::new(0_u32));
+        let (count, failed) = (self.addresses.len(), &watch::Sender::new(0_u32));
+        let causes = &Causes::default();
         let attempts = (0_u32..).zip(first..first + count).map(|(turn, position)| async move {
             let mut failures = failed.subscribe();
             before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() })
                 .await;
-            self.try_address(position % count, || failed.send_modify(|count| *count = (*count).max(turn + 1))).await
+            let missed = |error| {
+                failed.send_modify(|count| *count = (*count).max(turn + 1));
+                let mut causes = lock(causes);
+                causes.insert(position % count, error);
+                self.forwarder.queue().cause = main_cause(&causes);
+            };
+            self.try_address(position % count, missed).await
         });
         let attempts = attempts.collect();
         first_success(attempts, Duration::ZERO)
@@ -134,10 +138,10 @@ impl Search {
             .map_err(|mut errors| errors.pop().unwrap_or(SystemError::Cancelled))
     }
 
-    async fn try_address(&self, position: usize, failed: impl Fn()) -> Result<Option<Holder>, SystemError> {
-        let (inner, mut pauses) = (&self.role.inner, Pauses::OF_CALLS);
-        let Some(address) = self.role.addresses.get(position) else { return Ok(None) };
-        while self.role.queue().has_waiting() {
+    async fn try_address(&self, position: usize, missed: impl Fn(SystemError)) -> Result<Option<Holder>, SystemError> {
+        let (inner, mut pauses) = (&self.inner, Pauses::OF_CALLS);
+        let Some(address) = self.addresses.get(position) else { return Ok(None) };
+        while self.forwarder.queue().has_waiting() {
             let link = if inner.is_at(address) { Ok(None) } else { inner.link_at(address).await.map(Some) };
             let found = match link {
                 Ok(link) => self.ask(link.as_ref(), position).await,
@@ -152,9 +156,8 @@ impl Search {
                 }
                 Err(error) => error,
             };
-            failed();
+            missed(error.clone());
             inner.connector.known_at.forget(address);
-            self.role.queue().causes.insert(position, error.clone());
             if !may_pass(&error) {
                 return Err(error);
             }
@@ -165,7 +168,7 @@ impl Search {
 
     /// Looks the name up at the other end of a link, or else on this node.
     async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
-        let (Role { inner, name, .. }, expected, asked_at) = (&*self.role, self.role.expected(), now());
+        let (Role { inner, name, .. }, expected, asked_at) = (self, self.expected(), now());
         let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
         let node = Node::without_guard(inner.clone());
         let found = match link {
@@ -177,16 +180,16 @@ impl Search {
         };
         let (actor, promise) =
             found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
-        Ok(Holder { actor, node, link: link.cloned(), address, asked_at, promise })
+        Ok(Holder { to: Destination { actor, node }, link: link.cloned(), address, asked_at, promise })
     }
 
     async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
-        let (name, is_former) = (&self.role.name, link.state::<KnowsNoServices>());
+        let (name, is_former) = (&self.name, link.state::<KnowsNoServices>());
         if !is_former.0.load(Ordering::Relaxed) {
-            let sends_messages = self.role.queue().sends_messages;
+            let sends_messages = self.forwarder.queue().sends_messages;
             let promise = if sends_messages { Promise::NameAndTime } else { Promise::Name };
             match LOOK_UP_SERVICE.ask(link, &(name.clone(), methods.clone(), sends_messages)).await {
-                Err(SystemError::UnknownConstructor { .. } | SystemError::UnknownMethod { .. }) => {
+                Err(error) if is_unknown_operation(&error) || matches!(error, SystemError::UnknownMethod { .. }) => {
                     is_former.0.store(true, Ordering::Relaxed);
                 }
                 found => return found.map(|number| (ActorId::new(link.peer(), number), promise)),
@@ -199,13 +202,15 @@ impl Search {
     }
 }
 
-impl Drop for Search {
-    fn drop(&mut self) {
-        if !self.is_over {
-            self.role.queue().is_searching = false;
-            fail_waiting(&self.role, &SystemError::ShuttingDown);
-        }
+/// Returns the answer of a server, or else why none could be reached.
+fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
+    let (mut addresses, mut reason) = (Vec::new(), None);
+    for cause in causes.values() {
+        let SystemError::Connect { address, why } = cause else { return Some(cause.clone()) };
+        addresses.push(&**address);
+        reason = Some(why);
     }
+    Some(SystemError::Connect { why: reason?.clone(), address: addresses.join(", ").into() })
 }
 
 /// Returns `true` if a later look-up at the same address may succeed.

@@ -15,11 +15,10 @@ use crate::{
         Inner, Link, Node,
         calls::{
             arguments::NodeDecoder,
-            encoded::WrittenArguments,
             operation::{NODE_INSTANCE, Permission},
             reply::NodeReply,
         },
-        extension::{Extension, Service},
+        extension::{Extension, ExtensionMethod, FoundMethod},
         link::takeover,
     },
     protocol::{CloseReason, RemoteMethod},
@@ -46,20 +45,13 @@ pub(crate) struct Spawning {
 }
 
 impl Extension for Spawning {
-    fn service(
-        &self,
-        inner: &Arc<Inner>,
-        instance: u64,
-        method: &RemoteMethod,
-    ) -> Option<Result<Service, SystemError>> {
+    fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
         let constructors =
             (instance == NODE_INSTANCE).then(|| self.constructors.get_or_init(Constructors::of_this_binary))?;
-        Some(constructors.find(inner.id, method).map(|constructor| Service {
+        Some(constructors.find(inner.id, method).map(|constructor| ExtensionMethod {
             info: constructor.entry.info(),
             types: constructor.entry.types(),
-            begin: Box::new(move |link, decoder, written, reply, call| {
-                construct(link, &constructor, written, decoder, reply, call)
-            }),
+            begin: Box::new(move |link, decoder, reply, call| construct(link, &constructor, decoder, reply, call)),
         }))
     }
 
@@ -77,7 +69,6 @@ impl Extension for Spawning {
 fn construct(
     link: &Arc<Link>,
     Constructor { entry, pace }: &Constructor,
-    written: Option<WrittenArguments>,
     mut decoder: NodeDecoder,
     reply: NodeReply,
     call: IncomingCall,
@@ -91,7 +82,6 @@ fn construct(
             return None;
         }
     };
-    decoder.set_written(written);
     let system = Node::without_guard(link.inner.clone());
     let link_of_caller = link.clone();
     let keep = move |actor, id: &_| admission.keep(&link_of_caller, actor, id);

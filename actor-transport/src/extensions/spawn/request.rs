@@ -1,12 +1,5 @@
 //! Spawns actors on other nodes.
 
-use std::{
-    future::poll_fn,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, ready},
-};
-
 use actor_core::{
     ActorId, ActorRef, ActorSystem, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard, RemoteCall,
     Spawn, SpawnSystem, SystemError,
@@ -16,11 +9,13 @@ use super::construct::{Reserved, Wanted};
 use crate::{
     extensions::cluster::{Member, Placement},
     node::{
-        Inner, Node, NodeStage,
+        Node, NodeStage,
         calls::{
             arguments::{NodeDecoder, NodeEncoder},
             operation::NODE_INSTANCE,
-            send::{PendingReply, begin, decode, encode_chain, key_of, outgoing},
+            pending::{PendingReply, ToLink},
+            request::Request,
+            send::decode,
         },
     },
     protocol::ReplyBody,
@@ -109,8 +104,7 @@ impl Node {
         };
         unless_closed()?;
         let name = spawn.name().map(|name| Reserved::new(&self.inner, name.into())).transpose()?;
-        let NodeEncoder { body, .. } = recorded(spawn, NodeEncoder::default())?;
-        let decoder = NodeDecoder::new(body.into_bytes(), self.inner.decode_context());
+        let decoder = self.reread(recorded(spawn, NodeEncoder::default())?)?;
         let actor = self.inner.runtimes.with_runtime(spawn.start_here(self, decoder, call)).await?;
         let local = self.inner.local(actor.id())?;
         if let Some(name) = name {
@@ -131,16 +125,14 @@ impl Node {
         let mut encoder = NodeEncoder::default();
         let wanted = Wanted { name: spawn.name().map(Into::into), owner: spawn.owner() };
         encoder.record_argument(&wanted)?;
-        let NodeEncoder { mut body, references, .. } = recorded(spawn, encoder)?;
+        let arguments = recorded(spawn, encoder)?;
+        let mut request = Request::of(ActorId::new(node, NODE_INSTANCE), constructor, arguments, call);
         let link = self.inner.link_by_id(node)?;
-        link.pass(references, &mut body).map_err(|what| SystemError::Overloaded { what })?;
-        let chain = encode_chain(&call, false);
-        let key = key_of(constructor, call.types.map(|types| (types, &*link)));
-        let outgoing = outgoing(NODE_INSTANCE, key, &call, &chain);
+        let pending = PendingReply::begin(ToLink::Found(link.clone()), &mut request, None)?;
+        let (structure, mut starting) = (pending.structure, Starting(Some(pending)));
+        let reply = starting.reply().await?;
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });
-        let reply =
-            Starting { inner: self.inner.clone(), reply: Some(begin(link.clone(), None, &outgoing, body)?) }.await?;
-        let context = link.context_of(&reply, key.structure);
+        let context = link.context_of(&reply, structure);
         match reply {
             ReplyBody::Value(body) => {
                 let id = decode(body, |body| spawn.decode_id(body, &context)).map_err(bad)?;
@@ -173,7 +165,7 @@ impl SpawnSystem for Node {
 
     fn reread(&self, invocation: NodeEncoder) -> Result<NodeDecoder, SystemError> {
         invocation.check("a constructor")?;
-        Ok(NodeDecoder::new(invocation.body.into_bytes(), self.inner.decode_context()))
+        Ok(NodeDecoder::new(invocation.body.into_bytes(), Vec::new(), self.inner.decode_context()))
     }
 
     async fn spawn_on<A: DistributedActor<System = Self>, E: Send + 'static>(
@@ -195,20 +187,13 @@ fn recorded<A: DistributedActor<System = Node>, E: Send + 'static>(
 }
 
 /// Waits for the id of an actor that is started on another node. If it is dropped early, the actor is stopped.
-struct Starting {
-    inner: Arc<Inner>,
-    /// `None` once the reply has arrived.
-    reply: Option<PendingReply<'static>>,
-}
+struct Starting(Option<PendingReply<'static>>);
 
-impl Future for Starting {
-    type Output = Result<ReplyBody, SystemError>;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Some(reply) = &mut self.reply else { return Poll::Ready(Err(SystemError::Cancelled)) };
-        let reply = ready!(reply.poll(cx));
-        self.reply = None;
-        Poll::Ready(reply)
+impl Starting {
+    async fn reply(&mut self) -> Result<ReplyBody, SystemError> {
+        let reply = self.0.as_mut().ok_or(SystemError::Cancelled)?.await;
+        self.0 = None;
+        reply
     }
 }
 
@@ -216,10 +201,10 @@ impl Drop for Starting {
     /// Waits for the reply in a task, and then stops the actor. Cancelling the call instead would leak the actor if it
     /// had just been started. The call's deadline bounds the wait.
     fn drop(&mut self) {
-        let Some(mut reply) = self.reply.take() else { return };
-        let node = Node::without_guard(self.inner.clone());
-        self.inner.runtimes.run(Box::pin(async move {
-            if let Ok(ReplyBody::Value(body)) = poll_fn(|cx| reply.poll(cx)).await
+        let Some(reply) = self.0.take() else { return };
+        let node = Node::without_guard(reply.link.inner.clone());
+        node.inner.clone().runtimes.run(Box::pin(async move {
+            if let Ok(ReplyBody::Value(body)) = reply.await
                 && let Ok(id) = Postcard::read_own::<ActorId>(&body)
             {
                 node.remote_stop(&id);

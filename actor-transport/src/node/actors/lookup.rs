@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, BoxFuture, CodecError, EncodeBuffer, MethodInfo, Postcard, RemoteCall, SystemError};
+use actor_core::{ActorId, BoxFuture, CodecError, EncodeBuffer, Header, MethodInfo, Postcard, SystemError};
 use bytes::Bytes;
 
 use super::held::HeldActor;
@@ -63,7 +63,7 @@ async fn named_at(
     if inner.is_at(address) {
         return here();
     }
-    let call = RemoteCall::new(inner.settings.call_timeout);
+    let call = Header::new(inner.settings.call_timeout);
     let link = match tokio::time::timeout(call.timeout, inner.link_at(address)).await {
         Ok(Ok(link)) => link,
         Ok(Err(_)) if inner.is_at(address) => return here(),

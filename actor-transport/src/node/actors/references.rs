@@ -55,9 +55,9 @@ static RELEASE: Operation<ReferenceCounts, ()> =
 
 impl Inner {
     /// Describes a reference that is being encoded.
-    pub(crate) fn passed(&self, id: &ActorId) -> Passed {
+    pub(crate) fn passed(self: &Arc<Self>, id: &ActorId) -> Passed {
         let keep = match self.extensions.route(id) {
-            Some(route) => route.keep(id).map(KeepAlive::Routed),
+            Some(route) => route.hold(self, id).map(KeepAlive::Routed),
             None if id.node() == self.id => self.actors.get(id.instance()).map(KeepAlive::Local),
             None => self.held.get(id).map(KeepAlive::Held),
         };
@@ -228,16 +228,16 @@ impl Link {
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
     /// streams are open.
     #[inline]
-    pub(crate) fn pass(&self, references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
-        if references.is_empty() { Ok(()) } else { self.pass_some(references, body) }
+    pub(crate) fn pass(&self, references: &mut Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+        if references.is_empty() { Ok(()) } else { self.pass_some(std::mem::take(references), body) }
     }
 
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         send_streams(self, streams, body)?;
         let mut names = EntityNames::default();
-        for extension in self.inner.extensions.iter() {
-            extension.send_references(self, &mut references, &mut names)?;
+        for route in self.inner.extensions.routes() {
+            route.send_references(self, &mut references, &mut names)?;
         }
         names.to_table().inspect(|table| body.put_slice(table.bytes()));
         self.lend(references)

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, BoxFuture, LinkSignal, RemoteCall, SystemError};
-use actor_wire::now_or_never;
+use actor_core::{ActorId, BoxFuture, Header, LinkSignal, SystemError};
+use actor_wire::{compat::is_unknown_operation, now_or_never};
 use tokio::sync::oneshot;
 
 use super::watch::WATCH;
@@ -11,33 +11,70 @@ use crate::node::{
     Inner, Link,
     calls::operation::{Needs, Operation, Permission, Responder},
     extension::Killing,
+    forwarder::forward_signal,
 };
 
 pub(crate) static STOP: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop"), Needs::Own);
 
-pub(crate) static STOP_AFTER_QUEUE: Operation<u64, ()> =
+pub(super) static STOP_AFTER_QUEUE: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop_after_queue"), Needs::Other(&STOP.permission));
 
-pub(crate) static KILL: Operation<u64, ()> =
+pub(super) static KILL: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::kill"), Needs::Other(&STOP.permission));
 
 /// Carries a signal for an actor of the peer, from the actor that it is linked to.
-pub(crate) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
+pub(super) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
     Operation::new(Permission::new("distributed_actor::Node::link"), Needs::Nothing).with_length_max(8192);
+
+/// A request to an actor that is no call, and has no result.
+#[derive(Clone)]
+pub(crate) enum Signal {
+    Stop,
+    StopAfterQueue,
+    /// News from the actor with this id, which is or was linked to the receiver.
+    Link(ActorId, LinkSignal),
+}
+
+/// Sends a signal to an actor, wherever it runs. A signal that cannot be delivered is lost.
+pub(crate) fn signal(inner: &Arc<Inner>, target: &ActorId, sent: Signal) {
+    let instance = target.instance();
+    if let Some(route) = inner.extensions.route(target) {
+        let Some(locator) = route.signals_through(target) else { return };
+        let sending = forward_signal(inner, locator, move |inner, actor| signal(inner, &actor, sent.clone()));
+        begin(inner, Box::pin(async { drop(sending.await) }));
+    } else if target.node() == inner.id {
+        match (inner.local(target), sent) {
+            (Ok(actor), Signal::Stop) => actor.stop(),
+            (Ok(actor), Signal::StopAfterQueue) => actor.stop_after_queue(),
+            (Ok(actor), Signal::Link(from, news)) => actor.link_signal(from, news),
+            (Err(_), _) => {}
+        }
+    } else if let Ok(link) = inner.link_by_id(target.node()) {
+        match sent {
+            Signal::Stop => STOP.tell(&link, &instance),
+            Signal::StopAfterQueue => {
+                let header = Header::new(inner.settings.call_timeout_max);
+                let asking = STOP_AFTER_QUEUE.ask_behind(&link, Some(instance), &instance, &header);
+                inner.runtimes.run(Box::pin(async { drop(asking.await) }));
+            }
+            Signal::Link(from, news) => LINK.tell(&link, &(instance, from, news)),
+        }
+    }
+}
+
+/// Runs a task. Its first poll comes now, so that a request which it makes stays ahead of later ones.
+fn begin(inner: &Inner, mut task: BoxFuture<'static, ()>) {
+    if now_or_never(task.as_mut()).is_none() {
+        inner.runtimes.run(task);
+    }
+}
 
 pub(super) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop();
     }
     reply.send(Ok(()));
-}
-
-/// Asks the peer to stop an actor, once the earlier calls and messages to that actor have been sent.
-pub(crate) fn ask_to_stop_after_queue(link: &Arc<Link>, instance: u64) {
-    let call = RemoteCall::new(link.inner.settings.call_timeout_max);
-    let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &call);
-    link.inner.runtimes.run(Box::pin(async { drop(asking.await) }));
 }
 
 pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
@@ -51,26 +88,23 @@ pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder
 pub(crate) fn kill(inner: &Arc<Inner>, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
     let (tell, told) = oneshot::channel();
     let killing = begin_kill(inner, target);
-    let mut killing: BoxFuture<'static, ()> = Box::pin(async move { drop(tell.send(async { killing?.await }.await)) });
-    // The first poll queues the request of a route, ahead of later calls.
-    if now_or_never(killing.as_mut()).is_none() {
-        inner.runtimes.run(killing);
-    }
+    begin(inner, Box::pin(async move { drop(tell.send(async { killing?.await }.await)) }));
     Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
 }
 
 fn begin_kill(inner: &Arc<Inner>, target: &ActorId) -> Result<Killing, SystemError> {
     if let Some(route) = inner.extensions.route(target) {
-        return route.kill(inner, target).ok_or_else(cannot_kill);
+        let Some(locator) = route.signals_through(target) else {
+            return route.kill(inner, target).ok_or_else(cannot_kill);
+        };
+        let sending = forward_signal(inner, locator, |inner, actor| kill(inner, &actor));
+        return Ok(Box::pin(async { sending.await?.await }));
     } else if target.node() == inner.id {
         return Ok(Box::pin(inner.local(target)?.kill()));
     }
     let asking = KILL.ask(&inner.link_by_id(target.node())?, &target.instance());
     Ok(Box::pin(async {
-        // Earlier releases take an operation that they do not know for a constructor.
-        asking
-            .await
-            .map_err(|error| if let SystemError::UnknownConstructor { .. } = error { cannot_kill() } else { error })
+        asking.await.map_err(|error| if is_unknown_operation(&error) { cannot_kill() } else { error })
     }))
 }
 

@@ -6,13 +6,15 @@ use std::{
     task::{Wake, Waker},
 };
 
-use actor_core::{ActorId, NetworkError, Never, NodeId, SystemError, Terminated};
+use actor_core::{ActorId, BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
+use actor_wire::now_or_never;
 use tokio::sync::oneshot;
 
 use crate::{
     node::{
         Inner, Link, Node,
         calls::operation::{NODE_INSTANCE, Permission},
+        forwarder::forward_signal,
     },
     protocol::Session,
 };
@@ -72,8 +74,17 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
         }
     }
 
-    if let Some(ended) = inner.extensions.route(&target).and_then(|route| route.watch(inner, &target)) {
-        return ended.await;
+    if let Some(route) = inner.extensions.route(&target) {
+        if let Some(locator) = route.signals_through(&target) {
+            return match forward_signal(inner, locator, begin_watch).await {
+                Ok(ended) => ended.await,
+                Err(SystemError::UnknownName { .. }) => Terminated::NoSuchActor,
+                Err(error) => not_reached(target.node(), &error),
+            };
+        } else if target.node() == inner.id {
+            // No actor is behind the id, so only the end of this node can be reported.
+            return inner.unless_closed(pending()).await.unwrap_or(Terminated::Stopped);
+        }
     }
     if target.node() == inner.id {
         return match inner.local(&target) {
@@ -100,6 +111,13 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
         Some(ended) => ended.await.unwrap_or_else(|_| not_reached(target.node(), &SystemError::ShuttingDown)),
         None => Terminated::NoSuchActor,
     }
+}
+
+/// Begins a watch at once, ahead of later requests.
+fn begin_watch(inner: &Arc<Inner>, target: ActorId) -> BoxFuture<'static, Terminated> {
+    let inner = inner.clone();
+    let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&inner, target).await });
+    now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
 }
 
 fn not_reached(node: NodeId, error: &SystemError) -> Terminated {

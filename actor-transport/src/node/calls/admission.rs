@@ -3,8 +3,7 @@
 use std::{any::Any, fmt};
 
 use actor_core::{
-    __macro::MethodParts, CallScope, Credential, IncomingCall, MethodInfo, SystemError, catch_panic,
-    find_instance_method,
+    __macro::MethodParts, CallScope, Credential, Header, MethodInfo, SystemError, catch_panic, find_instance_method,
 };
 
 use crate::node::{
@@ -99,15 +98,15 @@ impl fmt::Debug for Admission<'_> {
 
 /// Checks a call of a method, and gives it the values that the hook attaches.
 #[inline(always)]
-pub(super) fn admit_call(link: &Link, method: &MethodInfo, call: &mut IncomingCall) -> Result<(), SystemError> {
+pub(super) fn admit_call(link: &Link, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     link.may_call(method)?;
     if link.inner.admit.is_some() { attach_values(link, method, call) } else { Ok(()) }
 }
 
 #[inline(never)]
-fn attach_values(link: &Link, method: &MethodInfo, call: &mut IncomingCall) -> Result<(), SystemError> {
-    let credential = call.credential.take();
-    let values = ask(link, method, credential.as_ref().map(Credential::reveal), call.parent.as_ref())?;
+fn attach_values(link: &Link, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
+    let credential = call.rare.as_ref().and_then(|rare| rare.credential.as_ref());
+    let values = ask(link, method, credential.map(Credential::reveal), call.parent.as_ref())?;
     if !values.is_empty() {
         call.parent = call.parent.as_ref().map(|caller| caller.with_peer_values(values));
     }
@@ -116,12 +115,7 @@ fn attach_values(link: &Link, method: &MethodInfo, call: &mut IncomingCall) -> R
 
 /// Checks a call whose actor, method or constructor was not found. A refusal reads as if it had been found.
 #[cold]
-pub(super) fn admit_unknown(
-    link: &Link,
-    name: &str,
-    constructs: bool,
-    call: &mut IncomingCall,
-) -> Result<(), SystemError> {
+pub(super) fn admit_unknown(link: &Link, name: &str, constructs: bool, call: &mut Header) -> Result<(), SystemError> {
     // A hook that allows some methods must see the real one, or its caller would not learn that the actor has moved.
     // An instance of a generic protocol that was never used here is listed only without its generic arguments.
     let listed = match (name.split_once('<'), name.rsplit_once(">::")) {

@@ -22,13 +22,16 @@ pub struct NodeEncoder {
     pub(crate) body: EncodeBuffer,
     /// The references among the arguments.
     pub(crate) references: Vec<Passed>,
-    /// `true` if the arguments are the pieces of JSON, and the result has to be, too.
-    pub(crate) is_json: bool,
     /// Why an argument could not be encoded. The node adds the method's name, which is not known here.
     pub(crate) failed: Option<Box<str>>,
 }
 
 impl NodeEncoder {
+    /// Wraps arguments that refer to nothing.
+    pub(crate) fn of(body: EncodeBuffer) -> Self {
+        Self { body, references: Vec::new(), failed: None }
+    }
+
     /// Checks that all arguments of this method could be encoded.
     #[inline]
     pub(crate) fn check(&self, method: &str) -> Result<(), SystemError> {
@@ -103,14 +106,16 @@ thread_local! {
 }
 
 impl NodeDecoder {
-    pub(crate) fn new(body: Bytes, context: DecodeContext) -> Self {
-        Self { body, source: ArgumentSource::Here(Box::new((context, Vec::new()))), written: None, read: 0, held: 0 }
+    /// Decodes arguments that were encoded on this node, and refer to these streams.
+    pub(crate) fn new(body: Bytes, streams: Vec<EncodedItems>, context: DecodeContext) -> Self {
+        let source = ArgumentSource::Here(Box::new((context, streams.into_iter().map(Some).collect())));
+        Self { body, source, written: None, read: 0, held: 0 }
     }
 
     /// Decodes the arguments of a peer's call. They count towards the peer's share of the node's memory.
     #[inline]
-    pub(crate) fn of_peer(body: Bytes, link: Arc<Link>) -> Self {
-        Self { body, source: ArgumentSource::Peer(link), written: None, read: 0, held: 0 }
+    pub(crate) fn of_peer(body: Bytes, link: Arc<Link>, written: Option<WrittenArguments>) -> Self {
+        Self { body, source: ArgumentSource::Peer(link), written, read: 0, held: 0 }
     }
 
     /// Decodes the pieces of JSON that a peer has passed on.
@@ -119,17 +124,10 @@ impl NodeDecoder {
         Self { body, source: ArgumentSource::Json(Box::new((link, context))), written: None, read: 0, held: 0 }
     }
 
-    /// Sets the streams that the arguments of a local call refer to.
-    pub(crate) fn set_streams(&mut self, streams: Vec<EncodedItems>) {
-        if let ArgumentSource::Here(here) = &mut self.source {
-            here.1 = streams.into_iter().map(Some).collect();
-        }
-    }
-
-    /// Sets how the caller writes the arguments from here on, if it has another version of the method.
+    /// Sets how the caller writes the arguments, if it has another version of the method.
     #[inline]
     pub(crate) fn set_written(&mut self, written: Option<WrittenArguments>) {
-        (self.written, self.read) = (written, 0);
+        self.written = written;
     }
 
     /// Reads a value of the node's own that precedes the arguments.

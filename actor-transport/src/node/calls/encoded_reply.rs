@@ -6,7 +6,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, Outcome, SystemError};
+use actor_core::{ActorId, CallError, CodecError, DeadLetter, EncodeBuffer, MethodInfo, SystemError};
 use actor_wire::now;
 use bytes::Bytes;
 use futures_core::Stream;
@@ -16,7 +16,9 @@ use super::{
     any_value::{Encodable, Thrown},
     encoded::{Encoded, ErrorJudge, ErrorReport},
     error_policy::opaque_text_of,
+    json,
     passing::{ItemBatch, ItemSource, Passed, noting},
+    reply::{NodeReply, unanswered},
 };
 use crate::{
     node::Inner,
@@ -29,33 +31,34 @@ pub(crate) type EncodedResult = Result<Encoded, CallError<Encoded>>;
 pub struct EncodedReply {
     pub(crate) inner: Arc<Inner>,
     pub(crate) method: &'static MethodInfo,
-    pub(crate) sender: Option<oneshot::Sender<EncodedResult>>,
-    /// The actor of a one-way message, which has no sender.
-    pub(crate) message_to: Option<ActorId>,
+    /// `None` once the result was sent.
+    pub(crate) to: Option<ReplyTo>,
     pub(crate) is_json: bool,
     /// Set for a gateway that reads the result by its schema.
     pub(crate) wants_names: Option<bool>,
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(crate) judge: Option<Box<ErrorJudge>>,
-    /// Takes the result in place of `sender`, for a gateway on another node.
-    pub(crate) to_peer: Option<Box<dyn FnOnce(EncodedResult) + Send>>,
+}
+
+/// Where an encoded result goes.
+pub(crate) enum ReplyTo {
+    /// A caller on this node.
+    Caller(oneshot::Sender<EncodedResult>),
+    /// A gateway on another node.
+    Gateway(Box<NodeReply>),
+    /// Nowhere: this is a one-way message to that actor.
+    Nowhere(ActorId),
 }
 
 const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
 
 impl EncodedReply {
-    /// Creates a handler whose result goes nowhere.
-    pub(crate) fn new(inner: &Arc<Inner>, method: &'static MethodInfo) -> Self {
-        Self {
-            inner: inner.clone(),
-            method,
-            sender: None,
-            message_to: None,
-            is_json: false,
-            wants_names: None,
-            judge: None,
-            to_peer: None,
-        }
+    pub(crate) fn new(inner: &Arc<Inner>, method: &'static MethodInfo, to: ReplyTo) -> Self {
+        Self { inner: inner.clone(), method, to: Some(to), is_json: false, wants_names: None, judge: None }
+    }
+
+    pub(crate) fn is_one_way(&self) -> bool {
+        matches!(self.to, Some(ReplyTo::Nowhere(_)))
     }
 
     fn encode(&self, value: &dyn Encodable, is_json: bool) -> Result<Encoded, SystemError> {
@@ -77,12 +80,12 @@ impl EncodedReply {
     /// Encodes the method's own error. Gateways show its JSON in every protocol.
     fn encode_error(&self, Thrown { encodable, error, class }: Thrown<'_>) -> Result<Encoded, SystemError> {
         let mut encoded = self.encode(encodable, self.is_json)?;
-        if self.sender.is_some() {
+        if let Some(ReplyTo::Caller(_)) = self.to {
             let json =
                 if self.is_json { encoded.body.clone() } else { self.encode(encodable, true).unwrap_or_default().body };
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
             encoded.report = Some(Box::new(ErrorReport { json, verdict, class }));
-        } else if self.to_peer.is_some() {
+        } else if let Some(ReplyTo::Gateway(_)) = self.to {
             // The gateway chooses the status by the error itself, which its JSON may not give back.
             let json = std::mem::replace(&mut encoded.body, self.encode(encodable, false).unwrap_or_default().body);
             encoded.report = Some(Box::new(ErrorReport { json, verdict: None, class }));
@@ -91,11 +94,11 @@ impl EncodedReply {
     }
 
     pub(crate) fn send(&mut self, result: EncodedResult) {
-        if let Some(sender) = self.sender.take() {
+        match self.to.take() {
             // The caller may have given up.
-            let _ = sender.send(result);
-        } else if let Some(to_peer) = self.to_peer.take() {
-            to_peer(result);
+            Some(ReplyTo::Caller(caller)) => drop(caller.send(result)),
+            Some(ReplyTo::Gateway(reply)) => json::send(*reply, result),
+            Some(ReplyTo::Nowhere(_)) | None => {}
         }
     }
 
@@ -114,7 +117,7 @@ impl EncodedReply {
     }
 
     pub(crate) fn on_failure(mut self, error: SystemError) {
-        if let Some(actor) = self.message_to {
+        if let Some(ReplyTo::Nowhere(actor)) = self.to {
             return self.inner.dead_letter(&DeadLetter::new(actor.to_string(), self.method.name(), error));
         }
         self.send(Err(CallError::System(self.inner.without_panic_text(error))));
@@ -123,13 +126,8 @@ impl EncodedReply {
 
 impl Drop for EncodedReply {
     fn drop(&mut self) {
-        if self.sender.is_some() || self.to_peer.is_some() {
-            let error = if std::thread::panicking() {
-                SystemError::Panicked { method: self.method.name().into(), message: None }
-            } else {
-                SystemError::ActorStopped { outcome: Outcome::Unknown }
-            };
-            self.send(Err(CallError::System(error)));
+        if self.to.is_some() {
+            self.send(Err(CallError::System(unanswered(self.method.name()))));
         }
     }
 }

@@ -9,14 +9,16 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{__macro::MethodParts, CodecError, EncodeBuffer, MethodInfo, Postcard, RemoteCall, SystemError};
+use actor_core::{__macro::MethodParts, ActorId, CodecError, EncodeBuffer, Header, MethodInfo, Postcard, SystemError};
 use bytes::Bytes;
 use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     admission::{BLANK, admit_request},
+    arguments::NodeEncoder,
+    pending::{PendingCast, PendingReply, ToLink},
     reply::NodeReply,
-    send::{PendingCast, PendingReply, begin, begin_cast, key_of, outgoing},
+    request::Request,
 };
 use crate::{node::Link, protocol::ReplyBody};
 
@@ -107,7 +109,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     }
 
     pub(crate) fn ask_within(&'static self, link: &Arc<Link>, arguments: &A, timeout: Duration) -> Asking<R> {
-        self.ask_behind(link, None, arguments, &RemoteCall::new(timeout))
+        self.ask_behind(link, None, arguments, &Header::new(timeout))
     }
 
     /// Asks a peer once the earlier calls and casts to its actor `behind` have been sent.
@@ -118,24 +120,23 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         link: &Arc<Link>,
         behind: Option<u64>,
         arguments: &A,
-        call: &RemoteCall,
+        header: &Header,
     ) -> Asking<R> {
-        let outgoing = outgoing(NODE_INSTANCE, key_of(&self.permission.info, None), call, &[]);
-        let pending = self.encode(arguments).and_then(|body| begin(link.clone(), behind, &outgoing, body));
+        let request = self.request(link, arguments, header.times());
+        let pending =
+            request.and_then(|mut request| PendingReply::begin(ToLink::Found(link.clone()), &mut request, behind));
         Asking { name: self.name(), pending, result: PhantomData }
     }
 
     /// Sends the request without waiting for an answer.
     pub(crate) fn tell(&'static self, link: &Arc<Link>, arguments: &A) {
-        let call = RemoteCall::new(link.inner.settings.call_timeout);
-        let outgoing = outgoing(NODE_INSTANCE, key_of(&self.permission.info, None), &call, &[]);
+        let request = self.request(link, arguments, Header::new(link.inner.settings.call_timeout));
         // Sent here, so that it keeps its order with earlier messages. A task then waits until it is handed over,
         // because dropping the cast before would cancel it.
-        let Ok(key) = self.encode(arguments).and_then(|body| begin_cast(link, &outgoing, body)) else { return };
-        let waiting = link.clone();
-        link.inner.runtimes.run(Box::pin(async move {
-            let _ = PendingCast::new(&waiting, key).await;
-        }));
+        if let Ok(cast) = request.and_then(|mut request| PendingCast::begin(ToLink::Found(link.clone()), &mut request))
+        {
+            link.inner.runtimes.run(Box::pin(async move { drop(cast.await) }));
+        }
     }
 
     /// Returns what serves this operation. `serve` runs on the reader's task, for requests that are authorized and valid.
@@ -162,11 +163,13 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         A::read(body).map_err(|error| self.bad_arguments(&error))
     }
 
-    fn encode(&self, arguments: &A) -> Result<EncodeBuffer, SystemError> {
-        let mut body = EncodeBuffer::new();
-        let unencodable =
-            |why: CodecError| SystemError::Unencodable { method: self.name().into(), why: why.to_string().into() };
-        arguments.write(&mut body).map(|()| body).map_err(unencodable)
+    fn request(&'static self, link: &Link, arguments: &A, header: Header) -> Result<Request, SystemError> {
+        let (method, mut body) = (&self.permission.info, EncodeBuffer::new());
+        if let Err(why) = arguments.write(&mut body) {
+            return Err(SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() });
+        }
+        let (target, arguments) = (ActorId::new(link.peer(), NODE_INSTANCE), NodeEncoder::of(body));
+        Ok(Request { target, method, types: None, header, arguments, is_one_way: false, is_new: false })
     }
 }
 
@@ -201,7 +204,7 @@ impl<R: Payload> Future for Asking<R> {
     type Output = Result<R, SystemError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let result = match ready!(self.pending.as_mut().map_err(|error| error.clone())?.poll(cx))? {
+        let result = match ready!(Pin::new(self.pending.as_mut().map_err(|error| error.clone())?).poll(cx))? {
             ReplyBody::Value(body) => R::read(&body).map_err(|error| error.to_string()),
             ReplyBody::Thrown(_) => Err("it has no error of its own".into()),
         };

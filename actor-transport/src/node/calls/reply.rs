@@ -77,21 +77,27 @@ impl NodeReply {
         self.failed(error);
     }
 
-    /// Returns a handler that records the result, and what sends it when it is stored.
-    pub(crate) fn recorded(self, id: OnceId) -> (Self, Arc<OnceReply>) {
-        let (link, instance, method) = (self.link.clone(), self.instance, self.method.clone());
+    /// Has the result recorded instead of sent. Returns what sends it when it is stored.
+    #[inline(never)]
+    pub(crate) fn record(&mut self, id: OnceId) -> Arc<OnceReply> {
+        let (link, method) = (self.link.clone(), self.method.clone());
+        // The origin is replaced below.
+        let origin = std::mem::replace(&mut self.origin, Origin::Cast(None));
+        let to_peer = Self { link, origin, method, ..*self };
         let once = OnceReply::new(id, move |result| match result {
-            Ok(result) => self.send_recorded(result),
-            Err(error) => self.fail(error),
+            Ok(result) => to_peer.send_recorded(result),
+            Err(error) => to_peer.fail(error),
         });
-        (Self { link, origin: Origin::Once(once.clone()), instance, method, info: None, answered: false }, once)
+        self.origin = Origin::Once(once.clone());
+        once
     }
 
     fn send_recorded(mut self, result: Bytes) {
         let (is_value, result) = OnceReply::split(result);
-        let mut buffer = EncodeBuffer::new();
-        buffer.put_bytes(result);
-        self.send(!is_value, &mut buffer);
+        self.answer(!is_value, |body| {
+            body.put_bytes(result);
+            Ok(())
+        });
     }
 
     /// Answers with the method's value.
@@ -130,10 +136,10 @@ impl NodeReply {
         thrown: bool,
         body: &mut EncodeBuffer,
         encoded: Result<(), CodecError>,
-        references: Vec<Passed>,
+        mut references: Vec<Passed>,
     ) {
         let encoded = encoded.map_err(|error| format!("it could not be encoded: {error}").into());
-        match encoded.and_then(|()| self.link.pass(references, body)) {
+        match encoded.and_then(|()| self.link.pass(&mut references, body)) {
             Ok(()) => self.send(thrown, body),
             Err(why) => self.failed(SystemError::BadReply { method: self.method.name.clone(), why }),
         }
@@ -242,12 +248,16 @@ impl Drop for NodeReply {
     /// Fails a call that was not answered, because its actor panicked or stopped.
     fn drop(&mut self) {
         if !self.answered {
-            let error = if std::thread::panicking() {
-                SystemError::Panicked { method: self.method.name.clone(), message: None }
-            } else {
-                SystemError::ActorStopped { outcome: Outcome::Unknown }
-            };
-            self.failed(error);
+            self.failed(unanswered(&self.method.name));
         }
+    }
+}
+
+/// Returns the error of a call whose handler is dropped without an answer.
+pub(super) fn unanswered(method: &str) -> SystemError {
+    if std::thread::panicking() {
+        SystemError::Panicked { method: method.into(), message: None }
+    } else {
+        SystemError::ActorStopped { outcome: Outcome::Unknown }
     }
 }

@@ -6,17 +6,19 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, CallScope, CancelToken, ChainContent, Credential, DeadLetter, IncomingCall, MethodInfo,
-    MethodTypes, Postcard, Refusal, SystemError, TraceParent,
+    ActorId, AnyLocal, CancelToken, DeadLetter, Header, IncomingCall, MethodInfo, MethodTypes, SystemError, TraceParent,
 };
-use actor_wire::now;
-use bytes::Bytes;
+use actor_wire::{
+    compat::{Refusal, unknown_operation},
+    now,
+};
 use tokio::task::block_in_place;
 
 use super::{
     admission::{admit_call, admit_unknown},
     arguments::NodeDecoder,
     encoded::WrittenArguments,
+    json,
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
     reply::{NodeReply, Origin},
     serving::{Arrived, LONG_ARGUMENTS, Serving},
@@ -25,10 +27,10 @@ use crate::{
     node::{
         Inner, Link, Node, NodeStage,
         actors::watch::serve_watch,
-        extension::{BeginService, Service},
+        extension::{BeginCall, ExtensionMethod},
         link::{reader_state::ReaderState, takeover},
     },
-    protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod, split_chain},
+    protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
 
 /// A method that keeps a reader's thread for this long is reported.
@@ -139,51 +141,27 @@ impl ReaderTurn<'_> {
         {
             return (operation.serve)(self.link, &body, reply);
         }
-        let mut incoming = IncomingCall::arrived(arrived, remaining);
-        incoming.inline = inline;
-        match ancestry {
-            None => incoming.parent = self.link.caller().cloned(),
-            Some(ancestry) => {
-                let ChainContent { parent, once, is_json } = match chain(&ancestry.chain, self.link, &mut incoming) {
-                    Ok(chain) => chain,
-                    Err(error) => return reply.fail(error),
-                };
-                incoming.parent = parent.or_else(|| self.link.caller().cloned());
-                incoming.trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
-                if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
-                    let (reply, once) = reply.recorded(id);
-                    incoming.once = Some(once);
-                    return self.run(Arrived { instance, body, reply, incoming, is_json, is_admitted: false });
-                }
-                if is_json {
-                    return self.run(Arrived { instance, body, reply, incoming, is_json, is_admitted: false });
-                }
-            }
+        let mut header = Header::begun(arrived, remaining);
+        header.parent = self.link.caller().cloned();
+        if let Some(ancestry) = ancestry
+            && let Err(why) =
+                header.decode_chain(&ancestry.chain, ancestry.trace.as_ref().and_then(TraceParent::from_bytes))
+        {
+            let (method, why) = ("the chain of calls".into(), why.to_string().into());
+            return reply.fail(SystemError::BadArguments { method, why });
         }
-        match &self.last {
-            Some(last) if last.instance == instance && Arc::ptr_eq(&last.method, reply.method()) => {
-                match admit_call(self.link, last.info, &mut incoming) {
-                    Ok(()) => execute(self.link, &mut self.reader, last, body, reply, incoming),
-                    Err(refusal) => reply.fail(refusal),
-                }
-            }
-            _ => self.run(Arrived { instance, body, reply, incoming, is_json: false, is_admitted: false }),
-        }
+        self.run(Arrived { instance, header, body, reply, inline, is_admitted: false });
     }
 
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
     /// method first.
+    #[inline(always)]
     fn run(&mut self, mut call: Arrived) {
-        let last = self.last.take().filter(|last| last.instance == call.instance);
         let Some(reader) = &mut self.reader else { return };
-        match prepare(self.link, &mut reader.serving, last, &mut call) {
-            Ok(Some(callee)) if call.is_json => execute_json(self.link, &mut self.reader, &callee, call),
-            Ok(Some(callee)) => {
-                execute(self.link, &mut self.reader, &callee, call.body, call.reply, call.incoming);
-                self.last = Some(callee);
-            }
-            Ok(None) => reader.serving.waiting = Some(call),
-            Err(error) => call.reply.fail(error),
+        match (prepare(self.link, &mut reader.serving, &mut self.last, &mut call), &self.last) {
+            (Ok(()), Some(callee)) => execute(self.link, &mut self.reader, callee, call),
+            (Ok(()), None) => reader.serving.waiting = Some(call),
+            (Err(error), _) => call.reply.fail(error),
         }
     }
 }
@@ -199,56 +177,52 @@ struct Callee {
     written: Option<WrittenArguments>,
 }
 
-impl Callee {
-    /// Returns `true` if arguments of this length may take milliseconds to decode.
-    #[inline]
-    fn is_slow_to_decode(&self, link: &Link, length: usize) -> bool {
-        length >= LONG_ARGUMENTS
-            && (self.written.is_some() || !self.types.has_flat_arguments(&link.context_of_arguments))
-    }
-}
-
 /// What runs a method.
 enum Runner {
     Actor(AnyLocal<Node>),
-    Service(BeginService),
+    Extension(BeginCall),
 }
 
-/// Finds what a call runs, asks the hooks, and compares the versions of the method. Returns `None` if the peer has to
-/// send its version first.
+/// Finds what a call runs, asks the hooks, and compares the versions of the method. `callee` is that of the call before.
+/// Afterwards it is that of this one, or `None` if the peer has to send its version first.
 ///
 /// The hooks' refusal comes before any other error, because those describe this node's actors and methods.
 fn prepare(
     link: &Link,
     serving: &mut Serving,
-    last: Option<Callee>,
+    callee: &mut Option<Callee>,
     call: &mut Arrived,
-) -> Result<Option<Callee>, SystemError> {
+) -> Result<(), SystemError> {
     let (instance, method) = (call.instance, call.reply.method());
-    let (runner, info, types) = match find(&link.inner, serving, last, instance, method) {
+    let is_admitted = call.is_admitted;
+    let mut admit = |info| if is_admitted { Ok(()) } else { admit_call(link, info, &mut call.header) };
+    callee.take_if(|last| last.instance != instance);
+    if let Some(last) = callee.as_ref().filter(|last| Arc::ptr_eq(&last.method, method)) {
+        return admit(last.info);
+    }
+    let (runner, info, types) = match find(&link.inner, serving, callee.take(), instance, method) {
         Ok(found) => found,
-        Err(error) if call.is_admitted => return Err(error),
+        Err(error) if is_admitted => return Err(error),
         Err(error) => return Err(refusal_of_unknown(link, call).unwrap_or(error)),
     };
-    if !call.is_admitted {
-        admit_call(link, info, &mut call.incoming)?;
-        call.is_admitted = true;
-    }
+    admit(info)?;
+    call.is_admitted = true;
     let written = serving.compare(method, info, types)?;
-    Ok(written.map(|written| Callee { instance, runner, method: method.clone(), info, types, written }))
+    *callee = written.map(|written| Callee { instance, runner, method: method.clone(), info, types, written });
+    Ok(())
 }
 
 /// Returns the error for a call that leads nowhere, if the hooks refuse it.
 #[cold]
 fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
     let (name, is_for_node) = (&call.reply.method().name, call.instance == NODE_INSTANCE);
-    let refusal = admit_unknown(link, name, is_for_node, &mut call.incoming).err()?;
-    // A later release recognizes by this error that it has to do without one of its operations.
-    if is_for_node && name.starts_with(OPERATION_PREFIX) {
-        let why = "it has no such operation".into();
-        return Some(SystemError::UnknownConstructor { constructor: name.clone(), node: link.inner.id, why });
-    }
-    Some(refusal)
+    let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
+    // A later release has to learn that it must do without one of its operations.
+    Some(if is_for_node && name.starts_with(OPERATION_PREFIX) {
+        unknown_operation(name, link.inner.id)
+    } else {
+        refusal
+    })
 }
 
 /// Finds a method, and what runs it. `last` is another method of the same instance.
@@ -270,54 +244,46 @@ fn find(
             (Runner::Actor(actor), info, types)
         }
         Err(error) => {
-            let service = inner.extensions.iter().find_map(|extension| extension.service(inner, instance, method));
-            let Service { info, types, begin } = service.ok_or(error)??;
-            (Runner::Service(begin), info, types)
+            let found = inner.extensions.iter().find_map(|extension| extension.method(inner, instance, method));
+            let ExtensionMethod { info, types, begin } = found.ok_or(error)??;
+            (Runner::Extension(begin), info, types)
         }
     };
     if *info.name() == *method.name { Ok((runner, info, types)) } else { Err(unknown()) }
 }
 
+/// Begins a call that is admitted.
 #[inline(always)]
-fn execute(
-    link: &Arc<Link>,
-    reader: &mut Option<Box<ReaderState>>,
-    callee: &Callee,
-    body: Bytes,
-    mut reply: NodeReply,
-    incoming: IncomingCall,
-) {
-    let Callee { runner, info, written, .. } = callee;
-    let (key, is_slow) = (reply.key(), callee.is_slow_to_decode(link, body.len()));
-    let mut decoder = NodeDecoder::of_peer(body, link.clone());
-    let actor = match runner {
-        Runner::Actor(actor) => actor,
-        Runner::Service(begin) => {
-            let begin = || begin(link, decoder, written.clone(), reply, incoming);
-            return run_users_code(link, reader, info, key, is_slow, begin);
-        }
-    };
-    let _calling = note_call(link, info);
-    reply.found(info);
-    decoder.set_written(written.clone());
-    run_users_code(link, reader, info, key, is_slow, || actor.execute(info, decoder, reply.into(), incoming));
-}
-
-/// Runs a call whose arguments are the pieces of JSON.
-#[inline(never)]
-fn execute_json(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
-    let (Arrived { body, mut reply, incoming, .. }, info) = (call, callee.info);
-    // Other versions of a method, services and stored results all need values with their types.
-    let open = link.inner.extensions.iter().find_map(|extension| extension.json_calls());
-    let (Runner::Actor(actor), None, key @ Some(_), Some(open)) = (&callee.runner, &callee.written, reply.key(), open)
-    else {
+fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
+    let (Callee { runner, info, written, .. }, Arrived { instance, header, body, mut reply, inline, .. }) =
+        (callee, call);
+    let (is_json, once) = header.rare.as_ref().map_or((false, None), |rare| (rare.is_json, rare.once));
+    let mut incoming = IncomingCall::of(header);
+    incoming.inline = inline;
+    if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
+        incoming.once = Some(reply.record(id));
+    }
+    let key = reply.key();
+    // Other versions of a method, extensions and stored results all need values with their types.
+    if is_json && !matches!((runner, written, key), (Runner::Actor(_), None, Some(_))) {
         return reply.fail(Refusal::NeedsTypes.error(info.name()));
-    };
-    let _calling = note_call(link, info);
-    reply.found(info);
-    let is_slow = body.len() >= LONG_ARGUMENTS;
-    let (decoder, handler) = open(info, body, reply);
-    run_users_code(link, reader, info, key, is_slow, || actor.execute(info, decoder, handler, incoming));
+    }
+    // Flat arguments are quick to decode, however long they are.
+    let is_slow = body.len() >= LONG_ARGUMENTS
+        && (is_json || written.is_some() || !callee.types.has_flat_arguments(&link.context_of_arguments));
+    let decoder = |body| NodeDecoder::of_peer(body, link.clone(), written.clone());
+    match runner {
+        Runner::Actor(actor) => {
+            let _calling = note_call(link, info);
+            reply.found(info);
+            let (decoder, handler) =
+                if is_json { json::open(info, body, reply) } else { (decoder(body), reply.into()) };
+            run_users_code(link, reader, info, key, is_slow, || actor.execute(info, decoder, handler, incoming));
+        }
+        Runner::Extension(begin) => {
+            run_users_code(link, reader, info, key, is_slow, || begin(link, decoder(body), reply, incoming));
+        }
+    }
 }
 
 /// Notes for the statistics that a peer calls, until the result is dropped.
@@ -380,20 +346,4 @@ fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Opti
     if !is_wanted() {
         token.cancel();
     }
-}
-
-/// Decodes the chain of calls that came with a call, and puts its credential into `call`.
-fn chain(encoded: &[u8], link: &Link, call: &mut IncomingCall) -> Result<ChainContent, SystemError> {
-    let (credential, encoded) = split_chain(encoded);
-    if link.inner.admit.is_some() {
-        call.credential = credential.and_then(|credential| str::from_utf8(credential).ok()).map(Credential::new);
-    }
-    if encoded.is_empty() {
-        return Ok(ChainContent::default());
-    }
-    let links = Postcard::read_own(encoded).map_err(|error| SystemError::BadArguments {
-        method: "the chain of calls".into(),
-        why: error.to_string().into(),
-    })?;
-    Ok(ChainContent::from_links(links, link.caller().and_then(CallScope::peer).cloned()))
 }

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, AnyLocal, IncomingCall, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
+use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
 use actor_wire::now;
 use bytes::Bytes;
 
@@ -56,11 +56,11 @@ struct Checked {
 /// A call or a cast whose actor and method have to be found.
 pub(crate) struct Arrived {
     pub(crate) instance: u64,
+    pub(crate) header: Header,
     pub(crate) body: Bytes,
     pub(crate) reply: NodeReply,
-    pub(crate) incoming: IncomingCall,
-    /// `true` if a gateway has passed on the pieces of JSON.
-    pub(crate) is_json: bool,
+    /// `true` if the reader may run the method itself.
+    pub(crate) inline: bool,
     /// `true` if the hooks have admitted the call, which has then waited for the peer's version of its method.
     pub(crate) is_admitted: bool,
 }

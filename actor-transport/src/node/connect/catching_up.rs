@@ -12,7 +12,7 @@ use std::{
     },
 };
 
-use actor_core::{BoxFuture, Outcome, RemoteCall, SystemError};
+use actor_core::{BoxFuture, Header, Outcome, SystemError};
 use actor_wire::{lock, now_or_never};
 use tokio::sync::oneshot;
 
@@ -67,14 +67,14 @@ impl Inner {
     /// Waits until the node knows which of its connections are still open.
     pub(crate) async fn caught_up(&self) {
         if self.is_behind() {
-            let _ = self.in_turn(&RemoteCall::new(self.settings.call_timeout), Box::pin(async { Ok(()) })).await;
+            let _ = self.in_turn(&Header::new(self.settings.call_timeout), Box::pin(async { Ok(()) })).await;
         }
     }
 
     /// Has `request` polled for the first time after the earlier ones, once the node has caught up.
     pub(crate) async fn in_turn<T: Send + 'static>(
         &self,
-        call: &RemoteCall,
+        call: &Header,
         mut request: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
         let (state, (sender, mut sent)) = (&self.connector.catching_up, oneshot::channel());
@@ -103,7 +103,7 @@ impl Inner {
             }
             number
         };
-        let request = match before(self.runtimes.sleep_until(call.deadline), &mut sent).await {
+        let request = match before(self.runtimes.sleep_until(call.end()), &mut sent).await {
             Some(request) => request,
             None => {
                 let unsent = lock(&state.waiting).by_number.remove(&number);

@@ -22,7 +22,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{CallScope, CancelToken, MethodInfo, NodeId, Peer, RemoteCall, SystemError, catch_panic};
+use actor_core::{CallScope, CancelToken, Header, MethodInfo, NodeId, Peer, SystemError, catch_panic};
 use actor_wire::{lock, now};
 use tokio::{sync::Notify, task::AbortHandle};
 
@@ -91,8 +91,8 @@ impl Link {
     }
 
     /// Returns the time from the start of a call until the latest data has arrived, without reading the clock.
-    pub(crate) fn time_since_start(&self, call: &RemoteCall) -> Duration {
-        let deadline = call.deadline.saturating_duration_since(self.session.begun);
+    pub(crate) fn time_since_start(&self, call: &Header) -> Duration {
+        let deadline = call.end().saturating_duration_since(self.session.begun);
         let arrived = Duration::from_nanos(self.arrived.load(Ordering::Relaxed));
         arrived.saturating_sub(deadline.saturating_sub(call.timeout))
     }

@@ -44,7 +44,7 @@ pub(crate) type SessionOrders = WeakTable<NodeId, Order>;
 impl SessionOrder {
     /// Returns the position after all earlier sessions with the peer.
     pub(crate) fn next(orders: &SessionOrders, peer: NodeId) -> Self {
-        let order = orders.get_or_add(peer, |_| true, Order::default);
+        let order = orders.get_or_add(peer, Order::default);
         let number = order.next.fetch_add(1, SeqCst) + 1;
         Self { order, number }
     }

@@ -24,10 +24,7 @@ use crate::{
     Streaming,
     extensions::{
         cluster::state::board,
-        entities::{
-            placement::owner_of,
-            table::{Entities, Whereabouts},
-        },
+        entities::{placement::owner_of, search::Whereabouts, table::Entities},
     },
     node::{Inner, Node, calls::operation::Handler, extension::Extension, runtimes::before},
     weak_table::WeakTable,
@@ -96,7 +93,7 @@ impl Visit {
     pub(super) fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
         let (route, mut task) = (Entities::of(inner).known(&entity)?, None);
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
-        let feed = Feeds::of(inner).0.get_or_add(entity, is_running, || {
+        let feed = Feeds::of(inner).0.get_usable_or_add(entity, is_running, || {
             let (wishes, (states, state), (shifted, shifts)) =
                 (Sender::default(), channel(State::default()), channel(State::default()));
             task = Some(Watching { inner: inner.clone(), route, wishes: Sender::clone(&wishes), states, shifted });

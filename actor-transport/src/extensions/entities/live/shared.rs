@@ -101,7 +101,7 @@ impl Node {
         let key = (Arc::as_ptr(&visit.feed) as usize, method.hash(), key);
         let is_running =
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
-        let query = Queries::of(&self.inner).0.get_or_add(key, is_running, || {
+        let query = Queries::of(&self.inner).0.get_usable_or_add(key, is_running, || {
             let ((values, latest), (statuses, status)) = (channel(None), channel(Status::default()));
             let (feed, audience) = (visit.feed.clone(), Audience::new(visit.feed.clone(), false));
             let task =

@@ -3,10 +3,11 @@
 use std::{pin::pin, sync::Arc};
 
 use actor_core::{
-    ActorId, ActorSystem, AnyLocal, As, InvocationDecoder, InvocationEncoder, Place, RemoteCall, ResultHandler,
-    SystemError,
+    ActorId, ActorSystem, AnyLocal, As, BoxFuture, InvocationDecoder, InvocationEncoder, Place, RemoteCall,
+    ResultHandler, SystemError,
 };
 use actor_entity::{EntityId, Progress};
+use actor_wire::compat::is_unknown_operation;
 use bytes::Bytes;
 use futures_util::{
     TryStreamExt as _,
@@ -18,11 +19,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     Streaming,
     extensions::entities::{
-        line::Destination,
-        lookup::number,
-        names::moving,
-        route::ask_at_entity,
-        table::{Entities, Whereabouts},
+        lookup::number, names::moving, route::ask_at_entity, search::Whereabouts, table::Entities,
         types::with_current_kind,
     },
     node::{
@@ -92,11 +89,11 @@ pub(super) async fn open(
     opening: Opening,
 ) -> Result<(Place<Node>, Streaming<Notice>), SystemError> {
     let call = RemoteCall::new(inner.settings.call_timeout);
-    let (node, id, asked) = (Node::without_guard(inner.clone()), route.id.clone(), call.clone());
-    let open = move |to| {
-        let (node, id, call, opening) = (node.clone(), id.clone(), asked.clone(), opening.clone());
-        Ok(async move {
-            let Destination::Actor(actor) = to else {
+    let (id, timeout) = (route.id.clone(), call.timeout);
+    let open = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
+        let (id, call, opening) = (id.clone(), call.clone(), opening.clone());
+        Box::pin(async move {
+            let Some(actor) = there else {
                 return watch(&node.inner, &id, opening().1).map(|(entity, notices)| (Place::Here(entity), notices));
             };
             let request = || {
@@ -116,7 +113,7 @@ pub(super) async fn open(
             Ok((Place::There(ActorId::new(actor.node(), number)), notices))
         })
     };
-    ask_at_entity(inner, route.id.clone(), &call, open).await
+    ask_at_entity(inner, route.id.clone(), timeout, open).await
 }
 
 async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
@@ -129,8 +126,7 @@ async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
     arguments.record_argument(&request)?;
     let answer = node.remote_call::<As<Opened<N>, false>>(&host, operation.info(), arguments, call).await;
     answer.map_err(|error| match error.into() {
-        // So a node of an earlier version refuses an operation that it does not have.
-        SystemError::UnknownConstructor { .. } => SystemError::UnknownMethod { method: WATCH.info().name().into() },
+        error if is_unknown_operation(&error) => SystemError::UnknownMethod { method: WATCH.info().name().into() },
         error => error,
     })
 }
@@ -154,7 +150,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
 }
 
 fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
-    let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone());
+    let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
     let Request { kind, key, methods, updates } =
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));

@@ -2,33 +2,22 @@
 
 use std::task::{Context, Poll, ready};
 
-use actor_core::{__json::JsonForms, CallError, MethodInfo, Refusal};
+use actor_core::{__json::JsonForms, CallError, MethodInfo};
+use actor_wire::compat::Refusal;
 use base64::{
     Engine as _, alphabet,
     engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig, general_purpose::STANDARD},
 };
 use bytes::Bytes;
 
-use crate::node::{
-    calls::{
-        arguments::NodeDecoder,
-        encoded::{Encoded, EncodedItems},
-        encoded_reply::{EncodedReply, EncodedResult},
-        passing::{Departing, ItemBatch, ItemSource},
-        reply::NodeReply,
-    },
-    extension::{Extension, OpenJsonCall},
-    system::NodeHandler,
+use super::{
+    arguments::NodeDecoder,
+    encoded::{Encoded, EncodedItems},
+    encoded_reply::{EncodedReply, EncodedResult, ReplyTo},
+    passing::{Departing, ItemBatch, ItemSource},
+    reply::NodeReply,
 };
-
-/// The extension that serves calls in JSON.
-pub(crate) struct JsonCalls;
-
-impl Extension for JsonCalls {
-    fn json_calls(&self) -> Option<OpenJsonCall> {
-        Some(open)
-    }
-}
+use crate::node::system::NodeHandler;
 
 /// The forms of JSON in a program that has a gateway, which submits them.
 #[derive(Debug)]
@@ -61,15 +50,16 @@ pub fn decode_base64(text: &str, is_strict: bool) -> Result<Vec<u8>, String> {
     bytes.map_err(|error| error.to_string())
 }
 
-fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -> (NodeDecoder, NodeHandler) {
-    let decoder = NodeDecoder::of_json(body, reply.link.clone(), json_forms());
-    let mut handler = EncodedReply::new(&reply.link.inner, method);
+/// Returns the decoder for the arguments of a call in JSON, and the handler that answers it in JSON.
+#[inline(never)]
+pub(super) fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -> (NodeDecoder, NodeHandler) {
+    let link = reply.link.clone();
+    let mut handler = EncodedReply::new(&link.inner, method, ReplyTo::Gateway(Box::new(reply)));
     handler.is_json = true;
-    handler.to_peer = Some(Box::new(move |result| send(reply, result)));
-    (decoder, NodeHandler::Encoded(handler))
+    (NodeDecoder::of_json(body, link, json_forms()), NodeHandler::Encoded(handler))
 }
 
-fn send(mut reply: NodeReply, result: EncodedResult) {
+pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
     match result {
         Ok(Encoded { body, streams, .. }) => reply.answer(false, |out| {
             out.put_bytes(body);

@@ -1,0 +1,168 @@
+//! A call's header as actor systems see it: when the call leaves, on its way, and when it arrives.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use actor_wire::{FOR_EVER, RareFields, now};
+use serde::{Deserialize, Serialize};
+
+use super::header::Header;
+use crate::{CallScope, ChainLink, MethodTypes, OnceId, OnceReply, Repeat, SystemError, TraceParent};
+
+/// The deadline, parent and trace that are sent with a call to another node.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct RemoteCall {
+    /// The time that the call has: its own timeout, or what is left of its parent's time if that is shorter.
+    /// [`UNLIMITED`](Self::UNLIMITED) for a one-way message without a deadline.
+    pub timeout: Duration,
+    /// The instant at which `timeout` is over.
+    pub deadline: Instant,
+    /// The call that made this one. `None` for a root call and for a one-way call.
+    pub parent: Option<CallScope>,
+    /// The W3C trace context, already a child of the parent's.
+    pub trace: Option<TraceParent>,
+    /// The types of the arguments and results, which the callee may have in another version.
+    pub types: Option<MethodTypes>,
+    /// Set for a call that is to take effect once, however often it is sent.
+    pub once: Option<OnceId>,
+    /// The rest of the header. The fields above take precedence.
+    rare: Option<Box<RareFields>>,
+}
+
+impl RemoteCall {
+    /// The timeout of a one-way message without a deadline: a century.
+    pub const UNLIMITED: Duration = FOR_EVER;
+
+    /// Describes a root call with this timeout, counted from now. The timeout is at most a century.
+    #[must_use]
+    pub fn new(timeout: Duration) -> Self {
+        Self::of(Header::new(timeout.min(FOR_EVER)), None)
+    }
+
+    /// Shows a header to an actor system.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn of(header: Header, types: Option<MethodTypes>) -> Self {
+        let (deadline, trace, once) = (header.end(), header.trace(), header.rare.as_ref().and_then(|rare| rare.once));
+        Self { timeout: header.timeout, deadline, parent: header.parent, trace, types, once, rare: header.rare }
+    }
+
+    /// Returns the header, with what the actor system has changed.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn into_header(self) -> Header {
+        let Self { timeout, deadline, parent, trace, once, rare, .. } = self;
+        let mut header = Header { timeout, deadline: (timeout < FOR_EVER).then_some(deadline), parent, rare };
+        if header.rare.is_some() || trace.is_some() || once.is_some() {
+            header.with_rare(|rare| (rare.trace, rare.once) = (trace, once));
+        }
+        header
+    }
+
+    /// Returns what the callee's system has to know about this call.
+    #[must_use]
+    pub fn header(&self) -> CallHeader {
+        CallHeader {
+            timeout: self.timeout,
+            chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
+            trace: self.trace.map(|trace| trace.to_string()),
+        }
+    }
+
+    /// Returns the error of this call for a deadline that has passed.
+    #[must_use]
+    pub fn deadline_passed(&self, outcome: crate::Outcome) -> SystemError {
+        SystemError::Deadline { after: self.timeout, outcome }
+    }
+}
+
+/// A call from another node, without its arguments.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct IncomingCall {
+    /// The time that the caller had left when the call arrived. [`RemoteCall::UNLIMITED`](crate::RemoteCall::UNLIMITED)
+    /// for a one-way message without a deadline.
+    pub timeout: Duration,
+    /// The end of that time, on this system's clock. `None` for a one-way message without a deadline.
+    pub deadline: Option<Instant>,
+    /// The chain of calls that this call descends from, made by [`CallScope::from_links`]. For a call from outside any
+    /// actor, [`CallScope::of_peer`] tells the method which node it came from.
+    pub parent: Option<CallScope>,
+    /// The trace context that came with the call.
+    pub trace: Option<TraceParent>,
+    /// `true` if a method that has proved short may run before `execute` returns.
+    pub inline: bool,
+    /// Set for a call that is to take effect once. The result handler then has to record the result here.
+    pub once: Option<Arc<OnceReply>>,
+    /// Set to pass the call on to an entity like [`Call::exactly_once`](crate::Call::exactly_once). Only
+    /// [`AnyRef::call`](crate::AnyRef::call) reads it.
+    pub repeat: Option<Box<Repeat>>,
+    /// The rest of the header. The fields above take precedence.
+    rare: Option<Box<RareFields>>,
+}
+
+impl IncomingCall {
+    /// Creates a root call that has `timeout` left and does not run inline.
+    #[must_use]
+    pub fn new(timeout: Duration) -> Self {
+        Self::arrived(now(), timeout)
+    }
+
+    /// Creates a root call that arrived at `at`, had `timeout` left then, and does not run inline.
+    #[must_use]
+    #[inline]
+    pub fn arrived(at: Instant, timeout: Duration) -> Self {
+        Self::of(Header::begun(at, timeout))
+    }
+
+    /// Creates the call with this header, which does not run inline. It lacks the fields that concern only the way here.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn of(mut header: Header) -> Self {
+        if header.rare.is_some() {
+            header.with_rare(|rare| (rare.credential, rare.once, rare.is_json) = (None, None, false));
+        }
+        let (trace, Header { timeout, deadline, parent, rare }) = (header.trace(), header);
+        Self { timeout, deadline, parent, trace, inline: false, once: None, repeat: None, rare }
+    }
+
+    /// Returns the header, with what the actor system has changed.
+    #[inline]
+    pub(crate) fn into_header(self) -> Header {
+        let Self { timeout, deadline, parent, trace, rare, .. } = self;
+        let mut header = Header { timeout, deadline, parent, rare };
+        if header.trace() != trace {
+            header.with_rare(|rare| rare.trace = trace);
+        }
+        header
+    }
+}
+
+/// The timeout, the chain of calls, the metadata and the trace of a call, in a form that serde can encode.
+///
+/// An actor system takes it from [`RemoteCall::header`] and sends it with the arguments. The receiving system converts
+/// it to the [`IncomingCall`] that it passes to [`execute_distributed_target`](crate::execute_distributed_target).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CallHeader {
+    timeout: Duration,
+    /// The metadata travels among these links.
+    chain: Vec<ChainLink>,
+    /// A W3C `traceparent`.
+    trace: Option<String>,
+}
+
+/// The call's timeout counts from this conversion. As W3C requires, a malformed trace is dropped.
+impl From<CallHeader> for IncomingCall {
+    fn from(header: CallHeader) -> Self {
+        let mut call = Self::new(header.timeout);
+        call.parent = CallScope::from_links(header.chain, None);
+        call.trace = header.trace.and_then(|trace| trace.parse().ok());
+        call
+    }
+}

@@ -1,0 +1,111 @@
+//! Runs encoded calls on the actors of this node.
+
+use std::{
+    fmt,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use actor_core::{AnyLocal, BoxFuture, CallError, CancelToken, Header, IncomingCall, MethodInfo, Outcome, SystemError};
+use actor_wire::{compat::Refusal, now};
+use tokio::sync::oneshot;
+
+use super::{
+    arguments::NodeDecoder,
+    encoded::Encoded,
+    encoded_reply::{EncodedReply, EncodedResult, ReplyTo},
+    request::Request,
+    send::{Reply, Replying},
+};
+use crate::node::{Inner, Node, runtimes::before, system::NodeHandler};
+
+/// Passes a request to an actor of this node, or fails it with the reason why there is none.
+pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemError>, request: Request) -> Replying {
+    let (inner, Request { target, method, header, arguments, is_one_way, .. }) = (inner.clone(), request);
+    Box::pin(async move {
+        arguments.check(method.name())?;
+        if header.is_json() {
+            return Err(Refusal::NeedsTypes.error(method.name()));
+        }
+        let (actor, unknown) = (actor?, || SystemError::UnknownMethod { method: method.name().into() });
+        let (method, times) = (actor.method(method.hash()).ok_or_else(unknown)?, header.times());
+        let Encoded { body, streams, actors: _alive, .. } = Encoded::departing(arguments.body, arguments.references);
+        let decoder = NodeDecoder::new(body, streams, inner.decode_context());
+        let execute =
+            move |handler| actor.execute(method, decoder, NodeHandler::Encoded(handler), IncomingCall::of(header));
+        if is_one_way {
+            execute(EncodedReply::new(&inner, method, ReplyTo::Nowhere(target)));
+            return Ok(Reply::None);
+        }
+        let (mut call, handler) = EncodedCall::new(&inner, method);
+        call.running = execute(handler).map(RunningCall::Here);
+        await_result(&inner, &times, call).await
+    })
+}
+
+/// Waits until the deadline of a call for a result that is encoded on this node.
+pub(crate) async fn await_result(
+    inner: &Inner,
+    header: &Header,
+    call: impl Future<Output = EncodedResult>,
+) -> Result<Reply<'static>, SystemError> {
+    let begun = now();
+    let result = match before(inner.runtimes.sleep_until(header.end()), call).await {
+        Some(Ok(value)) => Ok(value),
+        Some(Err(CallError::Actor(error))) => Err(error),
+        Some(Err(CallError::System(error))) => return Err(error),
+        None => return Err(header.deadline_passed(Outcome::Unknown)),
+    };
+    Ok(Reply::OfThisNode { result: Box::new(result), elapsed: now().saturating_duration_since(begun) })
+}
+
+/// A call with an encoded result. If it is dropped early, the call is cancelled.
+pub struct EncodedCall {
+    reply: oneshot::Receiver<EncodedResult>,
+    pub(crate) running: Option<RunningCall>,
+}
+
+pub(crate) enum RunningCall {
+    Here(CancelToken),
+    /// Passes the call on, and has to be polled.
+    Elsewhere(BoxFuture<'static, ()>),
+}
+
+impl EncodedCall {
+    /// Returns a call that has not begun, and the handler for its result.
+    pub(crate) fn new(inner: &Arc<Inner>, method: &'static MethodInfo) -> (Self, EncodedReply) {
+        let (caller, reply) = oneshot::channel();
+        (Self { reply, running: None }, EncodedReply::new(inner, method, ReplyTo::Caller(caller)))
+    }
+}
+
+impl fmt::Debug for EncodedCall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("EncodedCall")
+    }
+}
+
+impl Future for EncodedCall {
+    type Output = EncodedResult;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<EncodedResult> {
+        if let Some(RunningCall::Elsewhere(running)) = &mut self.running
+            && running.as_mut().poll(cx).is_ready()
+        {
+            self.running = None;
+        }
+        Pin::new(&mut self.reply).poll(cx).map(|reply| {
+            self.running = None;
+            reply.unwrap_or(Err(CallError::System(SystemError::Cancelled)))
+        })
+    }
+}
+
+impl Drop for EncodedCall {
+    fn drop(&mut self) {
+        if let Some(RunningCall::Here(running)) = &self.running {
+            running.cancel();
+        }
+    }
+}

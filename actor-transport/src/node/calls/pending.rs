@@ -1,0 +1,170 @@
+//! Puts a request into the session of a link, and waits until it is answered or handed over.
+
+use std::{
+    ops::Deref,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll, Waker, ready},
+};
+
+use actor_core::SystemError;
+use actor_wire::now;
+
+use super::{
+    reply_cell::{CellContent, ReplyCell},
+    request::Request,
+};
+use crate::{
+    node::{Link, actors::held::HeldActor, link::shared_session::SentBy},
+    protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody},
+};
+
+/// A link. It is only reference-counted if the handle does not hold it.
+#[derive(Clone)]
+pub(crate) enum ToLink<'a> {
+    Known(&'a Link),
+    Found(Arc<Link>),
+}
+
+impl Deref for ToLink<'_> {
+    type Target = Link;
+
+    #[inline]
+    fn deref(&self) -> &Link {
+        match self {
+            Self::Known(link) => link,
+            Self::Found(link) => link,
+        }
+    }
+}
+
+/// Waits for the reply to a call. If dropped early, cancels the call.
+pub(crate) struct PendingReply<'a> {
+    pub(crate) link: ToLink<'a>,
+    /// This node's structure of the method's types.
+    pub(crate) structure: u64,
+    key: Option<CallKey>,
+    cell: Arc<ReplyCell>,
+}
+
+impl<'a> PendingReply<'a> {
+    /// Sends a call. It stays behind the earlier requests to its own actor, or else to the actor `behind`.
+    #[inline(always)]
+    pub(crate) fn begin(link: ToLink<'a>, request: &mut Request, behind: Option<u64>) -> Result<Self, SystemError> {
+        let chain = prepare(&link, request)?;
+        let (call, body) = (outgoing(&link, request, &chain), &mut request.arguments.body);
+        let remaining = if request.is_new { call.timeout } else { call.deadline.saturating_duration_since(now()) };
+        let cell = Arc::new(ReplyCell::new(Waker::noop().clone()));
+        let recipient = cell.clone();
+        let key = link.session.update(SentBy::LastCaller, |session| {
+            link.admit(body.len())?;
+            match behind {
+                None => session.call_for(Some(recipient), remaining, &call, body),
+                Some(behind) => session.call_behind(now(), behind, recipient, &call, std::mem::take(body)),
+            }
+        })?;
+        Ok(Self { link, structure: call.method.structure, key: Some(key), cell })
+    }
+
+    fn cancel(&self, key: CallKey) {
+        if self.cell.abandon() {
+            self.link.session.reply_taken();
+            self.link.inner.statistics.late_reply();
+        }
+        self.link.with(|session| session.cancel(now(), key));
+    }
+}
+
+impl Future for PendingReply<'_> {
+    type Output = Result<ReplyBody, SystemError>;
+
+    #[inline]
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Some(key) = self.key else { return Poll::Ready(Err(SystemError::Cancelled)) };
+        let reply = match ready!(self.cell.poll(cx.waker())) {
+            CellContent::Reply(reply) => {
+                self.link.session.reply_taken();
+                Ok(reply)
+            }
+            CellContent::Ended => ready!(self.link.with(|session| session.poll_reply(key, cx.waker()))),
+        };
+        self.key = None;
+        Poll::Ready(reply)
+    }
+}
+
+impl Drop for PendingReply<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(key) = self.key.take() {
+            self.cancel(key);
+        }
+    }
+}
+
+/// Waits until a cast is handed over. If dropped early, takes the cast back.
+pub(crate) struct PendingCast<'a> {
+    link: ToLink<'a>,
+    key: Option<CastKey>,
+    _held: Option<Arc<HeldActor>>,
+}
+
+impl<'a> PendingCast<'a> {
+    pub(crate) fn begin(link: ToLink<'a>, request: &mut Request) -> Result<Self, SystemError> {
+        let chain = prepare(&link, request)?;
+        let (call, body) = (outgoing(&link, request, &chain), std::mem::take(&mut request.arguments.body));
+        let key = link.with(|session| {
+            link.admit(body.len())?;
+            session.cast(now(), &call, body)
+        })?;
+        // Otherwise the release of the last reference could overtake a cast that waits for its actor.
+        let _held = key.is_waiting().then(|| link.inner.held.get(&request.target)).flatten();
+        Ok(Self { link, key: Some(key), _held })
+    }
+}
+
+impl Future for PendingCast<'_> {
+    type Output = Result<(), SystemError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Some(key) = self.key else { return Poll::Ready(Err(SystemError::Cancelled)) };
+        let polled = self.link.session.update(SentBy::NextOperation, |session| session.poll_cast(key, cx.waker()));
+        if polled.is_ready() {
+            self.key = None;
+        }
+        polled
+    }
+}
+
+impl Drop for PendingCast<'_> {
+    fn drop(&mut self) {
+        if let Some(key) = self.key.take() {
+            self.link.with(|session| session.cancel_cast(now(), key));
+        }
+    }
+}
+
+/// Prepares the peer for the references and streams among the arguments. Returns the encoded chain of calls.
+#[inline(always)]
+fn prepare(link: &Link, request: &mut Request) -> Result<Vec<u8>, SystemError> {
+    let Request { header, arguments, .. } = request;
+    link.pass(&mut arguments.references, &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
+    Ok(header.encode_chain())
+}
+
+#[inline(always)]
+fn outgoing<'a>(
+    link: &Link,
+    Request { target, method, types, header, .. }: &Request,
+    chain: &'a [u8],
+) -> OutgoingCall<'a> {
+    let structure = types.map_or(0, |types| types.structure(&link.context));
+    OutgoingCall {
+        instance: target.instance(),
+        method: MethodKey { hash: method.hash(), name: method.name(), signature: method.signature(), structure },
+        deadline: header.end(),
+        timeout: header.timeout,
+        trace: header.trace().map(|trace| trace.to_bytes()),
+        chain,
+    }
+}

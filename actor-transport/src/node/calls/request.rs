@@ -1,0 +1,68 @@
+//! What a node sends: a call or a one-way message.
+
+use std::sync::Mutex;
+
+use actor_core::{ActorId, Header, MethodInfo, MethodTypes, RemoteCall};
+use actor_wire::{KeptMessage, lock};
+
+use super::{arguments::NodeEncoder, passing::Passed};
+use crate::node::{Node, actors::lent::KeepAlive};
+
+/// A call or a one-way message. `A` holds its encoded arguments.
+pub(crate) struct Request<A = NodeEncoder> {
+    pub(crate) target: ActorId,
+    pub(crate) method: &'static MethodInfo,
+    /// `None` for an operation of a node.
+    pub(crate) types: Option<MethodTypes>,
+    pub(crate) header: Header,
+    pub(crate) arguments: A,
+    pub(crate) is_one_way: bool,
+    /// `true` if the header was made just now. The request then has its whole timeout left, which saves reading the clock.
+    pub(crate) is_new: bool,
+}
+
+impl Request {
+    /// Creates a call with the header that an actor system or its user has filled in.
+    pub(crate) fn of(target: ActorId, method: &'static MethodInfo, arguments: NodeEncoder, call: RemoteCall) -> Self {
+        let (types, header) = (call.types, call.into_header());
+        Self { target, method, types, header, arguments, is_one_way: false, is_new: false }
+    }
+
+    /// Returns a request that can be sent several times.
+    pub(crate) fn keep(self) -> Request<KeptArguments> {
+        let Self { target, method, types, header, arguments, is_one_way, .. } = self;
+        let (mut actors, mut streams) = (Vec::new(), Vec::new());
+        for passed in arguments.references {
+            match passed {
+                Passed::Actor { id, keep } => actors.push((id, keep)),
+                stream => streams.push(stream),
+            }
+        }
+        let arguments = KeptArguments { body: arguments.body.keep(), actors, streams: Mutex::new(streams) };
+        Request { target, method, types, header, arguments, is_one_way, is_new: false }
+    }
+}
+
+/// Encoded arguments that can be copied.
+pub(crate) struct KeptArguments {
+    pub(crate) body: KeptMessage,
+    actors: Vec<(ActorId, Option<KeepAlive<Node>>)>,
+    streams: Mutex<Vec<Passed>>,
+}
+
+impl Request<KeptArguments> {
+    /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
+    pub(crate) fn copy_for(&self, target: ActorId) -> Request {
+        let Self { method, types, is_one_way, is_new, .. } = *self;
+        let KeptArguments { body, actors, streams } = &self.arguments;
+        let mut references: Vec<_> =
+            actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
+        references.append(&mut lock(streams));
+        let arguments = NodeEncoder { body: body.copy(), references, failed: None };
+        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new }
+    }
+
+    pub(crate) fn has_streams(&self) -> bool {
+        !lock(&self.arguments.streams).is_empty()
+    }
+}

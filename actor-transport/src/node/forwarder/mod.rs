@@ -1,0 +1,151 @@
+//! Sends the requests for an actor that has to be found, and may move: a service or an entity.
+//!
+//! Requests keep their order. While the actor's place is known, each is sent at once. Otherwise it waits in the queue
+//! (`queue.rs`), and one task searches for the actor and sends the requests (`search.rs`). A request that was refused
+//! without running waits again, ahead of later ones.
+
+mod queue;
+mod search;
+
+use std::{
+    sync::{Arc, Mutex, MutexGuard},
+    time::Duration,
+};
+
+use actor_core::{ActorId, BoxFuture, Header, SystemError};
+use actor_wire::lock;
+use tokio::sync::Notify;
+
+use self::queue::{Parcel, ParcelKind, Queue, forward};
+use super::{
+    Inner, Node,
+    calls::{
+        request::Request,
+        send::{Reply, Replying},
+    },
+};
+
+/// For how long after a look-up one-way messages are sent to the actor that it has found.
+///
+/// A message has no reply that could report a move. So its sender asks again, and a node that shuts down accepts
+/// messages until its last answer is outdated.
+pub(crate) const TRUST_TIME: Duration = Duration::from_millis(500);
+/// For how long after its answer a node has to expect messages. They may have spent 250 ms in the network.
+pub(crate) const PROMISE_TIME: Duration = Duration::from_millis(750);
+
+/// Knows or finds where the actor of a reference is.
+pub(crate) trait Locator: Send + Sync {
+    fn forwarder(&self) -> &Forwarder;
+
+    /// Returns what errors call the actor.
+    fn name(&self) -> String;
+
+    /// Returns where the actor was found, and for how long a request may still go there. The queue is locked meanwhile.
+    ///
+    /// `is_repeatable` is `true` for a call that can be sent again if it is refused.
+    fn known(&self, inner: &Arc<Inner>, is_repeatable: bool) -> Option<(Destination, Duration)>;
+
+    /// Looks for the actor. Returns `None` if it was not found this time.
+    ///
+    /// # Errors
+    /// If searching on is useless. The waiting requests fail with that error.
+    fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>>;
+
+    /// Waits until the refusals of the actor that the requests went to before should have arrived.
+    fn await_refusals<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()>;
+
+    /// Returns what the task does after its search.
+    fn after_search(&self, _: &Inner) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
+}
+
+/// Where a request is sent.
+#[derive(Clone)]
+pub(crate) struct Destination {
+    pub(crate) actor: ActorId,
+    /// A handle that may remember the link.
+    pub(crate) node: Node,
+}
+
+/// The requests of this node for the references with one id.
+pub(crate) struct Forwarder {
+    /// A request whose destination is this id stays on this node, and is not repeated.
+    id: ActorId,
+    /// `true` if a node that the actor has left passes its messages on. It then has to confirm that it has done so before
+    /// another node is sent anything, which would overtake them.
+    confirms_messages: bool,
+    queue: Mutex<Queue>,
+    /// Wakes the search when a request begins to wait, or the last one in flight has ended.
+    changed: Notify,
+}
+
+impl Forwarder {
+    pub(crate) fn new(id: ActorId, confirms_messages: bool) -> Self {
+        Self { id, confirms_messages, queue: Mutex::default(), changed: Notify::new() }
+    }
+
+    pub(crate) fn queue(&self) -> MutexGuard<'_, Queue> {
+        lock(&self.queue)
+    }
+}
+
+/// Forwards a call or a message. `send` gets a copy of it for each attempt.
+pub(crate) async fn forward_request(
+    inner: Arc<Inner>,
+    locator: Arc<dyn Locator>,
+    request: Request,
+    send: impl Fn(Node, Request) -> Replying + Send + Sync + 'static,
+) -> Result<Reply<'static>, SystemError> {
+    request.arguments.check(request.method.name())?;
+    let request = request.keep();
+    let kind = if request.is_one_way { ParcelKind::Message } else { ParcelKind::Call };
+    let (header, bytes) = (request.header.times(), request.arguments.body.length() as u64);
+    let has_streams = request.has_streams();
+    let send = Box::new(move |to: Destination| send(to.node, request.copy_for(to.actor)));
+    forward(&inner, &locator, Parcel { kind, header, bytes, has_streams, send }).await
+}
+
+/// Has `ask` make a request of its own to the actor, in order with the calls. Repeats that if the actor has moved.
+#[cfg(feature = "entities")]
+pub(crate) async fn forward_question<T: Send + 'static>(
+    inner: &Arc<Inner>,
+    locator: Arc<dyn Locator>,
+    header: Header,
+    ask: impl Fn(Destination) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
+) -> Result<T, SystemError> {
+    forward_other(inner, &locator, ParcelKind::Call, header, ask).await
+}
+
+/// Calls `signal` with the actor, in order with the calls, and returns its result. Waits as long as a call would.
+pub(crate) fn forward_signal<T: Send + 'static>(
+    inner: &Arc<Inner>,
+    locator: Arc<dyn Locator>,
+    signal: impl Fn(&Arc<Inner>, ActorId) -> T + Send + Sync + 'static,
+) -> BoxFuture<'static, Result<T, SystemError>> {
+    let (inner, header) = (inner.clone(), Header::new(inner.settings.call_timeout));
+    let send = move |to: Destination| Box::pin(std::future::ready(Ok(signal(&to.node.inner, to.actor)))) as _;
+    Box::pin(async move { forward_other(&inner, &locator, ParcelKind::Signal, header, send).await })
+}
+
+/// Forwards something whose result is no reply. The result waits in a place of its own, so the queue is compiled once.
+async fn forward_other<T: Send + 'static>(
+    inner: &Arc<Inner>,
+    locator: &Arc<dyn Locator>,
+    kind: ParcelKind,
+    header: Header,
+    send: impl Fn(Destination) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
+) -> Result<T, SystemError> {
+    let result = Arc::new(Mutex::new(None));
+    let place = result.clone();
+    let send = Box::new(move |to| -> Replying {
+        let (sending, place) = (send(to), place.clone());
+        Box::pin(async move {
+            let value = sending.await?;
+            *lock(&place) = Some(value);
+            Ok(Reply::None)
+        })
+    });
+    forward(inner, locator, Parcel { kind, header, bytes: 0, has_streams: false, send }).await?;
+    lock(&result).take().ok_or(SystemError::Cancelled)
+}

@@ -1,0 +1,288 @@
+//! The requests of a forwarder, in their order.
+//!
+//! The search sends the requests that wait, and polls those in flight. So a caller that does not poll its call holds up
+//! no others, and is not overtaken.
+//!
+//! An entry's lock is taken before that of the queue.
+
+use std::{
+    collections::BTreeMap,
+    future::poll_fn,
+    mem,
+    sync::{Arc, Mutex},
+    task::{Context, Poll, Waker},
+};
+
+use actor_core::{ActorId, Header, Outcome, Pauses, SystemError, later};
+use actor_wire::{lock, now};
+
+use super::{Destination, Forwarder, Locator, TRUST_TIME, search::Search};
+use crate::node::{
+    Inner,
+    calls::send::{Reply, Replying},
+};
+
+#[derive(Default)]
+pub(crate) struct Queue {
+    /// The actor to which the latest request was sent, or which was found since.
+    pub(super) actor: Option<ActorId>,
+    /// `true` if that actor has refused a request, or was not found again.
+    pub(crate) is_lost: bool,
+    /// How often the actor was missed since a request has last reached it.
+    pub(crate) misses: u32,
+    /// The pauses between searches, from the second miss on.
+    pub(super) pauses: Option<Pauses>,
+    /// The error for a request that waits until its deadline, if the reason is known.
+    pub(crate) cause: Option<SystemError>,
+    /// The actor and the number of the latest message, until its node has [confirmed](Forwarder::confirms_messages) it.
+    pub(crate) unconfirmed: Option<(ActorId, u64)>,
+    /// `true` once there was a request that cannot be repeated.
+    pub(crate) sends_messages: bool,
+    /// `true` while the task of the search runs.
+    pub(crate) is_searching: bool,
+    /// `true` if the search has to look for the actor although no request waits.
+    pub(super) is_outdated: bool,
+    /// `true` from the moment at which the search has found the actor, until it has sent the waiting requests.
+    pub(super) is_sending: bool,
+    pub(super) waiting: BTreeMap<u64, Arc<Entry>>,
+    waiting_bytes: u64,
+    pub(super) in_flight: BTreeMap<u64, Arc<Entry>>,
+    last_number: u64,
+}
+
+/// What a request sends, and until when.
+pub(super) struct Parcel {
+    pub(super) kind: ParcelKind,
+    pub(super) header: Header,
+    pub(super) bytes: u64,
+    /// Streams can be sent only once.
+    pub(super) has_streams: bool,
+    pub(super) send: Box<dyn Fn(Destination) -> Replying + Send + Sync>,
+}
+
+#[derive(PartialEq)]
+pub(super) enum ParcelKind {
+    /// Only for a call does this node learn of a refusal.
+    Call,
+    Message,
+    Signal,
+}
+
+/// A request in the queue.
+pub(super) struct Entry {
+    number: u64,
+    parcel: Parcel,
+    state: Mutex<EntryState>,
+}
+
+pub(super) struct EntryState {
+    pub(super) stage: Stage,
+    /// Wakes the caller.
+    waker: Waker,
+}
+
+pub(super) enum Stage {
+    Waiting,
+    InFlight(ActorId, Replying),
+    /// `None` once the caller has taken the result, or has given up.
+    Ended(Option<Result<Reply<'static>, SystemError>>),
+}
+
+/// Sends a request after the earlier ones. Repeats that until its deadline, as long as it is known not to have run.
+pub(super) async fn forward(
+    inner: &Arc<Inner>,
+    locator: &Arc<dyn Locator>,
+    parcel: Parcel,
+) -> Result<Reply<'static>, SystemError> {
+    /// Withdraws or cancels a request that has not ended.
+    struct Withdraw<'a>(&'a Forwarder, Arc<Entry>);
+    impl Drop for Withdraw<'_> {
+        fn drop(&mut self) {
+            self.1.end(self.0, &mut lock(&self.1.state), None);
+        }
+    }
+
+    let Withdraw(forwarder, entry) = &Withdraw(locator.forwarder(), Entry::begin(inner, locator, parcel)?);
+    let (header, mut expiry) = (&entry.parcel.header, None);
+    // A message without a deadline must not wait forever for an actor that is nowhere.
+    let patience = if header.deadline.is_some() { header.timeout } else { inner.settings.call_timeout };
+    poll_fn(|cx| {
+        loop {
+            let mut state = lock(&entry.state);
+            state.waker.clone_from(cx.waker());
+            entry.check(forwarder, &mut state);
+            match &mut state.stage {
+                Stage::Ended(result) => return Poll::Ready(result.take().unwrap_or(Err(SystemError::Cancelled))),
+                Stage::InFlight(..) => {
+                    expiry = None;
+                    return Poll::Pending;
+                }
+                Stage::Waiting => {}
+            }
+            let end = || inner.runtimes.sleep_until(header.deadline.unwrap_or_else(|| later(now(), patience)));
+            if expiry.get_or_insert_with(end).as_mut().poll(cx).is_pending() {
+                drop(state);
+                Search::start(inner, locator);
+                return Poll::Pending;
+            }
+            expiry = None;
+            // It does wait for a node that is busy with earlier messages.
+            if header.deadline.is_some() || forwarder.queue().unconfirmed.is_none() {
+                entry.expire(forwarder, &mut state, patience);
+            }
+        }
+    })
+    .await
+}
+
+impl Entry {
+    /// Sends a request at once, or lets it wait.
+    fn begin(inner: &Arc<Inner>, locator: &Arc<dyn Locator>, parcel: Parcel) -> Result<Arc<Self>, SystemError> {
+        let (forwarder, is_repeatable) = (locator.forwarder(), parcel.kind == ParcelKind::Call && !parcel.has_streams);
+        let state = Mutex::new(EntryState { stage: Stage::Waiting, waker: Waker::noop().clone() });
+        let number = forwarder.queue().next_number();
+        let entry = Arc::new(Self { number, parcel, state });
+        let (mut state, mut queue) = (lock(&entry.state), forwarder.queue());
+        queue.sends_messages |= !is_repeatable;
+        let known = locator.known(inner, is_repeatable);
+        let Some((to, time_left)) = known.filter(|(to, left)| !left.is_zero() && queue.is_open_to(to.actor)) else {
+            let (limits, count) = (&inner.limits, queue.waiting.len());
+            let is_too_long = queue.waiting_bytes + entry.parcel.bytes > limits.calls_waiting_bytes_max;
+            if count > 0 && (count >= limits.calls_waiting_max || is_too_long) {
+                let what = format!("too many calls wait until {} is found", locator.name()).into();
+                return Err(SystemError::Overloaded { what });
+            }
+            queue.wait(&entry);
+            drop((state, queue));
+            return Ok(entry);
+        };
+        // The actor is looked for early, so that a steady flow of requests need not wait for the answer.
+        queue.is_outdated |= time_left < TRUST_TIME / 2 && !queue.is_searching;
+        (queue.actor, queue.is_lost) = (Some(to.actor), false);
+        queue.depart(forwarder, &entry, to.actor);
+        let needs_search = !queue.is_searching && (queue.is_outdated || queue.unconfirmed.is_some());
+        drop(queue);
+        entry.send(forwarder, to, &mut state);
+        drop(state);
+        if needs_search {
+            Search::start(inner, locator);
+        }
+        Ok(entry)
+    }
+
+    /// Sends a request that has [departed](Queue::depart).
+    pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) {
+        state.stage = Stage::InFlight(to.actor, (self.parcel.send)(to));
+        self.check(forwarder, state);
+    }
+
+    /// Polls a request that is in flight. If it was refused, it waits again.
+    pub(super) fn check(self: &Arc<Self>, forwarder: &Forwarder, state: &mut EntryState) {
+        let Stage::InFlight(actor, replying) = &mut state.stage else { return };
+        let Poll::Ready(result) = replying.as_mut().poll(&mut Context::from_waker(&state.waker)) else { return };
+        let mut queue = forwarder.queue();
+        queue.remove(forwarder, self);
+        let refusal = result.as_ref().err().filter(|error| error.may_have_moved() && *actor != forwarder.id);
+        match refusal {
+            // The actor may have been found elsewhere since.
+            Some(error) if queue.actor == Some(*actor) && !queue.is_lost => queue.miss(error),
+            Some(_) => {}
+            None => queue.misses = 0,
+        }
+        let is_repeated = refusal.is_some_and(|error| error.outcome() == Outcome::NotExecuted)
+            && !self.parcel.has_streams
+            && !self.is_overdue();
+        if is_repeated {
+            queue.wait(self);
+        }
+        drop(queue);
+        state.stage = if is_repeated { Stage::Waiting } else { Stage::Ended(Some(result)) };
+    }
+
+    pub(super) fn is_overdue(&self) -> bool {
+        self.parcel.header.deadline.is_some_and(|deadline| deadline <= now())
+    }
+
+    /// Ends a request that has waited for this long.
+    fn expire(&self, forwarder: &Forwarder, state: &mut EntryState, after: std::time::Duration) {
+        let cause = forwarder.queue().cause.clone();
+        self.end(
+            forwarder,
+            state,
+            Some(cause.unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted })),
+        );
+    }
+
+    /// Ends a request that is late, instead of sending it.
+    pub(super) fn end_overdue(&self, forwarder: &Forwarder, state: &mut EntryState) {
+        self.expire(forwarder, state, self.parcel.header.timeout);
+    }
+
+    /// Takes a request out of the queue. Its caller gets the error, or has given up if there is none.
+    pub(super) fn end(&self, forwarder: &Forwarder, state: &mut EntryState, error: Option<SystemError>) {
+        if !matches!(mem::replace(&mut state.stage, Stage::Ended(error.map(Err))), Stage::Ended(_)) {
+            forwarder.queue().remove(forwarder, self);
+        }
+    }
+
+    /// Changes the request on the search's task, and wakes its caller unless it is in flight afterwards.
+    pub(super) fn change(&self, change: impl FnOnce(&mut EntryState)) {
+        let mut state = lock(&self.state);
+        change(&mut state);
+        if !matches!(state.stage, Stage::InFlight(..)) {
+            state.waker.wake_by_ref();
+        }
+    }
+}
+
+impl Queue {
+    pub(crate) fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    pub(crate) fn has_waiting_messages(&self) -> bool {
+        self.waiting.values().any(|entry| entry.parcel.kind == ParcelKind::Message)
+    }
+
+    /// Records that the actor was not where it was expected.
+    pub(crate) fn miss(&mut self, error: &SystemError) {
+        (self.is_lost, self.misses) = (true, self.misses.saturating_add(1));
+        self.cause = (error.may_have_moved() && error.outcome() == Outcome::NotExecuted).then(|| error.clone());
+    }
+
+    /// Returns `true` if a new request to this actor would overtake no other.
+    fn is_open_to(&self, actor: ActorId) -> bool {
+        let is_in_order = match self.actor {
+            Some(last) if last == actor => !self.is_lost,
+            _ => self.in_flight.is_empty() && self.unconfirmed.is_none(),
+        };
+        is_in_order && self.waiting.is_empty() && !self.is_sending
+    }
+
+    fn next_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    fn wait(&mut self, entry: &Arc<Entry>) {
+        self.waiting_bytes += entry.parcel.bytes;
+        self.waiting.insert(entry.number, entry.clone());
+    }
+
+    /// Counts a request as in flight to this actor.
+    pub(super) fn depart(&mut self, forwarder: &Forwarder, entry: &Arc<Entry>, to: ActorId) {
+        self.remove(forwarder, entry);
+        self.in_flight.insert(entry.number, entry.clone());
+        if forwarder.confirms_messages && entry.parcel.kind == ParcelKind::Message && to != forwarder.id {
+            self.unconfirmed = Some((to, entry.number));
+        }
+    }
+
+    fn remove(&mut self, forwarder: &Forwarder, entry: &Entry) {
+        if self.waiting.remove(&entry.number).is_some() {
+            self.waiting_bytes -= entry.parcel.bytes;
+        } else if self.in_flight.remove(&entry.number).is_some() && self.is_sending && self.in_flight.is_empty() {
+            forwarder.changed.notify_waiters();
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The task that looks for the actor of a forwarder, and sends the requests that wait for it.
+
+use std::{mem, pin::pin, sync::Arc};
+
+use actor_core::{Pauses, SystemError};
+use actor_wire::now;
+use tokio::time::{sleep, timeout_at};
+
+use super::{Destination, Locator, TRUST_TIME, queue::Stage};
+use crate::{
+    node::{Inner, runtimes::before},
+    waiting::wait_for,
+};
+
+/// The one task of a forwarder. If it is dropped before its end, the waiting requests fail.
+pub(super) struct Search {
+    inner: Arc<Inner>,
+    locator: Arc<dyn Locator>,
+    is_over: bool,
+}
+
+impl Search {
+    /// Starts the task, or wakes it. The caller must not hold the lock of an entry.
+    pub(super) fn start(inner: &Arc<Inner>, locator: &Arc<dyn Locator>) {
+        if mem::replace(&mut locator.forwarder().queue().is_searching, true) {
+            return locator.forwarder().changed.notify_waiters();
+        }
+        let search = Self { inner: inner.clone(), locator: locator.clone(), is_over: false };
+        inner.clone().run_until_closed(|_| search.run());
+    }
+
+    async fn run(mut self) {
+        while self.has_work().await {
+            let pause = {
+                let queue = &mut *self.locator.forwarder().queue();
+                queue.pauses = (queue.misses > 1).then(|| queue.pauses.take().unwrap_or(Pauses::OF_CALLS));
+                queue.pauses.as_mut().map(Pauses::take)
+            };
+            if let Some(pause) = pause {
+                sleep(pause).await;
+            }
+            match self.locator.locate(&self.inner).await {
+                Ok(Some(found)) => self.send_waiting(found).await,
+                Ok(None) => {}
+                Err(error) => self.fail_waiting(&error),
+            }
+        }
+        if let Some(rest) = self.locator.after_search(&self.inner) {
+            rest.await;
+        }
+    }
+
+    /// Waits until the actor has to be looked for. Returns `false` if there is no need any more.
+    async fn has_work(&mut self) -> bool {
+        let (forwarder, confirms_at) = (self.locator.forwarder(), now() + TRUST_TIME / 2);
+        loop {
+            let changed = forwarder.changed.notified();
+            {
+                let mut queue = forwarder.queue();
+                if mem::take(&mut queue.is_outdated) || queue.has_waiting() {
+                    return true;
+                } else if queue.unconfirmed.is_none() {
+                    // The next request need not pay for the misses of those that have given up.
+                    queue.pauses = queue.pauses.take().filter(|_| !queue.is_lost);
+                    (queue.is_searching, self.is_over) = (false, true);
+                    return false;
+                }
+            }
+            if timeout_at(confirms_at.into(), changed).await.is_err() {
+                return true;
+            }
+        }
+    }
+
+    /// Sends the waiting requests to the actor that was just found. Stops if one of them is refused.
+    async fn send_waiting(&self, to: Destination) {
+        let forwarder = self.locator.forwarder();
+        let former = {
+            let mut queue = forwarder.queue();
+            if queue.unconfirmed.is_some_and(|(actor, _)| actor.node() != to.actor.node()) {
+                return;
+            }
+            queue.is_sending = true;
+            queue.actor.filter(|former| *former != to.actor || queue.is_lost)
+        };
+        // Later requests must not overtake those that the former actor is about to refuse.
+        if let Some(former) = former.filter(|_| self.collect_refusals()) {
+            let has_none = wait_for(&forwarder.changed, || forwarder.queue().in_flight.is_empty().then_some(()));
+            before(pin!(has_none), self.locator.await_refusals(&self.inner, former)).await;
+            self.collect_refusals();
+        }
+        let (mut queue, end) = (forwarder.queue(), now() + TRUST_TIME / 2);
+        (queue.actor, queue.is_lost, queue.cause) = (Some(to.actor), false, None);
+        while let Some(entry) = queue.waiting.values().next().filter(|_| !queue.is_lost && now() < end).cloned() {
+            drop(queue);
+            entry.change(|state| match state.stage {
+                Stage::Waiting if entry.is_overdue() => entry.end_overdue(forwarder, state),
+                Stage::Waiting => {
+                    forwarder.queue().depart(forwarder, &entry, to.actor);
+                    entry.send(forwarder, to.clone(), state);
+                }
+                // Its caller has just given up.
+                _ => {}
+            });
+            drop(entry);
+            queue = forwarder.queue();
+        }
+        queue.is_sending = false;
+    }
+
+    /// Lets the requests wait again whose refusals have arrived. Returns `true` if others are still in flight.
+    fn collect_refusals(&self) -> bool {
+        let forwarder = self.locator.forwarder();
+        let in_flight: Vec<_> = forwarder.queue().in_flight.values().cloned().collect();
+        for entry in in_flight {
+            entry.change(|state| entry.check(forwarder, state));
+        }
+        !forwarder.queue().in_flight.is_empty()
+    }
+
+    /// Fails the requests that wait now.
+    fn fail_waiting(&self, error: &SystemError) {
+        let forwarder = self.locator.forwarder();
+        let waiting: Vec<_> = forwarder.queue().waiting.values().cloned().collect();
+        for entry in waiting {
+            entry.change(|state| {
+                if matches!(state.stage, Stage::Waiting) {
+                    entry.end(forwarder, state, Some(error.clone()));
+                }
+            });
+        }
+    }
+}
+
+impl Drop for Search {
+    fn drop(&mut self) {
+        if !self.is_over {
+            let mut queue = self.locator.forwarder().queue();
+            (queue.is_searching, queue.is_sending) = (false, false);
+            drop(queue);
+            self.fail_waiting(&SystemError::ShuttingDown);
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! The options of a call that travel in its chain of calls (`docs/protocol.md`, section 5).
+//!
+//! A chain is a list of links. Links that stand for no call follow those of the calls: the metadata, the id of a call
+//! that takes effect once, and the mark of a call in JSON, in this order.
+//!
+//! A credential stands before the list, behind a byte 0. An empty list is that byte alone, so more bytes behind a 0 are no
+//! chain of an earlier release. The session removes the credential for a peer that does not expect one.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{CodecError, Credential, OnceId, Postcard, RareFields};
+
+/// The beginning of the method of a link that holds one key of the metadata.
+const METADATA: &str = "metadata ";
+/// The methods of the other links that stand for no call.
+const ONCE: &str = "exactly once";
+const JSON: &str = "json";
+const POSTED: &str = "posted call";
+
+/// One call of a chain, in the form that is sent to other nodes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ChainLink {
+    /// The call's unique number.
+    pub call: u64,
+    /// The actor's id, as printed.
+    pub actor: String,
+    /// The method's mangled name.
+    pub method: String,
+}
+
+/// Returns the bytes of a chain. `parent` has the links of the calls and of their metadata.
+#[must_use]
+pub fn encode_chain(mut parent: Option<Vec<ChainLink>>, rare: &RareFields) -> Vec<u8> {
+    let mut add = |link| parent.get_or_insert_default().push(link);
+    if let Some(once) = rare.once {
+        add(once.to_link());
+    }
+    if rare.is_json {
+        add(link(0, String::new(), JSON.into()));
+    }
+    let front = match &rare.credential {
+        Some(credential) => {
+            let secret = credential.reveal().as_bytes();
+            // A chain with a longer one is refused for its length.
+            let length = u16::try_from(secret.len()).unwrap_or(u16::MAX);
+            [&[0][..], &length.to_le_bytes(), secret].concat()
+        }
+        None if parent.is_none() => return Vec::new(),
+        None => Vec::new(),
+    };
+    // A chain consists of strings and numbers, so encoding it cannot fail.
+    postcard::to_extend(&parent.unwrap_or_default(), front).unwrap_or_default()
+}
+
+/// Returns the links of the calls and of their metadata, and puts the rest of a chain into `rare`.
+///
+/// # Errors
+/// If the bytes are no chain.
+pub fn decode_chain(chain: &[u8], rare: &mut RareFields) -> Result<Vec<ChainLink>, CodecError> {
+    let (credential, links) = split_credential(chain);
+    let mut links: Vec<ChainLink> = if links.is_empty() { Vec::new() } else { Postcard::read_own(links)? };
+    rare.credential = credential.and_then(|secret| str::from_utf8(secret).ok()).map(Credential::new);
+    rare.is_json = links.pop_if(|link| link.method == JSON).is_some();
+    rare.once = OnceId::take_from(&mut links);
+    Ok(links)
+}
+
+/// Returns `true` if a chain begins with a credential.
+#[must_use]
+pub fn has_credential(chain: &[u8]) -> bool {
+    split_credential(chain).0.is_some()
+}
+
+/// Returns a chain for a peer that expects no credential.
+#[inline]
+#[must_use]
+pub fn without_credential(chain: &[u8]) -> &[u8] {
+    split_credential(chain).1
+}
+
+#[inline]
+fn split_credential(chain: &[u8]) -> (Option<&[u8]>, &[u8]) {
+    if let [0, low, high, rest @ ..] = chain
+        && let Some((credential, links)) = rest.split_at_checked(u16::from_le_bytes([*low, *high]).into())
+    {
+        return (Some(credential), links);
+    }
+    (None, chain)
+}
+
+/// Returns the link of a call.
+#[must_use]
+pub fn link(call: u64, actor: String, method: String) -> ChainLink {
+    ChainLink { call, actor, method }
+}
+
+/// Returns the link that carries one key of the metadata.
+#[must_use]
+pub fn metadata_link(key: &str, value: &str) -> ChainLink {
+    link(0, value.into(), format!("{METADATA}{key}"))
+}
+
+/// Returns the key and the value that a link carries, if it stands for metadata.
+#[must_use]
+pub fn metadata_in(link: &ChainLink) -> Option<(&str, &str)> {
+    Some((link.method.strip_prefix(METADATA)?, &link.actor))
+}
+
+/// Returns the first link of a call that is an attempt of the post with this id. Its actor is the id.
+#[must_use]
+pub fn post_link(call: u64, id: String) -> ChainLink {
+    link(call, id, POSTED.into())
+}
+
+/// Returns `true` if the link with this method stands for a post.
+#[must_use]
+pub fn is_post(method: &str) -> bool {
+    method == POSTED
+}
+
+impl OnceId {
+    /// Returns the id as a link at the end of a call's chain, for systems that send the chain.
+    #[must_use]
+    pub fn to_link(self) -> ChainLink {
+        link(self.caller, format!("{} {}", self.number, self.oldest), ONCE.into())
+    }
+
+    /// Removes the id from the end of a call's chain.
+    pub fn take_from(links: &mut Vec<ChainLink>) -> Option<Self> {
+        let link = links.pop_if(|link| link.method == ONCE)?;
+        let (number, oldest) = link.actor.split_once(' ')?;
+        Some(Self { caller: link.call, number: number.parse().ok()?, oldest: oldest.parse().ok()? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn calls() -> Vec<ChainLink> {
+        vec![link(7, "a".into(), "m".into()), metadata_link("tenant", "north")]
+    }
+
+    #[test]
+    fn a_chain_has_the_bytes_that_released_nodes_send() {
+        let once = Some(OnceId { caller: 3, number: 5, oldest: 4 });
+        let rare = RareFields { credential: Some(Credential::new("key")), once, is_json: true, trace: None };
+        let links = b"\x04\x07\x01a\x01m\x00\x05north\x0fmetadata tenant\x03\x035 4\x0cexactly once\x00\x00\x04json";
+        let chain = encode_chain(Some(calls()), &rare);
+        assert_eq!(chain, [&b"\x00\x03\x00key"[..], links].concat());
+        assert_eq!(without_credential(&chain), links);
+    }
+
+    #[test]
+    fn each_set_of_options_is_read_as_it_was_written() {
+        for bits in 0..24 {
+            let written = RareFields {
+                is_json: bits & 1 != 0,
+                once: (bits & 2 != 0).then_some(OnceId { caller: 1, number: 2, oldest: 1 }),
+                credential: [None, Some(""), Some(&*"\0".repeat(300))][bits / 8].map(Credential::new),
+                trace: None,
+            };
+            let parent = (bits & 4 != 0).then(calls);
+            let (chain, mut read) = (encode_chain(parent.clone(), &written), RareFields::default());
+            assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
+            assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 8, bits == 0));
+            assert_eq!(read, written);
+        }
+    }
+
+    #[test]
+    fn a_chain_without_a_credential_stays_whole() {
+        for chain in [&[][..], &[0], &[1, 0, 0, 0], &[0, 9, 0, 1]] {
+            assert_eq!(without_credential(chain), chain);
+        }
+    }
+}

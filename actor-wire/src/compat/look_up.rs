@@ -1,0 +1,68 @@
+//! Questions about entities, which travel as look-ups of names that no actor can have.
+
+/// What each such name begins with.
+const SCHEME: &str = "entity://";
+
+/// The instance number in the answer of a node that does not run the entity, but knows the node that does.
+pub const ASK_THERE: u64 = 0;
+
+/// Returns `true` if a look-up of this name is about entities, and not about a registered actor.
+#[must_use]
+pub fn is_about_entities(name: &str) -> bool {
+    name.starts_with(SCHEME)
+}
+
+/// Returns the name by which nodes look up an entity. It is also the entity's address in an introduction.
+#[must_use]
+pub fn name_of_entity(kind: &str, key: &str) -> String {
+    format!("{SCHEME}{kind}/{key}")
+}
+
+/// Returns the kind and the key of the entity with this name.
+#[must_use]
+pub fn entity_of_name(name: &str) -> Option<(&str, &str)> {
+    name.strip_prefix(SCHEME)?.split_once('/')
+}
+
+/// A member's report on whether it reaches the store of a kind of entities.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct StoreNews<'a> {
+    /// The kind of the entities.
+    pub kind: &'a str,
+    /// `false` if the member has lost the store.
+    pub has_store: bool,
+}
+
+impl<'a> StoreNews<'a> {
+    /// Returns the report that a look-up of this name stands for.
+    #[must_use]
+    pub fn from_name(name: &'a str) -> Option<Self> {
+        match name.strip_prefix(SCHEME)?.strip_prefix('?')?.split_once('=')? {
+            ("with-store", kind) => Some(Self { kind, has_store: true }),
+            ("without-store", kind) => Some(Self { kind, has_store: false }),
+            _ => None,
+        }
+    }
+
+    /// Returns the name to look up.
+    #[must_use]
+    pub fn to_name(self) -> String {
+        format!("{SCHEME}?{}={}", if self.has_store { "with-store" } else { "without-store" }, self.kind)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_those_that_released_nodes_send() {
+        let news = StoreNews { kind: "a=b", has_store: false };
+        assert_eq!(news.to_name(), "entity://?without-store=a=b");
+        assert_eq!(StoreNews::from_name(&news.to_name()), Some(news));
+        assert_eq!(name_of_entity("room", "a/b"), "entity://room/a/b");
+        assert_eq!(entity_of_name("entity://room/a/b"), Some(("room", "a/b")));
+        assert_eq!(StoreNews::from_name("entity://room/lobby"), None);
+        assert!(is_about_entities(&news.to_name()) && !is_about_entities("entity"));
+    }
+}

@@ -1,0 +1,20 @@
+//! What version 1 of the wire protocol has no field or variant for, and the forms in which it travels all the same.
+//!
+//! Released nodes expect these bytes. No other module knows them: the rest of the code sees fields and variants.
+//!
+//! | what | travels as | file |
+//! |---|---|---|
+//! | metadata, the id of a post, and the options of a call except its trace | parts of the chain of calls | `chain.rs` |
+//! | a refusal that the calling node acts on | another error, with a fixed reason | `refusal.rs` |
+//! | the search for an entity, and news about its store | the look-up of a name that no actor can have | `look_up.rs` |
+//! | the request for a receipt | the watch of an actor that does not exist | this one |
+
+mod chain;
+mod look_up;
+mod refusal;
+
+pub use self::{chain::*, look_up::*, refusal::*};
+
+/// An instance number that no actor has. Nodes of all releases answer a watch of it at once, when they have served all
+/// requests before it. Unlike a call, that needs no slot, credit or permission.
+pub const RECEIPT_INSTANCE: u64 = u64::MAX;

@@ -1,0 +1,76 @@
+//! Refusals that travel as other errors.
+
+use crate::{NodeId, SystemError};
+
+/// A reason to refuse a call that the calling side acts on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refusal {
+    /// Another call has used the idempotency key.
+    ReusedKey,
+    /// The call is in JSON, and has to be sent again with its types.
+    NeedsTypes,
+    /// The entity keeps no further idempotency key of the call's user.
+    TooManyKeys,
+}
+
+impl Refusal {
+    /// Returns the refusal that an error stands for.
+    #[must_use]
+    pub fn of(error: &SystemError) -> Option<Self> {
+        match error {
+            SystemError::BadArguments { why, .. } if **why == *Self::ReusedKey.reason() => Some(Self::ReusedKey),
+            // A decoder that gives this reason adds the place in the value.
+            SystemError::BadArguments { why, .. } if why.contains(Self::NeedsTypes.reason()) => Some(Self::NeedsTypes),
+            SystemError::Overloaded { what } if **what == *Self::TooManyKeys.reason() => Some(Self::TooManyKeys),
+            _ => None,
+        }
+    }
+
+    /// Returns the error of a call of `method`.
+    #[must_use]
+    pub fn error(self, method: &str) -> SystemError {
+        match self {
+            Self::TooManyKeys => SystemError::Overloaded { what: self.reason().into() },
+            _ => SystemError::BadArguments { method: method.into(), why: self.reason().into() },
+        }
+    }
+
+    /// Returns the reason in words, for a decoder that refuses an argument.
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::ReusedKey => "its idempotency key was used before, with other arguments or for another method",
+            Self::NeedsTypes => "this node does not take the call in JSON",
+            Self::TooManyKeys => "the entity has as many idempotency keys of this user as `Entities::keys_max` allows",
+        }
+    }
+}
+
+/// Returns the error with which a node refuses an operation that it does not have.
+///
+/// Version 0.1.0 takes such an operation for a constructor, and all later nodes expect its error.
+#[must_use]
+pub fn unknown_operation(name: &str, node: NodeId) -> SystemError {
+    SystemError::UnknownConstructor { constructor: name.into(), node, why: "it has no such operation".into() }
+}
+
+/// Returns `true` if an operation has failed because the peer does not have it.
+#[must_use]
+pub fn is_unknown_operation(error: &SystemError) -> bool {
+    matches!(error, SystemError::UnknownConstructor { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_are_read_as_they_were_written() {
+        for refusal in [Refusal::ReusedKey, Refusal::NeedsTypes, Refusal::TooManyKeys] {
+            assert_eq!(Refusal::of(&refusal.error("m")), Some(refusal));
+            assert!(!is_unknown_operation(&refusal.error("m")));
+        }
+        assert_eq!(Refusal::of(&SystemError::BadArguments { method: "m".into(), why: "too long".into() }), None);
+        assert!(is_unknown_operation(&unknown_operation("kill", NodeId::from_bits(1))));
+    }
+}
