@@ -82,7 +82,11 @@ pub use self::{
 };
 #[doc(hidden)]
 pub use self::{
-    call::{frame::in_method, header::Header, peer::PeerProcess},
+    call::{
+        frame::in_method,
+        header::{Header, Incoming},
+        peer::PeerProcess,
+    },
     cell::mailbox::KEPT_LENGTH_MAX,
     lifecycle::{
         draining::{Drain, stop_parents_first},

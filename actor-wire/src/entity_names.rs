@@ -109,7 +109,8 @@ impl NameTable {
 
     /// Runs `decode`, in which [`find`](Self::find) searches this table, if there is one.
     pub fn scope<R>(table: Option<&Self>, decode: impl FnOnce() -> R) -> R {
-        let _restore = table.map(|table| Restore::replace(&CURRENT, table.clone()));
+        let Some(table) = table else { return decode() };
+        let _restore = Restore::replace(&CURRENT, table.clone());
         decode()
     }
 

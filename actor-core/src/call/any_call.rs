@@ -3,7 +3,7 @@
 //! Sending, serving, queueing and repeating work on an [`AnyCall`], and so are compiled once. A method contributes only the
 //! functions of that trait.
 
-use std::any::Any;
+use std::{any::Any, task::Waker};
 
 use super::{
     direct::{Recipient, may_begin_now, run_method},
@@ -68,7 +68,14 @@ pub(crate) trait AnyCall<S: ActorSystem>: Send {
     /// Records the arguments and the types of the results.
     fn record(&self, encoder: &mut S::Encoder) -> Result<(), S::Error>;
     /// Passes the recorded call to the system.
-    fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, header: Header) -> Awaited<'a, S>;
+    fn send<'a>(
+        &self,
+        system: &'a S,
+        id: &'a S::ActorId,
+        encoder: S::Encoder,
+        header: Header,
+        waker: &Waker,
+    ) -> Awaited<'a, S>;
     /// Runs a `fn`.
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>);
     /// Returns an `Option` of the arguments, the place for the result, and the methods of a protocol's implementation.
@@ -153,11 +160,18 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
         record_arguments::<M, A>(args, encoder)
     }
 
-    fn send<'a>(&self, system: &'a S, id: &'a S::ActorId, encoder: S::Encoder, header: Header) -> Awaited<'a, S> {
+    fn send<'a>(
+        &self,
+        system: &'a S,
+        id: &'a S::ActorId,
+        encoder: S::Encoder,
+        header: Header,
+        waker: &Waker,
+    ) -> Awaited<'a, S> {
         if const { M::INFO.is_local() } {
             not_encoded();
         }
-        system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), Self::FACTS.types, encoder, header)
+        system.untyped_remote_call::<M::Reply>(id, info_of!(M, A), Self::FACTS.types, encoder, header, waker)
     }
 
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>) {

@@ -86,9 +86,9 @@ impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
         self.result.take_from(result);
     }
 
-    fn wait(&mut self, header: &Header) -> (Receiver<S>, Option<Box<CallParts>>) {
+    fn wait(&mut self, header: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {
         self.polled = Poll::Pending;
-        let (receiver, parts) = self.recipient.wait(header.clone());
+        let (receiver, parts) = self.recipient.wait(header.cloned().unwrap_or_default());
         (receiver, Some(parts))
     }
 }

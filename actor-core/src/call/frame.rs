@@ -77,8 +77,8 @@ pub(crate) struct Frame {
     /// `None` for work that is not a method call.
     pub(crate) method: Option<&'static MethodInfo>,
     pub(crate) kind: MethodKind,
-    /// Empty for a plain message, and for a `fn` that cannot see it.
-    pub(crate) header: Header,
+    /// `None` for a plain message, and for a `fn` that cannot see it.
+    pub(crate) header: Option<Header>,
     /// Created when it is needed, as when the method calls another actor. Most methods do not.
     scope: OnceCell<CallScope>,
 }
@@ -92,7 +92,12 @@ pub(crate) trait OpensScope {
 impl Frame {
     #[inline(always)]
     pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { method, kind, header: Header::default(), scope: OnceCell::new() }
+        Self { method, kind, header: None, scope: OnceCell::new() }
+    }
+
+    /// Returns the scope of the caller.
+    pub(crate) fn parent(&self) -> Option<&CallScope> {
+        self.header.as_ref()?.parent.as_ref()
     }
 
     /// Returns the scope, if it has been created.
@@ -107,7 +112,7 @@ impl Frame {
             return Some(scope);
         }
         let (method, (call, actor)) = (self.method?.name(), actor.open_call(self.kind)?);
-        let scope = CallScope::enter_method(call, actor, method, self.header.clone());
+        let scope = CallScope::enter_method(call, actor, method, self.header.clone().unwrap_or_default());
         Some(self.scope.get_or_init(|| scope))
     }
 

@@ -1,10 +1,13 @@
 //! The header of a call: all that travels with it beside its method and its arguments.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use actor_wire::{FOR_EVER, RareFields, after, compat, now};
 
-use crate::{CallScope, CodecError, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -20,7 +23,7 @@ pub struct Header {
     /// The call that has made this one. It holds the metadata.
     pub parent: Option<CallScope>,
     /// Behind a pointer, because the header is moved several times. `None` if no field is set.
-    pub rare: Option<Box<RareFields>>,
+    pub rare: Option<Arc<RareFields>>,
 }
 
 impl Header {
@@ -66,9 +69,17 @@ impl Header {
 
     /// Reads or changes the rare fields.
     pub fn with_rare<R>(&mut self, change: impl FnOnce(&mut RareFields) -> R) -> R {
-        let result = change(self.rare.get_or_insert_default());
+        let result = change(Arc::make_mut(self.rare.get_or_insert_default()));
         self.rare.take_if(|rare| rare.is_empty());
         result
+    }
+
+    /// Removes the fields that concern only the way to the actor's node.
+    #[inline]
+    pub(crate) fn arrive(&mut self) {
+        if self.rare.is_some() {
+            self.with_rare(|rare| (rare.credential, rare.once, rare.is_json) = (None, None, false));
+        }
     }
 
     /// Returns `true` if the call has neither rare fields nor metadata. Its method then needs no scope.
@@ -110,7 +121,19 @@ impl Header {
         let links = compat::decode_chain(chain, &mut rare)?;
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());
-        self.rare = (!rare.is_empty()).then(|| Box::new(rare));
+        self.rare = (!rare.is_empty()).then(|| Arc::new(rare));
         Ok(())
     }
+}
+
+/// The header of a call that has arrived, and how its method is to run: see [`IncomingCall`](crate::IncomingCall).
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Incoming {
+    /// The header.
+    pub header: Header,
+    /// `true` if a method that has proved short may run at once.
+    pub inline: bool,
+    /// Records the result of a call that is to take effect once.
+    pub once: Option<Arc<OnceReply>>,
 }

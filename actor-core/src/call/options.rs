@@ -1,4 +1,4 @@
-//! The options of calls: how a caller sets them, and how they become a header at the first poll.
+//! The options of calls: how a caller sets them, how a method reads them, and how they become a header in between.
 
 use std::{
     borrow::Cow,
@@ -17,9 +17,11 @@ use super::{
     parts::Unsent,
     spans::{caller_span, message_has_span},
     target::Callee,
-    trace::{TRACE_STATE, checked_trace_state, trace_state_in},
+    trace::{TRACE_STATE, checked_trace_state, spans_are_wanted, trace_state_in},
 };
-use crate::{ActorSystem, Call, CallScope, Callable, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent};
+use crate::{
+    ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
+};
 
 impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// Limits how long the call may take, counted from its first poll.
@@ -68,6 +70,26 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     }
 }
 
+impl<A: ?Sized + Callable> Context<A> {
+    /// Returns the trace context of the running call.
+    pub fn trace_parent(&self) -> Option<TraceParent> {
+        self.scope.as_ref()?.trace()
+    }
+
+    /// Returns the W3C `tracestate` of the running call: see [`Call::trace_state`](crate::Call::trace_state).
+    pub fn trace_state(&self) -> Option<&str> {
+        self.scope.as_ref()?.trace_state()
+    }
+
+    /// Returns the value that the caller has sent with the running call, or with one that led to it, under this key.
+    ///
+    /// See [`Call::metadata`](crate::Call::metadata). A caller can send anything. To know who it is, use
+    /// [`peer`](Self::peer).
+    pub fn metadata(&self, key: &str) -> Option<&str> {
+        self.scope.as_ref()?.metadata()?.get(key)
+    }
+}
+
 /// The options that the caller has set.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct CallOptions {
@@ -91,7 +113,8 @@ struct Extras {
 impl CallOptions {
     /// Returns the options of a call that is passed on. Its metadata comes from the scope in which it is made.
     pub(super) fn passed_on(Header { timeout, rare, .. }: Header) -> Self {
-        Self { timeout: Some(timeout), extras: rare.map(|rare| Box::new(Extras { rare: *rare, ..Extras::default() })) }
+        let extras = rare.map(|rare| Box::new(Extras { rare: Arc::unwrap_or_clone(rare), ..Extras::default() }));
+        Self { timeout: Some(timeout), extras }
     }
 
     /// Makes the header, from the clock and the current scope.
@@ -110,14 +133,19 @@ impl CallOptions {
         if parent.as_ref().is_some_and(|parent| parent.depth() >= limit) {
             return Err(SystemError::ChainTooLong { limit });
         }
-        let trace = self.trace(parent.as_ref().and_then(CallScope::trace), system);
-        let mut header = Header { timeout, deadline: Some(now + timeout), parent, rare: None };
-        if trace.is_some() || self.extras.is_some() {
-            header.rare = self.rare_fields(trace);
-            if let Some(own) = self.added_metadata(trace, system) {
-                let metadata = own.inherit(header.parent.as_ref().and_then(CallScope::metadata))?;
-                header.parent = Some(CallScope::with_metadata(header.parent, metadata));
-            }
+        let is_traced = settings.propagator().is_some() || parent.as_ref().is_some_and(|it| it.trace().is_some());
+        let header = Header { timeout, deadline: Some(now + timeout), parent, rare: None };
+        if is_traced || self.extras.is_some() { self.complete(header, system) } else { Ok(header) }
+    }
+
+    /// Adds the rare fields and the metadata to the header of a call.
+    #[inline(never)]
+    fn complete(&self, mut header: Header, system: &impl ActorSystem) -> Result<Header, SystemError> {
+        let trace = self.trace(header.parent.as_ref().and_then(CallScope::trace), system);
+        header.rare = self.rare_fields(trace);
+        if let Some(own) = self.added_metadata(trace, system) {
+            let metadata = own.inherit(header.parent.as_ref().and_then(CallScope::metadata))?;
+            header.parent = Some(CallScope::with_metadata(header.parent, metadata));
         }
         Ok(header)
     }
@@ -192,10 +220,10 @@ impl CallOptions {
         Ok(header)
     }
 
-    fn rare_fields(&self, trace: Option<TraceParent>) -> Option<Box<RareFields>> {
+    fn rare_fields(&self, trace: Option<TraceParent>) -> Option<Arc<RareFields>> {
         let mut rare = self.extras.as_ref().map(|extras| extras.rare.clone()).unwrap_or_default();
         rare.trace = trace;
-        (!rare.is_empty()).then(|| Box::new(rare))
+        (!rare.is_empty()).then(|| Arc::new(rare))
     }
 
     /// Returns `true` for a one-way message with neither a deadline nor a trace, metadata or span.
@@ -218,6 +246,9 @@ impl CallOptions {
         method: &'static MethodInfo,
         actor: &dyn fmt::Display,
     ) -> Option<Span> {
+        if !spans_are_wanted() {
+            return None;
+        }
         let mut trace = self.extras.as_ref().and_then(|extras| extras.rare.trace);
         let state = self.own_metadata().and_then(|own| own.get(TRACE_STATE)).filter(|state| !state.is_empty());
         let span = caller_span(settings, method, actor, &mut trace, state);

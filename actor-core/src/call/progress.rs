@@ -143,8 +143,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         };
         let encoder = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
         let encoder = encoder.inspect_err(|_| drop(self.options.take_span()))?;
-        *self.reply = Some(limit_call(system, header.timeout, self.call.send(system, id, encoder, header)));
-        self.poll_waiting(cx)
+        let entered = self.options.remote_span().map(Span::enter);
+        let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
+        drop(entered);
+        if self.reply.insert(reply).has_waker() { Poll::Pending } else { self.poll_waiting(cx) }
     }
 
     /// Polls a call that has begun.

@@ -29,7 +29,7 @@ pub struct RemoteCall {
     /// Set for a call that is to take effect once, however often it is sent.
     pub once: Option<OnceId>,
     /// The rest of the header. The fields above take precedence.
-    rare: Option<Box<RareFields>>,
+    rare: Option<Arc<RareFields>>,
 }
 
 impl RemoteCall {
@@ -103,7 +103,7 @@ pub struct IncomingCall {
     /// [`AnyRef::call`](crate::AnyRef::call) reads it.
     pub repeat: Option<Box<Repeat>>,
     /// The rest of the header. The fields above take precedence.
-    rare: Option<Box<RareFields>>,
+    rare: Option<Arc<RareFields>>,
 }
 
 impl IncomingCall {
@@ -125,9 +125,7 @@ impl IncomingCall {
     #[inline]
     #[must_use]
     pub fn of(mut header: Header) -> Self {
-        if header.rare.is_some() {
-            header.with_rare(|rare| (rare.credential, rare.once, rare.is_json) = (None, None, false));
-        }
+        header.arrive();
         let (trace, Header { timeout, deadline, parent, rare }) = (header.trace(), header);
         Self { timeout, deadline, parent, trace, inline: false, once: None, repeat: None, rare }
     }

@@ -64,7 +64,7 @@ pub(crate) trait MethodSource<S: ActorSystem> {
     }
 
     /// Called if it has not. Returns where the result goes, and the parts of a call whose caller has to wait now.
-    fn wait(&mut self, _: &Header) -> (Receiver<S>, Option<Box<CallParts>>) {
+    fn wait(&mut self, _: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {
         (Receiver::OneWay, None)
     }
 }

@@ -121,19 +121,8 @@ fn set_parent(propagator: &dyn TracePropagator, span: &Span, parent: TraceParent
 
 /// Returns the span of a call to another node, from its beginning until the reply, or `None` if no subscriber wants it.
 /// Changes `trace` to the span's own context, which the call carries.
-#[inline]
-pub(crate) fn caller_span(
-    settings: &Settings,
-    method: &'static MethodInfo,
-    actor: &dyn fmt::Display,
-    trace: &mut Option<TraceParent>,
-    state: Option<&str>,
-) -> Option<Span> {
-    if spans_are_wanted() { wanted_caller_span(settings, method, actor, trace, state) } else { None }
-}
-
 #[cold]
-fn wanted_caller_span(
+pub(crate) fn caller_span(
     settings: &Settings,
     method: &'static MethodInfo,
     actor: &dyn fmt::Display,

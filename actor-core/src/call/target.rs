@@ -135,7 +135,7 @@ impl<'a, S: ActorSystem> Callee<'a, S> {
     #[inline]
     pub(crate) fn add_credential(self, header: &mut Header) {
         if let Some(credential) = self.credential {
-            header.rare.get_or_insert_default().credential = Some(credential.clone());
+            header.with_rare(|rare| rare.credential = Some(credential.clone()));
         }
     }
 

@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use crate::{
-    ActorState, ActorSystem, AnyLocal, Callable, CancelToken, IncomingCall, Local, MethodInfo, MethodTypes,
+    ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
     call::{enqueue::Stop, scope::Named},
 };
@@ -69,7 +69,21 @@ impl<S: ActorSystem> AnyLocal<S> {
         method: &'static MethodInfo,
         decoder: S::Decoder,
         handler: S::ResultHandler,
-        call: IncomingCall,
+        mut call: IncomingCall,
+    ) -> Option<CancelToken> {
+        let call = Incoming { inline: call.inline, once: call.once.take(), header: call.into_header() };
+        self.serve(method, decoder, handler, call)
+    }
+
+    /// Runs a method like [`execute`](Self::execute), for a system that has the call's header.
+    #[doc(hidden)]
+    #[inline(always)]
+    pub fn serve(
+        &self,
+        method: &'static MethodInfo,
+        decoder: S::Decoder,
+        handler: S::ResultHandler,
+        call: Incoming,
     ) -> Option<CancelToken> {
         let Some(execute) = self.0.entry(method).and_then(|entry| entry.execute) else {
             handler.on_failure(SystemError::UnknownMethod { method: method.name().into() });

@@ -165,7 +165,7 @@ impl<S: ActorSystem> ActorCell<S> {
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
     ) -> Option<Delivering<S>> {
-        let (receiver, call) = source.wait(&job.frame.header);
+        let (receiver, call) = source.wait(job.frame.header.as_ref());
         if let Some(call) = call {
             job.follow_caller(self, call);
         }

@@ -10,7 +10,7 @@ use super::{
     spare,
 };
 use crate::{
-    ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, IncomingCall, Method,
+    ActorSystem, Callable, CancelToken, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, Incoming, Method,
     MethodInfo, MethodTypes, OnceReply, Permit, ResultHandler, SystemError,
     call::{
         any_call::{AnyCall, MethodFacts, TypedCall},
@@ -134,7 +134,7 @@ fn execute<A: DistributedActor, M: Method<A>>(
     cell: &ActorCell<A::System>,
     decoder: DecoderOf<A>,
     handler: HandlerOf<A>,
-    incoming: IncomingCall,
+    incoming: Incoming,
 ) -> Option<CancelToken> {
     serve(cell, &mut TypedCall::<M, A>::new(None, None), TypedCall::<M, A>::FACTS, decoder, handler, incoming)
 }
@@ -147,7 +147,7 @@ fn serve<S: ActorSystem>(
     method: &'static MethodFacts,
     decoder: S::Decoder,
     handler: S::ResultHandler,
-    mut incoming: IncomingCall,
+    Incoming { mut header, inline, once }: Incoming,
 ) -> Option<CancelToken> {
     let info = method.info();
     let permit = match decode_with(info, decoder, &mut |decoder| call.decode(decoder)) {
@@ -157,7 +157,7 @@ fn serve<S: ActorSystem>(
             return None;
         }
     };
-    let (inline, once, mut header) = (incoming.inline, incoming.once.take(), incoming.into_header());
+    header.arrive();
     let may_run_now = inline && once.is_none();
     let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None };
     if !method.can_wait && may_run_now {

@@ -129,7 +129,7 @@ impl RunningJob {
         }
         if let Some(method) = job.method {
             if let Some(call) = &mut call {
-                self.frame.header = call.header.take();
+                self.frame.header = Some(call.header.take());
             }
             let _entered = call.as_ref().and_then(|call| call.span.as_deref()).map(Span::enter);
             self.begin(cell, method, measured);
@@ -149,7 +149,7 @@ impl RunningJob {
         header: &mut Header,
         mode: RunMode,
     ) {
-        self.frame.header = header.take();
+        self.frame.header = Some(header.take());
         self.begin(cell, method, mode.measured());
     }
 
@@ -164,8 +164,9 @@ impl RunningJob {
     ) {
         cell.count_begun(method);
         // Most calls need a scope only if their method calls another actor.
-        let header = &self.frame.header;
-        if !header.is_bare() || (method.uses_context() && (header.deadline.is_some() || header.parent.is_some())) {
+        if let Some(header) = &self.frame.header
+            && (!header.is_bare() || (method.uses_context() && (header.deadline.is_some() || header.parent.is_some())))
+        {
             self.frame.open(cell);
         }
         if measured.is_some() || spans_are_wanted() {
@@ -180,8 +181,9 @@ impl RunningJob {
         method: &'static MethodInfo,
         measured: Option<Measured>,
     ) {
-        let span =
-            callee_span(cell.system.settings(), method, &cell.id, self.frame.scope(), || self.frame.header.trace());
+        let span = callee_span(cell.system.settings(), method, &cell.id, self.frame.scope(), || {
+            self.frame.header.as_ref()?.trace()
+        });
         self.record = Some(JobRecord { spans: JobSpans::new(None, span), measured, ..JobRecord::default() });
     }
 
@@ -192,7 +194,7 @@ impl RunningJob {
             *spans = JobSpans::new(Some(*span), spans.take().and_then(|spans| spans.own));
         }
         if let Some(given_up) = &call.cancel
-            && self.frame.header.parent.as_ref().is_some_and(|parent| parent.depth() > 0)
+            && self.frame.parent().is_some_and(|parent| parent.depth() > 0)
             && (self.frame.kind != MethodKind::Sync || self.frame.scope().is_some())
             && let Some(scope) = self.frame.open(cell)
         {
@@ -344,7 +346,7 @@ impl RunningJob {
         record.measured = Some(Measured::Always);
         let since = if let Time::Since(since) = record.time { since } else { now() };
         record.time = Time::Since(since);
-        let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.header.parent.clone() };
+        let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.parent().cloned() };
         record.long = Some(cell.mailbox.begin_long(run));
         self.set_waiting(&cell.system, true);
     }

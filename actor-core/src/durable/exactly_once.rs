@@ -6,7 +6,7 @@ use std::{
     future::poll_fn,
     pin::Pin,
     sync::Arc,
-    task::{Context as TaskContext, Poll},
+    task::{Context as TaskContext, Poll, Waker},
     time::{Duration, SystemTime},
 };
 
@@ -272,9 +272,9 @@ async fn repeat_untyped<S: ActorSystem>(
             let call = repeated.call();
             let encoder = record_with(system, id, info, &mut |encoder| call.record(encoder))?;
             let mut attempt = header.clone();
-            attempt.rare.get_or_insert_default().once = Some(pending.id());
+            attempt.with_rare(|rare| rare.once = Some(pending.id()));
             callee.add_credential(&mut attempt);
-            let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt));
+            let mut reply = limit_call(system, header.timeout, call.send(system, id, encoder, attempt, Waker::noop()));
             poll_fn(|cx| reply.as_mut().poll_result(cx, call.result())).await
         };
         let Err(error) = ended else { return Ok(()) };

@@ -11,7 +11,7 @@ use actor_wire::lock;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
-    MethodInfo, NodeId, Peer, Target, Termination, TraceParent, WeakLocal,
+    MethodInfo, NodeId, Peer, Target, Termination, WeakLocal,
     call::enqueue::Stop,
     cell::{ActorCell, CellCore},
     push_and_tidy,
@@ -158,24 +158,6 @@ impl<A: ?Sized + Callable> Context<A> {
     /// Use it to identify the caller: the arguments of a call can contain anything. The example `chat` shows how.
     pub fn peer(&self) -> Option<&Peer> {
         self.scope.as_ref()?.parent()?.peer()
-    }
-
-    /// Returns the trace context of the running call.
-    pub fn trace_parent(&self) -> Option<TraceParent> {
-        self.scope.as_ref()?.trace()
-    }
-
-    /// Returns the W3C `tracestate` of the running call: see [`Call::trace_state`](crate::Call::trace_state).
-    pub fn trace_state(&self) -> Option<&str> {
-        self.scope.as_ref()?.trace_state()
-    }
-
-    /// Returns the value that the caller has sent with the running call, or with one that led to it, under this key.
-    ///
-    /// See [`Call::metadata`](crate::Call::metadata). A caller can send anything. To know who it is, use
-    /// [`peer`](Self::peer).
-    pub fn metadata(&self, key: &str) -> Option<&str> {
-        self.scope.as_ref()?.metadata()?.get(key)
     }
 
     /// Waits for the end of another actor, without keeping it alive. Completes at once if the actor has already ended.

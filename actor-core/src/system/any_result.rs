@@ -129,6 +129,11 @@ pub trait AwaitedResult<S: ActorSystem>: Send {
         cx: &mut Context<'_>,
         result: &mut dyn AnyResult<S>,
     ) -> Poll<Result<(), S::Error>>;
+
+    /// Returns `true` if a call that was just made has its caller's waker already, and so needs no first poll.
+    fn has_waker(&self) -> bool {
+        false
+    }
 }
 
 /// An [`AwaitedResult`] in a box.

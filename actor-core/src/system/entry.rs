@@ -4,7 +4,7 @@ use std::{any::Any, marker::PhantomData};
 
 use super::{any_result::BegunMethod, instance::Instance};
 use crate::{
-    ActorSystem, Callable, CancelToken, IncomingCall, MethodInfo, MethodTypes,
+    ActorSystem, Callable, CancelToken, Incoming, MethodInfo, MethodTypes,
     call::parts::CallParts,
     cell::{
         ActorCell, AnyActor, Job,
@@ -69,12 +69,8 @@ impl<S: ActorSystem> Copy for AnyEntry<S> {}
 pub type LendOf<A> = Lend<<A as Callable>::System>;
 
 /// Decodes the arguments of another node's call, and runs or queues the method.
-type Execute<S> = fn(
-    &ActorCell<S>,
-    <S as ActorSystem>::Decoder,
-    <S as ActorSystem>::ResultHandler,
-    IncomingCall,
-) -> Option<CancelToken>;
+type Execute<S> =
+    fn(&ActorCell<S>, <S as ActorSystem>::Decoder, <S as ActorSystem>::ResultHandler, Incoming) -> Option<CancelToken>;
 
 /// Records arguments that were [taken](crate::cell::AnyWork::take_arguments) out of a job.
 type Record<S> = fn(&mut dyn Any, &mut <S as ActorSystem>::Encoder) -> Result<(), <S as ActorSystem>::Error>;

@@ -18,7 +18,7 @@ pub(crate) mod packed;
 pub(crate) mod protocol;
 pub(crate) mod settings;
 
-use std::{any::Any, sync::Arc, time::Instant};
+use std::{any::Any, sync::Arc, task::Waker, time::Instant};
 
 use self::any_result::{Awaited, untyped};
 pub use self::{actor::*, entry::*, handles::*};
@@ -124,6 +124,7 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         types: MethodTypes,
         invocation: Self::Encoder,
         header: Header,
+        waker: &Waker,
     ) -> Awaited<'a, Self> {
         untyped::<R, Self>(self.remote_call::<R>(target, method, invocation, RemoteCall::of(header, Some(types))))
     }

@@ -3,6 +3,7 @@
 use std::{
     any::{TypeId, type_name},
     sync::{Arc, atomic::Ordering},
+    task::Waker,
     time::Instant,
 };
 
@@ -79,7 +80,7 @@ impl ActorSystem for Node {
         call: RemoteCall,
     ) -> impl Future<Output = Result<R::Value, CallError<R::Error>>> + Send {
         let request = Request::of(*target, method, invocation, call);
-        async move { typed_result::<R, Self>(self.begin_call(request)).await }
+        async move { typed_result::<R, Self>(self.begin_call(request, Waker::noop())).await }
     }
 
     #[inline(always)]
@@ -90,9 +91,10 @@ impl ActorSystem for Node {
         types: MethodTypes,
         arguments: NodeEncoder,
         header: Header,
+        waker: &Waker,
     ) -> Awaited<'a, Self> {
         let (target, types) = (*target, Some(types));
-        self.begin_call(Request { target, method, types, header, arguments, is_one_way: false, is_new: true })
+        self.begin_call(Request { target, method, types, header, arguments, is_one_way: false, is_new: true }, waker)
     }
 
     fn remote_call_void(
@@ -103,7 +105,7 @@ impl ActorSystem for Node {
         call: RemoteCall,
     ) -> impl Future<Output = Result<(), SystemError>> + Send {
         let request = Request { is_one_way: true, ..Request::of(*target, method, invocation, call) };
-        async move { self.send(request).await.map(drop) }
+        async move { self.send(request, Waker::noop()).await.map(drop) }
     }
 
     fn remote_stop(&self, target: &ActorId) {

@@ -338,6 +338,7 @@ impl Default for EncodeBuffer {
 }
 
 impl Drop for EncodeBuffer {
+    #[inline]
     fn drop(&mut self) {
         if self.bytes.capacity() == 0 || self.bytes.capacity() > POOLED_CAPACITY_MAX {
             return;

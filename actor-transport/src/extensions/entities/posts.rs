@@ -62,7 +62,7 @@ impl EntitySystem for Node {
         &self,
         NodeEncoder { mut body, references, failed, .. }: NodeEncoder,
     ) -> Result<Bytes, Box<str>> {
-        let passing = references.iter().find_map(|passed| match passed {
+        let passing = references.iter().flatten().find_map(|passed| match passed {
             Passed::Actor { id, .. } if id.is_entity() => None,
             Passed::Actor { .. } => Some("a reference to an ordinary actor"),
             Passed::Departing(_) | Passed::Arriving(_) => Some("a stream"),

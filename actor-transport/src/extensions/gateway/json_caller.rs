@@ -89,7 +89,9 @@ fn pass_on(
         Box::pin(async move {
             let (deadline, is_plain) = (header.end(), node.inner.extensions.route(&target).is_none());
             let types = Some(types);
-            match node.send(Request { target, method, types, header, arguments, is_one_way: false, is_new: true }).await
+            match node
+                .send_owned(Request { target, method, types, header, arguments, is_one_way: false, is_new: true })
+                .await
             {
                 Ok(Reply::OfPeer { link, body, elapsed, .. }) => {
                     let result = match body {

@@ -1,5 +1,7 @@
 //! Spawns actors on other nodes.
 
+use std::task::Waker;
+
 use actor_core::{
     ActorId, ActorRef, ActorSystem, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard, RemoteCall,
     Spawn, SpawnSystem, SystemError,
@@ -128,7 +130,7 @@ impl Node {
         let arguments = recorded(spawn, encoder)?;
         let mut request = Request::of(ActorId::new(node, NODE_INSTANCE), constructor, arguments, call);
         let link = self.inner.link_by_id(node)?;
-        let pending = PendingReply::begin(ToLink::Found(link.clone()), &mut request, None)?;
+        let pending = PendingReply::begin(ToLink::Found(link.clone()), &mut request, None, Waker::noop())?;
         let (structure, mut starting) = (pending.structure, Starting(Some(pending)));
         let reply = starting.reply().await?;
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });

@@ -228,8 +228,8 @@ impl Link {
     /// Fails if the peer, or all peers together, would have references to more actors than allowed, or if too many
     /// streams are open.
     #[inline]
-    pub(crate) fn pass(&self, references: &mut Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
-        if references.is_empty() { Ok(()) } else { self.pass_some(std::mem::take(references), body) }
+    pub(crate) fn pass(&self, references: Option<Vec<Passed>>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+        references.map_or(Ok(()), |references| self.pass_some(references, body))
     }
 
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
@@ -292,7 +292,7 @@ impl Link {
         let names = NameTable::at_end_of(body);
         let (decoded, references) = noting(|| NameTable::scope(names.as_ref(), || decode(body)));
         let rest = names.map_or(body.len(), |names| without_names(body, &names));
-        if !references.is_empty() {
+        if let Some(references) = references {
             self.accept(references, &body[..rest]);
         }
         decoded

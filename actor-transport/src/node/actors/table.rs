@@ -68,6 +68,7 @@ impl Actors {
     }
 
     /// Returns a new instance number. A single thread gets 1, 2, 3 and so on.
+    #[inline]
     pub(crate) fn mint(&self) -> u64 {
         #[allow(clippy::indexing_slicing, reason = "the remainder is below the number of threads")]
         let ThreadNumber(next) = &self.next[thread_hash() % SHARDS];
@@ -88,6 +89,7 @@ impl Actors {
     }
 
     /// Adds an actor that has just started.
+    #[inline]
     pub(crate) fn insert_new(&self, instance: u64, actor: WeakAnyLocal<Node>, type_name: &'static str) {
         let mut part = self.part(instance);
         let _ended = part.ended.pop_front();
@@ -165,6 +167,7 @@ impl Actors {
         wait_for(&self.emptied, || (self.len() == 0).then_some(())).await;
     }
 
+    #[inline(always)]
     fn part(&self, instance: u64) -> MutexGuard<'_, Part> {
         #[allow(clippy::indexing_slicing, reason = "the remainder is below the number of shards")]
         let part = &self.shards[(block_of(instance) % SHARDS as u64) as usize];

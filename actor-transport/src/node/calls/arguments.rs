@@ -20,8 +20,8 @@ use crate::node::{Link, link::memory::Share, streams::remote::is_list};
 #[derive(Default)]
 pub struct NodeEncoder {
     pub(crate) body: EncodeBuffer,
-    /// The references among the arguments.
-    pub(crate) references: Vec<Passed>,
+    /// The references and streams among the arguments, if there are any.
+    pub(crate) references: Option<Vec<Passed>>,
     /// Why an argument could not be encoded. The node adds the method's name, which is not known here.
     pub(crate) failed: Option<Box<str>>,
 }
@@ -29,7 +29,7 @@ pub struct NodeEncoder {
 impl NodeEncoder {
     /// Wraps arguments that refer to nothing.
     pub(crate) fn of(body: EncodeBuffer) -> Self {
-        Self { body, references: Vec::new(), failed: None }
+        Self { body, references: None, failed: None }
     }
 
     /// Checks that all arguments of this method could be encoded.
@@ -263,7 +263,7 @@ pub(crate) fn decode_here<T>(
         return decode();
     }
     let (decoded, passed) = noting(decode);
-    for passed in passed {
+    for passed in passed.unwrap_or_default() {
         if let Passed::Arriving(stream) = passed {
             stream.read_here(streams, context);
         }

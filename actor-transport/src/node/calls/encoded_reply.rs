@@ -67,7 +67,7 @@ impl EncodedReply {
         buffer.want_names(self.wants_names == Some(true));
         buffer.set_for_gateway(self.wants_names.is_some());
         let (mut encoded, passed) = noting(|| value.encode(&mut buffer));
-        if is_json && passed.iter().any(|passed| matches!(passed, Passed::Actor { .. })) {
+        if is_json && passed.iter().flatten().any(|passed| matches!(passed, Passed::Actor { .. })) {
             encoded = Err(CodecError::new(NO_JSON));
         }
         encoded.map_err(|error| SystemError::BadReply {
@@ -134,13 +134,13 @@ impl Drop for EncodedReply {
 
 impl Encoded {
     /// Takes the streams out of a message that was just encoded.
-    pub(crate) fn departing(body: EncodeBuffer, passed: Vec<Passed>) -> Self {
+    pub(crate) fn departing(body: EncodeBuffer, passed: Option<Vec<Passed>>) -> Self {
         Self::departing_as(body, passed, false, false)
     }
 
-    fn departing_as(body: EncodeBuffer, passed: Vec<Passed>, is_json: bool, is_for_gateway: bool) -> Self {
+    fn departing_as(body: EncodeBuffer, passed: Option<Vec<Passed>>, is_json: bool, is_for_gateway: bool) -> Self {
         let mut encoded = Self::new(body.into_bytes(), Vec::new());
-        for passed in passed {
+        for passed in passed.unwrap_or_default() {
             match passed {
                 Passed::Departing(stream) => {
                     encoded.streams.push(Box::pin(ReturnedItems {
@@ -183,7 +183,7 @@ impl Stream for ReturnedItems {
                 cx.waker().wake_by_ref();
                 return Poll::Pending;
             }
-            Ok(Poll::Ready(())) if is_json && !passed.is_empty() => {
+            Ok(Poll::Ready(())) if is_json && passed.is_some() => {
                 Some(Err(SystemError::Unencodable { method: source.name().into(), why: NO_JSON.into() }))
             }
             Ok(Poll::Ready(())) if items.count > 0 => Some(Ok(items.body.into_bytes())),

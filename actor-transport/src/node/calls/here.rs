@@ -7,7 +7,7 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{AnyLocal, BoxFuture, CallError, CancelToken, Header, IncomingCall, MethodInfo, Outcome, SystemError};
+use actor_core::{AnyLocal, BoxFuture, CallError, CancelToken, Header, Incoming, MethodInfo, Outcome, SystemError};
 use actor_wire::{compat::Refusal, now};
 use tokio::sync::oneshot;
 
@@ -32,8 +32,8 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
         let (method, times) = (actor.method(method.hash()).ok_or_else(unknown)?, header.times());
         let Encoded { body, streams, actors: _alive, .. } = Encoded::departing(arguments.body, arguments.references);
         let decoder = NodeDecoder::new(body, streams, inner.decode_context());
-        let execute =
-            move |handler| actor.execute(method, decoder, NodeHandler::Encoded(handler), IncomingCall::of(header));
+        let incoming = Incoming { header, inline: false, once: None };
+        let execute = move |handler| actor.serve(method, decoder, NodeHandler::Encoded(handler), incoming);
         if is_one_way {
             execute(EncodedReply::new(&inner, method, ReplyTo::Nowhere(target)));
             return Ok(Reply::None);

@@ -5,7 +5,7 @@ use std::{
     marker::PhantomData,
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll, ready},
+    task::{Context, Poll, Waker, ready},
     time::Duration,
 };
 
@@ -123,8 +123,9 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         header: &Header,
     ) -> Asking<R> {
         let request = self.request(link, arguments, header.times());
-        let pending =
-            request.and_then(|mut request| PendingReply::begin(ToLink::Found(link.clone()), &mut request, behind));
+        let pending = request.and_then(|mut request| {
+            PendingReply::begin(ToLink::Found(link.clone()), &mut request, behind, Waker::noop())
+        });
         Asking { name: self.name(), pending, result: PhantomData }
     }
 

@@ -189,18 +189,18 @@ pub(crate) enum Feed {
     Here(Mutex<EncodedItems>, DecodeContext),
 }
 
-/// Runs `run`, and returns the references and streams that it encodes or decodes.
+/// Runs `run`, and returns the references and streams that it encodes or decodes, if there are any.
 #[inline]
-pub(crate) fn noting<R>(run: impl FnOnce() -> R) -> (R, Vec<Passed>) {
-    let mut noted = Vec::new();
+pub(crate) fn noting<R>(run: impl FnOnce() -> R) -> (R, Option<Vec<Passed>>) {
+    let mut noted = None;
     (noting_into(&mut noted, run), noted)
 }
 
 /// Runs `run`, and adds the references and streams that it encodes or decodes to those of the message's earlier parts.
 #[inline]
-pub(crate) fn noting_into<R>(noted: &mut Vec<Passed>, run: impl FnOnce() -> R) -> R {
+pub(crate) fn noting_into<R>(noted: &mut Option<Vec<Passed>>, run: impl FnOnce() -> R) -> R {
     /// Ends the message, even if `run` panics.
-    struct Restore<'a>(&'a mut Vec<Passed>, Noting);
+    struct Restore<'a>(&'a mut Option<Vec<Passed>>, Noting);
     impl Drop for Restore<'_> {
         #[inline]
         fn drop(&mut self) {
@@ -210,8 +210,8 @@ pub(crate) fn noting_into<R>(noted: &mut Vec<Passed>, run: impl FnOnce() -> R) -
         }
     }
     let outer = NOTING.replace(Noting::Nothing);
-    if !noted.is_empty() {
-        continue_list(noted);
+    if let Some(earlier) = noted {
+        continue_list(earlier);
     }
     let _restore = Restore(noted, outer);
     run()
@@ -235,9 +235,9 @@ fn continue_list(earlier: &mut Vec<Passed>) {
 }
 
 #[cold]
-fn end_list(into: &mut Vec<Passed>) {
+fn end_list(into: &mut Option<Vec<Passed>>) {
     LISTS.with_borrow_mut(|lists| {
-        *into = lists.pop().unwrap_or_default();
+        *into = lists.pop();
         lists.shrink_to_fit();
     });
 }
@@ -293,9 +293,9 @@ mod tests {
     fn a_message_keeps_its_references_apart_from_those_of_nested_messages() {
         refer_to(0);
         let ((), mut outer) = noting(|| {
-            assert_eq!(positions(&noting(|| refer_to(1)).1), [1]);
+            assert_eq!(positions(&noting(|| refer_to(1)).1.unwrap()), [1]);
             refer_to(2);
-            assert!(noting(|| ()).1.is_empty());
+            assert!(noting(|| ()).1.is_none());
             let panics = || {
                 refer_to(3);
                 panic!("on purpose")
@@ -304,7 +304,7 @@ mod tests {
             refer_to(4);
         });
         noting_into(&mut outer, || refer_to(5));
-        assert_eq!(positions(&outer), [2, 4, 5]);
+        assert_eq!(positions(&outer.unwrap()), [2, 4, 5]);
         assert!(!is_noting());
     }
 }

@@ -50,11 +50,16 @@ pub(crate) struct PendingReply<'a> {
 impl<'a> PendingReply<'a> {
     /// Sends a call. It stays behind the earlier requests to its own actor, or else to the actor `behind`.
     #[inline(always)]
-    pub(crate) fn begin(link: ToLink<'a>, request: &mut Request, behind: Option<u64>) -> Result<Self, SystemError> {
+    pub(crate) fn begin(
+        link: ToLink<'a>,
+        request: &mut Request,
+        behind: Option<u64>,
+        waker: &Waker,
+    ) -> Result<Self, SystemError> {
         let chain = prepare(&link, request)?;
         let (call, body) = (outgoing(&link, request, &chain), &mut request.arguments.body);
         let remaining = if request.is_new { call.timeout } else { call.deadline.saturating_duration_since(now()) };
-        let cell = Arc::new(ReplyCell::new(Waker::noop().clone()));
+        let cell = Arc::new(ReplyCell::new(waker.clone()));
         let recipient = cell.clone();
         let key = link.session.update(SentBy::LastCaller, |session| {
             link.admit(body.len())?;
@@ -148,7 +153,7 @@ impl Drop for PendingCast<'_> {
 #[inline(always)]
 fn prepare(link: &Link, request: &mut Request) -> Result<Vec<u8>, SystemError> {
     let Request { header, arguments, .. } = request;
-    link.pass(&mut arguments.references, &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
+    link.pass(arguments.references.take(), &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
     Ok(header.encode_chain())
 }
 

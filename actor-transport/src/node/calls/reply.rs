@@ -125,7 +125,7 @@ impl NodeReply {
         }
         let mut buffer = EncodeBuffer::new();
         match noting(|| encode(&mut buffer)) {
-            (Ok(()), references) if references.is_empty() => self.send(thrown, &mut buffer),
+            (Ok(()), None) => self.send(thrown, &mut buffer),
             (encoded, references) => self.pass_and_send(thrown, &mut buffer, encoded, references),
         }
     }
@@ -136,10 +136,10 @@ impl NodeReply {
         thrown: bool,
         body: &mut EncodeBuffer,
         encoded: Result<(), CodecError>,
-        mut references: Vec<Passed>,
+        references: Option<Vec<Passed>>,
     ) {
         let encoded = encoded.map_err(|error| format!("it could not be encoded: {error}").into());
-        match encoded.and_then(|()| self.link.pass(&mut references, body)) {
+        match encoded.and_then(|()| self.link.pass(references, body)) {
             Ok(()) => self.send(thrown, body),
             Err(why) => self.failed(SystemError::BadReply { method: self.method.name.clone(), why }),
         }

@@ -32,7 +32,7 @@ impl Request {
     pub(crate) fn keep(self) -> Request<KeptArguments> {
         let Self { target, method, types, header, arguments, is_one_way, .. } = self;
         let (mut actors, mut streams) = (Vec::new(), Vec::new());
-        for passed in arguments.references {
+        for passed in arguments.references.unwrap_or_default() {
             match passed {
                 Passed::Actor { id, keep } => actors.push((id, keep)),
                 stream => streams.push(stream),
@@ -58,6 +58,7 @@ impl Request<KeptArguments> {
         let mut references: Vec<_> =
             actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
         references.append(&mut lock(streams));
+        let references = (!references.is_empty()).then_some(references);
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
         Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new }
     }

@@ -3,7 +3,7 @@
 use std::{
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll, ready},
+    task::{Context, Poll, Waker, ready},
     time::Duration,
 };
 
@@ -33,8 +33,10 @@ use crate::{
 
 impl Node {
     /// Sends a request. The result has to be polled at once, so that requests keep their order.
-    #[inline]
-    pub(crate) fn send(&self, mut request: Request) -> Sending<'_> {
+    ///
+    /// A caller that passes its `waker` can leave out that poll for a [`Sending::Call`].
+    #[inline(always)]
+    pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending<'_> {
         let (inner, target) = (&self.inner, request.target);
         if self.known_link(target.node()).is_none() {
             if let Some(route) = inner.extensions.route(&target) {
@@ -48,18 +50,18 @@ impl Node {
         if inner.is_behind() || request.header.is_json() {
             return Sending::Later(self.clone().send_later(request));
         }
-        self.send_to_peer(&mut request)
+        self.send_to_peer(&mut request, waker)
     }
 
     /// Sends a request at the first poll, for a caller that needs a future of its own.
     pub(crate) fn send_owned(self, request: Request) -> Replying {
-        Box::pin(async move { self.send(request).await?.into_owned() })
+        Box::pin(async move { self.send(request, Waker::noop()).await?.into_owned() })
     }
 
     /// Sends a call, for a caller that knows the type of its result.
     #[inline(never)]
-    pub(crate) fn begin_call(&self, request: Request) -> Awaited<'_, Self> {
-        Box::pin(TypedReply { inner: &self.inner, method: request.method, sending: self.send(request) })
+    pub(crate) fn begin_call(&self, request: Request, waker: &Waker) -> Awaited<'_, Self> {
+        Box::pin(TypedReply { inner: &self.inner, method: request.method, sending: self.send(request, waker) })
     }
 
     /// Sends a request to a peer, once this node has caught up with its connections and knows that the peer reads it.
@@ -72,7 +74,7 @@ impl Node {
                 let checked = self.check_json(request.target.node(), request.method, &request.header).await;
                 checked.map_err(|error| call_failed(&self.inner, request.method, &request.header, error))?;
             }
-            self.send_to_peer(&mut request).await?.into_owned()
+            self.send_to_peer(&mut request, Waker::noop()).await?.into_owned()
         });
         if inner.is_behind() { Box::pin(async move { inner.in_turn(&header, sending).await }) } else { sending }
     }
@@ -91,15 +93,15 @@ impl Node {
         }
     }
 
-    fn send_to_peer(&self, request: &mut Request) -> Sending<'_> {
+    fn send_to_peer(&self, request: &mut Request, waker: &Waker) -> Sending<'_> {
         let method = request.method;
         self.inner.statistics.flow(method, Some(request.target.node()));
         let sent = if request.is_one_way {
             let pending = self.link_for(request).and_then(|link| PendingCast::begin(link, request));
             pending.map(Sending::Cast).map_err(|error| name_method(error, method))
         } else {
-            end_with_call(&request.arguments.references);
-            match self.link_for(request).and_then(|link| PendingReply::begin(link, request, None)) {
+            request.arguments.references.as_deref().inspect(|references| end_with_call(references));
+            match self.link_for(request).and_then(|link| PendingReply::begin(link, request, None, waker)) {
                 Ok(pending) => return Sending::Call { pending, method, header: request.header.times() },
                 Err(error) => Err(call_failed(&self.inner, method, &request.header, error)),
             }
@@ -226,6 +228,10 @@ impl AwaitedResult<Node> for TypedReply<'_> {
             self.inner.statistics.failed_after(self.method, CallSide::Caller, class, elapsed);
         }
         Poll::Ready(ended)
+    }
+
+    fn has_waker(&self) -> bool {
+        matches!(self.sending, Sending::Call { .. })
     }
 }
 

@@ -6,7 +6,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, CancelToken, DeadLetter, Header, IncomingCall, MethodInfo, MethodTypes, SystemError, TraceParent,
+    ActorId, AnyLocal, CancelToken, DeadLetter, Header, Incoming, IncomingCall, MethodInfo, MethodTypes, SystemError,
+    TraceParent,
 };
 use actor_wire::{
     compat::{Refusal, unknown_operation},
@@ -196,8 +197,7 @@ fn prepare(
     let (instance, method) = (call.instance, call.reply.method());
     let is_admitted = call.is_admitted;
     let mut admit = |info| if is_admitted { Ok(()) } else { admit_call(link, info, &mut call.header) };
-    callee.take_if(|last| last.instance != instance);
-    if let Some(last) = callee.as_ref().filter(|last| Arc::ptr_eq(&last.method, method)) {
+    if let Some(last) = callee.as_ref().filter(|last| last.instance == instance && Arc::ptr_eq(&last.method, method)) {
         return admit(last.info);
     }
     let (runner, info, types) = match find(&link.inner, serving, callee.take(), instance, method) {
@@ -225,7 +225,7 @@ fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
     })
 }
 
-/// Finds a method, and what runs it. `last` is another method of the same instance.
+/// Finds a method, and what runs it. `last` is what was called before.
 fn find(
     inner: &Arc<Inner>,
     serving: &mut Serving,
@@ -235,7 +235,7 @@ fn find(
 ) -> Result<(Runner, &'static MethodInfo, MethodTypes), SystemError> {
     let unknown = || SystemError::UnknownMethod { method: method.name.clone() };
     let actor = match last {
-        Some(Callee { runner: Runner::Actor(actor), .. }) => Ok(actor),
+        Some(Callee { runner: Runner::Actor(actor), instance: same, .. }) if same == instance => Ok(actor),
         _ => serving.actor(instance),
     };
     let (runner, info, types) = match actor {
@@ -258,11 +258,7 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
     let (Callee { runner, info, written, .. }, Arrived { instance, header, body, mut reply, inline, .. }) =
         (callee, call);
     let (is_json, once) = header.rare.as_ref().map_or((false, None), |rare| (rare.is_json, rare.once));
-    let mut incoming = IncomingCall::of(header);
-    incoming.inline = inline;
-    if let Some(id) = once.filter(|_| instance != NODE_INSTANCE) {
-        incoming.once = Some(reply.record(id));
-    }
+    let once = once.filter(|_| instance != NODE_INSTANCE).map(|id| reply.record(id));
     let key = reply.key();
     // Other versions of a method, extensions and stored results all need values with their types.
     if is_json && !matches!((runner, written, key), (Runner::Actor(_), None, Some(_))) {
@@ -278,9 +274,12 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
             reply.found(info);
             let (decoder, handler) =
                 if is_json { json::open(info, body, reply) } else { (decoder(body), reply.into()) };
-            run_users_code(link, reader, info, key, is_slow, || actor.execute(info, decoder, handler, incoming));
+            let incoming = Incoming { header, inline, once };
+            run_users_code(link, reader, info, key, is_slow, || actor.serve(info, decoder, handler, incoming));
         }
         Runner::Extension(begin) => {
+            let mut incoming = IncomingCall::of(header);
+            (incoming.inline, incoming.once) = (inline, once);
             run_users_code(link, reader, info, key, is_slow, || begin(link, decoder(body), reply, incoming));
         }
     }

@@ -235,13 +235,13 @@ impl ItemSender {
     /// Takes items that are ready, as many as there is room for.
     fn fill(&mut self, cx: &mut Context<'_>, room: ItemsRoom, now: Instant) -> Poll<()> {
         let Self { source, items, link, .. } = self;
-        let (filled, mut references) = noting(|| ItemBatch::fill(items, &mut **source, cx, room, now));
+        let (filled, references) = noting(|| ItemBatch::fill(items, &mut **source, cx, room, now));
         let filled = filled.unwrap_or_else(|message| {
             let message = message.filter(|_| link.inner.settings.send_panic_text);
             items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));
             Poll::Ready(())
         });
-        if let Err(what) = link.pass(&mut references, &mut items.body) {
+        if let Err(what) = link.pass(references, &mut items.body) {
             *items = OutgoingItems { end: Some(Err(SystemError::Overloaded { what })), ..OutgoingItems::default() };
         }
         filled

@@ -147,7 +147,9 @@ impl Encoder {
         let (encoded, passed) = noting(|| Postcard::encode(value, &mut buffer));
         *lock(&self.0) = match encoded {
             Err(error) => Err(error.to_string()),
-            _ if passed.iter().any(|passed| !matches!(passed, Passed::Actor { .. })) => Err("it holds a stream".into()),
+            _ if passed.iter().flatten().any(|passed| !matches!(passed, Passed::Actor { .. })) => {
+                Err("it holds a stream".into())
+            }
             // They keep the actors alive that the value refers to.
             Ok(()) => Ok(LiveValue { bytes: buffer.into_bytes(), is_error, attached: Box::new(Mutex::new(passed)) }),
         };
