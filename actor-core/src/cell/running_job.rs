@@ -149,7 +149,8 @@ impl RunningJob {
         header: &mut Header,
         mode: RunMode,
     ) {
-        self.frame.header = Some(header.take());
+        // Unlike an assignment, this has no earlier header to drop.
+        self.frame.header.get_or_insert_with(|| header.take());
         self.begin(cell, method, mode.measured());
     }
 

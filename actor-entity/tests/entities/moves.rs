@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, MemoryStore, Node, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, MemoryStore, Node, Streaming, SystemError, distributed_actor};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -251,4 +251,52 @@ async fn calls_fail_with_the_error_of_a_store_that_all_members_have_lost() {
     for reply in join_all(journals.iter().map(|journal| journal.count())).await {
         assert_eq!(reply.unwrap().version, 1);
     }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Sleeper;
+
+#[distributed_actor]
+impl Sleeper {
+    #[distributed]
+    async fn rest(&self, time: Duration) {
+        sleep(time).await;
+    }
+
+    #[distributed]
+    fn ignore(&self, _numbers: Streaming<u32>) {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_with_a_stream_takes_one_round_trip_to_an_entity_that_was_found_long_ago() {
+    let network = Network::seeded(1);
+    network.latency(Duration::from_millis(50));
+    let _host = network.node_with(|builder| builder.entities::<Sleeper>(MemoryStore::new())).await;
+    let client = network.node().await;
+    let sleeper = client.entity::<Sleeper>("a");
+    sleeper.rest(Duration::from_secs(1)).await.unwrap();
+    let begun = Instant::now();
+    sleeper.ignore(Streaming::new(futures::stream::iter([1]))).await.unwrap();
+    assert!(begun.elapsed() < Duration::from_millis(150), "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_to_an_entity_that_was_found_pays_no_pause_of_an_earlier_outage() {
+    let client = Node::builder().start().await.unwrap();
+    let sleeper = client.entity::<Sleeper>("a");
+    // The call finds the entity after many misses, and its caller gives up before the result.
+    let call = sleeper.rest(Duration::from_secs(20)).timeout(Duration::from_secs(60));
+    let (given_up, _host) = tokio::join!(tokio::time::timeout(Duration::from_secs(8), call), async {
+        sleep(Duration::from_secs(3)).await;
+        let builder = Node::builder().listen("mem://late-host").entities::<Sleeper>(MemoryStore::new());
+        let host = builder.start().await.unwrap();
+        client.connect(host.address()).await.unwrap();
+        host
+    });
+    assert!(given_up.is_err());
+    sleep(Duration::from_secs(1)).await;
+    let begun = Instant::now();
+    sleeper.rest(Duration::ZERO).send().unwrap();
+    sleeper.rest(Duration::ZERO).await.unwrap();
+    assert!(begun.elapsed() < Duration::from_millis(50), "{:?}", begun.elapsed());
 }

@@ -62,10 +62,8 @@ pub(crate) trait Extension: Any + Send + Sync {
     /// Called when a link has closed, with or without a connection.
     fn peer_lost(&self, link: &Link, why: &CloseReason) {}
 
-    /// Called when a peer introduces `id` with the texts `sent`. Returns `true` if the introduction is not about a node.
-    ///
-    /// Otherwise the node remembers `addresses`, which the extension may correct.
-    fn introduced(&self, link: &Link, id: NodeId, sent: &[String], addresses: &mut Vec<Address>) -> bool {
+    /// Takes an introduction that is not about a node. Returns `false` for any other.
+    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
         false
     }
 
@@ -129,8 +127,13 @@ pub(crate) trait Route: Send + Sync {
     /// Called when the local actor with this id has ended.
     fn resign(&self, inner: &Inner, id: &ActorId) {}
 
-    /// Returns the locator of a plain actor that takes the watches and signals for this id.
-    fn signals_through(&self, id: &ActorId) -> Option<Arc<dyn Locator>> {
+    /// Returns `true` if the actors store the results of calls that are to take effect once.
+    fn stores_results(&self) -> bool {
+        false
+    }
+
+    /// Returns the locator of the plain actor that takes the watches and signals for this id, if the route has such actors.
+    fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {
         None
     }
 

@@ -152,7 +152,7 @@ impl ActorSystem for Node {
     }
 
     fn stores_results(&self, id: &ActorId) -> bool {
-        id.is_entity() && self.inner.extensions.route(id).is_some()
+        self.inner.extensions.route(id).is_some_and(|route| route.stores_results())
     }
 
     fn dead_letter(&self, letter: DeadLetter) {

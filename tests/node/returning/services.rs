@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use actor_testkit::Network;
 use bytes::Bytes;
 use distributed_actor::{ActorRef, Limits, Node, Outcome, SystemError, distributed_actor};
 use futures::{future::join_all, poll};
@@ -327,4 +328,38 @@ async fn a_client_that_ends_delivers_or_reports_the_messages_that_wait() {
     client.close();
     until_in_time(|| client.dead_letters() == 1).await;
     assert_eq!(system(worker.seen().await), SystemError::ShuttingDown);
+}
+
+/// The first server is far away, and loses the name while it runs a call. The client finds the second one, and then waits
+/// for refusals of the first. Meanwhile the second one begins to shut down.
+#[tokio::test(start_paused = true)]
+async fn a_message_that_has_waited_for_refusals_is_not_sent_on_an_outdated_promise() {
+    for leaves_after in [900, 1100, 1300, 1500, 1900, 2100] {
+        let (network, numbers) = (Network::seeded(1), Numbers::default());
+        network.latency(MS);
+        let [far, leaving, staying, client] = network.nodes().await;
+        let _ledgers = [&far, &leaving, &staying].map(|node| {
+            let ledger = node.spawn(Ledger(numbers.clone()));
+            node.register("ledger", &ledger).unwrap();
+            ledger
+        });
+        let addresses = [far.address(), leaving.address(), staying.address()];
+        let ledger: ActorRef<Ledger> = client.service(addresses, "ledger").unwrap();
+        ledger.add(0, Duration::ZERO).await.unwrap();
+        network.latency_between(&client, &far, 500 * MS);
+        network.latency_between(&far, &client, 500 * MS);
+        // This call makes the shutdown take long.
+        leaving.register("busy", &leaving.spawn(Ledger(Numbers::default()))).unwrap();
+        let busy: ActorRef<Ledger> = staying.service(leaving.address(), "busy").unwrap();
+        let (long, other, ()) = tokio::join!(ledger.add(1, 8000 * MS), busy.add(0, 5600 * MS), async {
+            sleep(600 * MS).await;
+            far.unregister("ledger");
+            ledger.add(2, Duration::ZERO).send().unwrap();
+            sleep(leaves_after * MS).await;
+            leaving.shutdown().await;
+        });
+        assert_eq!((long, other), (Ok(()), Ok(())));
+        assert_eq!(*numbers.lock().unwrap(), [0, 1, 2], "leaves after {leaves_after} ms");
+        assert_eq!((client.dead_letters(), leaving.dead_letters()), (0, 0));
+    }
 }

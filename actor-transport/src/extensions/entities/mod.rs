@@ -33,14 +33,11 @@ use self::{
     reminders::{REMIND, remind},
     table::Entities,
 };
-use crate::{
-    Address,
-    node::{
-        Inner, Link, Node,
-        actors::lookup::LOOK_UP,
-        calls::{operation::Handler, reply::NodeReply},
-        extension::{Extension, ShutdownStep},
-    },
+use crate::node::{
+    Inner, Link, Node,
+    actors::lookup::LOOK_UP,
+    calls::{operation::Handler, reply::NodeReply},
+    extension::{Extension, ShutdownStep},
 };
 
 impl Node {
@@ -76,8 +73,8 @@ impl Extension for Entities {
         own.into_iter().chain([LOOK_UP.handler(look_up_entity)]).chain(requests::handlers()).collect()
     }
 
-    fn introduced(&self, link: &Link, id: NodeId, sent: &[String], _: &mut Vec<Address>) -> bool {
-        hear_of_entity(link, id, sent)
+    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
+        hear_of_entity(link, id, addresses)
     }
 
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {

@@ -32,44 +32,55 @@ const HOPS_MAX: usize = 4;
 /// Maximum length of most requests, with the kind and the key.
 const SHORT_LENGTH_MAX: usize = 1 << 16;
 
-pub(crate) static KEYS: HostRequest<Keys, KeyPage> =
-    HostRequest::new("distributed_actor::Node::entity_keys", Needs::Own, Effect::Lists, |host, _, keys| {
-        Box::pin(keys.read(host))
-    });
+pub(crate) static KEYS: HostRequest<Keys, KeyPage> = HostRequest::new(
+    Permission::new("distributed_actor::Node::entity_keys"),
+    Needs::Own,
+    Effect::Lists,
+    |host, _, keys| Box::pin(keys.read(host)),
+);
 
-pub(crate) static EXPORT: HostRequest<(), Option<String>> =
-    HostRequest::new("distributed_actor::Node::export_entity", Needs::Own, Effect::Repeatable, |host, key, ()| {
-        host.export(key)
-    });
+pub(crate) static EXPORT: HostRequest<(), Option<String>> = HostRequest::new(
+    Permission::new("distributed_actor::Node::export_entity"),
+    Needs::Own,
+    Effect::Repeatable,
+    |host, key, ()| host.export(key),
+);
 
 pub(crate) static IMPORT: HostRequest<String, ()> = HostRequest {
     length_max: transfer::LENGTH_MAX,
-    ..HostRequest::new("distributed_actor::Node::import_entity", Needs::Own, Effect::Changes, |host, key, json| {
-        Box::pin(async move { host.import(key, &json).await })
-    })
+    ..HostRequest::new(
+        Permission::new("distributed_actor::Node::import_entity"),
+        Needs::Own,
+        Effect::Changes,
+        |host, key, json| Box::pin(async move { host.import(key, &json).await }),
+    )
 };
 
-pub(crate) static DELETE: HostRequest<(), bool> =
-    HostRequest::new("distributed_actor::Node::delete_entity", Needs::Own, Effect::Changes, |host, key, ()| {
-        host.delete(key)
-    });
+pub(crate) static DELETE: HostRequest<(), bool> = HostRequest::new(
+    Permission::new("distributed_actor::Node::delete_entity"),
+    Needs::Own,
+    Effect::Changes,
+    |host, key, ()| host.delete(key),
+);
 
 // The operations on posts need the permissions of older ones, so that a hook which refuses those by name refuses these.
 
-pub(crate) static SENDERS: HostRequest<(), Vec<String>> =
-    HostRequest::new("distributed_actor::Node::post_senders", KEYS.permission(), Effect::Lists, |host, _, ()| {
-        host.senders()
-    });
+pub(crate) static SENDERS: HostRequest<(), Vec<String>> = HostRequest::new(
+    Permission::new("distributed_actor::Node::post_senders"),
+    KEYS.permission(),
+    Effect::Lists,
+    |host, _, ()| host.senders(),
+);
 
 pub(crate) static POSTS: HostRequest<(), Vec<OpenPost>> = HostRequest::new(
-    "distributed_actor::Node::open_posts",
+    Permission::new("distributed_actor::Node::open_posts"),
     EXPORT.permission(),
     Effect::Repeatable,
     |host, key, ()| host.posts(key),
 );
 
 pub(crate) static RETRY_POSTS: HostRequest<(), ()> = HostRequest::new(
-    "distributed_actor::Node::retry_posts",
+    Permission::new("distributed_actor::Node::retry_posts"),
     IMPORT.permission(),
     Effect::Repeatable,
     |host, key, ()| Box::pin(std::future::ready(host.retry_posts(key))),
@@ -77,13 +88,16 @@ pub(crate) static RETRY_POSTS: HostRequest<(), ()> = HostRequest::new(
 
 pub(crate) static DROP_POSTS: HostRequest<Vec<String>, usize> = HostRequest {
     length_max: transfer::LENGTH_MAX,
-    ..HostRequest::new("distributed_actor::Node::drop_posts", DELETE.permission(), Effect::Changes, |host, key, ids| {
-        Box::pin(async move { host.drop_posts(key, &ids).await })
-    })
+    ..HostRequest::new(
+        Permission::new("distributed_actor::Node::drop_posts"),
+        DELETE.permission(),
+        Effect::Changes,
+        |host, key, ids| Box::pin(async move { host.drop_posts(key, &ids).await }),
+    )
 };
 
 pub(crate) static KILL: HostRequest<(), ()> = HostRequest::new(
-    "distributed_actor::Node::kill_entity",
+    Permission::new("distributed_actor::Node::kill_entity"),
     Needs::Other(&STOP.permission),
     Effect::Changes,
     |host, key, ()| Box::pin(async move { host.entity(key).ok_or(SystemError::ShuttingDown)?.kill().await }),
@@ -128,8 +142,8 @@ where
     A: Clone + Serialize + DeserializeOwned + Send + Sync + 'static,
     R: Serialize + DeserializeOwned + Send + 'static,
 {
-    const fn new(name: &'static str, needs: Needs, effect: Effect, run: Run<A, R>) -> Self {
-        Self { operation: Operation::new(Permission::new(name), needs), effect, length_max: SHORT_LENGTH_MAX, run }
+    const fn new(permission: Permission, needs: Needs, effect: Effect, run: Run<A, R>) -> Self {
+        Self { operation: Operation::new(permission, needs), effect, length_max: SHORT_LENGTH_MAX, run }
     }
 
     const fn permission(&'static self) -> Needs {

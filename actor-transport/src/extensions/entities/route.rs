@@ -24,7 +24,7 @@ use crate::node::{
         send::{Replying, failed},
     },
     extension::{Extension, Killing, Route},
-    forwarder::{Locator, forward_question, forward_request},
+    forwarder::{Locator, forward_call_with, forward_request},
 };
 
 /// How long an attempt of a call that takes effect once may wait for its entity. Its caller then has to check again that
@@ -90,6 +90,10 @@ impl Route for Entities {
         }
     }
 
+    fn stores_results(&self) -> bool {
+        true
+    }
+
     fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {
         let (inner, entity) =
             (inner.clone(), self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() }));
@@ -118,7 +122,7 @@ pub(crate) async fn ask_at_entity<T: Send + 'static>(
     ask: impl Fn(Node, Option<ActorId>) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
 ) -> Result<T, SystemError> {
     let (whereabouts, header) = (Entities::of(inner).route(id), Header::new(timeout));
-    forward_question(inner, whereabouts, header, move |to| ask(to.node, Some(to.actor).filter(|id| !id.is_entity())))
+    forward_call_with(inner, whereabouts, header, move |to| ask(to.node, Some(to.actor).filter(|id| !id.is_entity())))
         .await
 }
 

@@ -25,7 +25,7 @@ use crate::{
         },
         calls::operation::NODE_INSTANCE,
         extension::Extension,
-        forwarder::{Destination, Forwarder, Locator, TRUST_TIME},
+        forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
     },
     weak_table::WeakTable,
 };
@@ -72,7 +72,7 @@ impl Locator for Whereabouts {
         self.id.to_string()
     }
 
-    fn known(&self, inner: &Arc<Inner>, is_repeatable: bool) -> Option<(Destination, Duration)> {
+    fn known(&self, inner: &Arc<Inner>, kind: RequestKind) -> Option<(Destination, Duration)> {
         let Some(found) = &mut lock(&self.clues).found else {
             let is_here = owner_of(inner, &self.id) == Some(inner.id);
             return is_here.then(|| (destination(inner, self.id.actor_id()), Duration::MAX));
@@ -85,7 +85,10 @@ impl Locator for Whereabouts {
             found.view = view;
         }
         let trusted = || TRUST_TIME.saturating_sub(now().saturating_duration_since(found.asked_at));
-        Some((destination(inner, found.actor.id()), if is_repeatable { Duration::MAX } else { trusted() }))
+        Some((
+            destination(inner, found.actor.id()),
+            if kind == RequestKind::Message { trusted() } else { Duration::MAX },
+        ))
     }
 
     fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>> {
@@ -101,7 +104,7 @@ impl Locator for Whereabouts {
         Box::pin(sleep(REFUSAL_TIME_MAX))
     }
 
-    /// The references of a host do not keep this. So the task does for a while, and the next calls need not look again.
+    /// On a host, references do not keep the whereabouts. They are kept for a while, so that the next calls need no search.
     fn after_search(&self, inner: &Inner) -> Option<BoxFuture<'static, ()>> {
         let lingers = !arrive(inner, &self.id) && Entities::of(inner).host(self.id.kind()).is_some();
         lingers.then(|| Box::pin(sleep(TRUST_TIME)) as _)

@@ -36,15 +36,6 @@ impl Extension for Tunnels {
         Some(Box::pin(async move { forward::connect(&inner, relay, node).await }))
     }
 
-    /// If none of the addresses can be dialed, adds the peer itself as a relay.
-    fn introduced(&self, link: &Link, _: NodeId, _: &[String], addresses: &mut Vec<Address>) -> bool {
-        addresses.retain(|address| address.through() != Some(link.inner.id));
-        if addresses.iter().all(|address| address.through().is_some()) && !link.is_relayed() {
-            addresses.extend(Address::of_relay(link.peer()));
-        }
-        false
-    }
-
     /// The tunnels that end here carry the node's last messages and its goodbye.
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
         instance == NODE_INSTANCE

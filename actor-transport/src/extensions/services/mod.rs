@@ -21,6 +21,7 @@ use crate::{
         Inner, Link, Node,
         actors::lent::KeepAlive,
         calls::{
+            here::run_here,
             operation::Handler,
             passing::Passed,
             reply::NodeReply,
@@ -97,7 +98,7 @@ impl Route for Services {
 
     fn send(&self, inner: &Arc<Inner>, request: Request) -> Replying {
         match self.known(&request.target) {
-            Ok(role) => Box::pin(forward_request(inner.clone(), role, request, Node::send_owned)),
+            Ok(role) => Box::pin(forward_request(inner.clone(), role, request, send_to_holder)),
             Err(error) => failed(error),
         }
     }
@@ -125,7 +126,15 @@ impl Route for Services {
         Ok(())
     }
 
-    fn signals_through(&self, id: &ActorId) -> Option<Arc<dyn Locator>> {
-        Some(self.roles.get(id)?)
+    fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {
+        Some(self.known(id).map(|role| role as _))
+    }
+}
+
+fn send_to_holder(node: Node, request: Request) -> Replying {
+    if request.target.node() == node.id() {
+        run_here(&node.inner, node.inner.local(&request.target), request)
+    } else {
+        node.send_owned(request)
     }
 }

@@ -19,7 +19,7 @@ use crate::{
     node::{
         Inner, Link, Node,
         actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type, registered},
-        forwarder::{Destination, Forwarder, Locator, TRUST_TIME},
+        forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
         runtimes::before,
     },
     transport::sockets::{HEAD_START, first_success},
@@ -64,14 +64,14 @@ impl Locator for Role {
         format!("service `{}`", self.name)
     }
 
-    fn known(&self, inner: &Arc<Inner>, is_repeatable: bool) -> Option<(Destination, Duration)> {
+    fn known(&self, inner: &Arc<Inner>, kind: RequestKind) -> Option<(Destination, Duration)> {
         let holder = lock(&self.holder);
         let Holder { to, link, asked_at, promise, .. } = holder.as_ref()?;
         let time_left = match (link, promise) {
             (None, _) if inner.kept.id(&self.name) != Some(to.actor) => return None,
             (None, _) => Duration::MAX,
             (Some(link), _) if link.is_closed() => return None,
-            (_, Promise::Name | Promise::NameAndTime) if is_repeatable => Duration::MAX,
+            (_, Promise::Name | Promise::NameAndTime) if kind == RequestKind::Call => Duration::MAX,
             (_, Promise::Name) => return None,
             _ => TRUST_TIME.saturating_sub(now().saturating_duration_since(*asked_at)),
         };
@@ -186,7 +186,7 @@ impl Role {
     async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
         let (name, is_former) = (&self.name, link.state::<KnowsNoServices>());
         if !is_former.0.load(Ordering::Relaxed) {
-            let sends_messages = self.forwarder.queue().sends_messages;
+            let sends_messages = self.forwarder.queue().has_unrepeatable;
             let promise = if sends_messages { Promise::NameAndTime } else { Promise::Name };
             match LOOK_UP_SERVICE.ask(link, &(name.clone(), methods.clone(), sends_messages)).await {
                 Err(error) if is_unknown_operation(&error) || matches!(error, SystemError::UnknownMethod { .. }) => {

@@ -40,7 +40,7 @@ pub(crate) enum Signal {
 pub(crate) fn signal(inner: &Arc<Inner>, target: &ActorId, sent: Signal) {
     let instance = target.instance();
     if let Some(route) = inner.extensions.route(target) {
-        let Some(locator) = route.signals_through(target) else { return };
+        let Some(Ok(locator)) = route.signals_through(target) else { return };
         let sending = forward_signal(inner, locator, move |inner, actor| signal(inner, &actor, sent.clone()));
         begin(inner, Box::pin(async { drop(sending.await) }));
     } else if target.node() == inner.id {
@@ -97,7 +97,7 @@ fn begin_kill(inner: &Arc<Inner>, target: &ActorId) -> Result<Killing, SystemErr
         let Some(locator) = route.signals_through(target) else {
             return route.kill(inner, target).ok_or_else(cannot_kill);
         };
-        let sending = forward_signal(inner, locator, |inner, actor| kill(inner, &actor));
+        let sending = forward_signal(inner, locator?, |inner, actor| kill(inner, &actor));
         return Ok(Box::pin(async { sending.await?.await }));
     } else if target.node() == inner.id {
         return Ok(Box::pin(inner.local(target)?.kill()));

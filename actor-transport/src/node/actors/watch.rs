@@ -76,9 +76,9 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
 
     if let Some(route) = inner.extensions.route(&target) {
         if let Some(locator) = route.signals_through(&target) {
-            return match forward_signal(inner, locator, begin_watch).await {
+            return match async { forward_signal(inner, locator?, begin_watch).await }.await {
                 Ok(ended) => ended.await,
-                Err(SystemError::UnknownName { .. }) => Terminated::NoSuchActor,
+                Err(SystemError::UnknownName { .. } | SystemError::UnknownActor { .. }) => Terminated::NoSuchActor,
                 Err(error) => not_reached(target.node(), &error),
             };
         } else if target.node() == inner.id {

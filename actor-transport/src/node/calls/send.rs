@@ -18,7 +18,6 @@ use tracing::{Span, level_filters::LevelFilter};
 use super::{
     arguments::decode_here,
     encoded::Encoded,
-    here::run_here,
     pending::{PendingCast, PendingReply, ToLink},
     request::Request,
 };
@@ -44,7 +43,7 @@ impl Node {
                 inner.statistics.flow(request.method, None);
                 return Sending::Later(route.send(inner, request));
             } else if target.node() == inner.id {
-                return Sending::Later(run_here(inner, inner.local(&target), request));
+                return Sending::Later(failed(not_here(inner, &request)));
             }
         }
         if inner.is_behind() || request.header.is_json() {
@@ -150,7 +149,7 @@ pub(crate) enum Sending<'a> {
     Later(Replying),
 }
 
-/// A request that is sent at the first poll.
+/// The future of a request. The request is sent at its first poll, at the latest.
 pub(crate) type Replying = BoxFuture<'static, Result<Reply<'static>, SystemError>>;
 
 /// Returns a request that has failed before it was sent.
@@ -264,6 +263,16 @@ pub(crate) fn decode<T>(
         },
         Ok(Err(error)) => Err(error.to_string().into()),
         Err(_) => Err("a `Deserialize` impl panicked".into()),
+    }
+}
+
+/// Returns the error of a remote request to an id of this node. Its actor has ended, or is of another type.
+#[cold]
+fn not_here(inner: &Inner, Request { target, method, arguments, .. }: &Request) -> SystemError {
+    match (arguments.check(method.name()), inner.local(target).map(|actor| actor.method(method.hash()))) {
+        (Err(error), _) => error,
+        (_, Ok(None)) => SystemError::UnknownMethod { method: method.name().into() },
+        _ => SystemError::UnknownActor { actor: target.to_string().into() },
     }
 }
 

@@ -16,6 +16,7 @@ use super::{
     versions::CallerVersions,
 };
 use crate::{
+    Address,
     node::{Inner, Link, Node, actors::table::Shard, connect::announced::retain_meaningful},
     protocol::{Event, InboundCall, RemoteMethod, Session},
 };
@@ -221,16 +222,21 @@ impl Serving {
 /// Learns where a node is that the peer has introduced.
 fn hear_of(link: &Link, node: NodeId, sent: &[String]) {
     let inner = &link.inner;
+    if inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, sent)) || node == inner.id {
+        return;
+    }
     let mut addresses = sent.to_vec();
     // A relayed peer may be on this machine, and cannot be a relay in place of these addresses.
     if let Some(peer) = link.identity.get().filter(|peer| !peer.is_relayed()) {
         retain_meaningful(&mut addresses, peer.remote(), peer.proof());
     }
-    let mut addresses = addresses.iter().filter_map(|address| address.parse().ok()).collect();
-    let is_taken = inner.extensions.iter().any(|extension| extension.introduced(link, node, sent, &mut addresses));
-    if !is_taken && node != inner.id {
-        inner.peers.hear(node, addresses);
+    let mut addresses: Vec<Address> = addresses.iter().filter_map(|address| address.parse().ok()).collect();
+    addresses.retain(|address| address.through() != Some(inner.id));
+    // If none of the addresses can be dialed, the peer itself is a relay.
+    if addresses.iter().all(|address| address.through().is_some()) && !link.is_relayed() {
+        addresses.extend(Address::of_relay(link.peer()));
     }
+    inner.peers.hear(node, addresses);
 }
 
 /// The longest time in which a reader serves calls, and runs methods itself, before it lets other tasks run and

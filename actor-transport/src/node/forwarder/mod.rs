@@ -16,7 +16,7 @@ use actor_core::{ActorId, BoxFuture, Header, SystemError};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
-use self::queue::{Parcel, ParcelKind, Queue, forward};
+use self::queue::{Queue, Queued, forward};
 use super::{
     Inner, Node,
     calls::{
@@ -25,11 +25,13 @@ use super::{
     },
 };
 
-/// For how long after a look-up one-way messages are sent to the actor that it has found.
+/// For how long the result of a look-up is used for requests whose refusal this node would not learn of.
 ///
-/// A message has no reply that could report a move. So its sender asks again, and a node that shuts down accepts
+/// A one-way message has no reply that could report a move. So its sender asks again, and a node that shuts down accepts
 /// messages until its last answer is outdated.
 pub(crate) const TRUST_TIME: Duration = Duration::from_millis(500);
+/// The age at which that result is renewed, so that a steady flow of messages need not wait for a look-up.
+const RENEWAL_TIME: Duration = Duration::from_millis(250);
 /// For how long after its answer a node has to expect messages. They may have spent 250 ms in the network.
 pub(crate) const PROMISE_TIME: Duration = Duration::from_millis(750);
 
@@ -40,10 +42,10 @@ pub(crate) trait Locator: Send + Sync {
     /// Returns what errors call the actor.
     fn name(&self) -> String;
 
-    /// Returns where the actor was found, and for how long a request may still go there. The queue is locked meanwhile.
+    /// Returns where the actor was found, and for how long a request of this kind may still go there.
     ///
-    /// `is_repeatable` is `true` for a call that can be sent again if it is refused.
-    fn known(&self, inner: &Arc<Inner>, is_repeatable: bool) -> Option<(Destination, Duration)>;
+    /// Called with the queue locked.
+    fn known(&self, inner: &Arc<Inner>, kind: RequestKind) -> Option<(Destination, Duration)>;
 
     /// Looks for the actor. Returns `None` if it was not found this time.
     ///
@@ -54,10 +56,23 @@ pub(crate) trait Locator: Send + Sync {
     /// Waits until the refusals of the actor that the requests went to before should have arrived.
     fn await_refusals<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()>;
 
-    /// Returns what the task does after its search.
+    /// Called when a search has ended. The locator is kept alive until the returned future has completed.
     fn after_search(&self, _: &Inner) -> Option<BoxFuture<'static, ()>> {
         None
     }
+}
+
+/// The kinds of requests, by what this node can do if one is refused.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum RequestKind {
+    /// A call, which is sent again.
+    Call,
+    /// A call with streams among its arguments, which fails. Streams can be sent only once.
+    CallWithStreams,
+    /// A one-way message. Its refusal goes unnoticed.
+    Message,
+    /// A watch, or a request to stop, kill or link. Its refusal goes unnoticed, too.
+    Signal,
 }
 
 /// Where a request is sent.
@@ -76,7 +91,7 @@ pub(crate) struct Forwarder {
     /// another node is sent anything, which would overtake them.
     confirms_messages: bool,
     queue: Mutex<Queue>,
-    /// Wakes the search when a request begins to wait, or the last one in flight has ended.
+    /// Wakes the search when a request begins to wait, and when the refusals that it waits for have arrived.
     changed: Notify,
 }
 
@@ -99,22 +114,26 @@ pub(crate) async fn forward_request(
 ) -> Result<Reply<'static>, SystemError> {
     request.arguments.check(request.method.name())?;
     let request = request.keep();
-    let kind = if request.is_one_way { ParcelKind::Message } else { ParcelKind::Call };
-    let (header, bytes) = (request.header.times(), request.arguments.body.length() as u64);
-    let has_streams = request.has_streams();
+    let (header, has_streams) = (request.header.times(), request.has_streams());
+    let kind = match (request.is_one_way, has_streams) {
+        (true, _) => RequestKind::Message,
+        (false, true) => RequestKind::CallWithStreams,
+        (false, false) => RequestKind::Call,
+    };
+    let bytes = request.arguments.body.length() as u64;
     let send = Box::new(move |to: Destination| send(to.node, request.copy_for(to.actor)));
-    forward(&inner, &locator, Parcel { kind, header, bytes, has_streams, send }).await
+    forward(&inner, &locator, Queued { kind, header, bytes, has_streams, send }).await
 }
 
-/// Has `ask` make a request of its own to the actor, in order with the calls. Repeats that if the actor has moved.
-#[cfg(feature = "entities")]
-pub(crate) async fn forward_question<T: Send + 'static>(
+/// Has `ask` make a call of its own to the actor, in order with the other requests. Repeats that if the actor has moved.
+#[allow(dead_code, reason = "only extensions need it, and a build may have none that does")]
+pub(crate) async fn forward_call_with<T: Send + 'static>(
     inner: &Arc<Inner>,
     locator: Arc<dyn Locator>,
     header: Header,
     ask: impl Fn(Destination) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
 ) -> Result<T, SystemError> {
-    forward_other(inner, &locator, ParcelKind::Call, header, ask).await
+    forward_other(inner, &locator, RequestKind::Call, header, ask).await
 }
 
 /// Calls `signal` with the actor, in order with the calls, and returns its result. Waits as long as a call would.
@@ -125,14 +144,14 @@ pub(crate) fn forward_signal<T: Send + 'static>(
 ) -> BoxFuture<'static, Result<T, SystemError>> {
     let (inner, header) = (inner.clone(), Header::new(inner.settings.call_timeout));
     let send = move |to: Destination| Box::pin(std::future::ready(Ok(signal(&to.node.inner, to.actor)))) as _;
-    Box::pin(async move { forward_other(&inner, &locator, ParcelKind::Signal, header, send).await })
+    Box::pin(async move { forward_other(&inner, &locator, RequestKind::Signal, header, send).await })
 }
 
 /// Forwards something whose result is no reply. The result waits in a place of its own, so the queue is compiled once.
 async fn forward_other<T: Send + 'static>(
     inner: &Arc<Inner>,
     locator: &Arc<dyn Locator>,
-    kind: ParcelKind,
+    kind: RequestKind,
     header: Header,
     send: impl Fn(Destination) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
 ) -> Result<T, SystemError> {
@@ -146,6 +165,6 @@ async fn forward_other<T: Send + 'static>(
             Ok(Reply::None)
         })
     });
-    forward(inner, locator, Parcel { kind, header, bytes: 0, has_streams: false, send }).await?;
+    forward(inner, locator, Queued { kind, header, bytes: 0, has_streams: false, send }).await?;
     lock(&result).take().ok_or(SystemError::Cancelled)
 }

@@ -13,10 +13,10 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_core::{ActorId, Header, Outcome, Pauses, SystemError, later};
-use actor_wire::{lock, now};
+use actor_core::{ActorId, Header, Outcome, Pauses, SystemError};
+use actor_wire::{after, lock, now};
 
-use super::{Destination, Forwarder, Locator, TRUST_TIME, search::Search};
+use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, search::Search};
 use crate::node::{
     Inner,
     calls::send::{Reply, Replying},
@@ -34,10 +34,10 @@ pub(crate) struct Queue {
     pub(super) pauses: Option<Pauses>,
     /// The error for a request that waits until its deadline, if the reason is known.
     pub(crate) cause: Option<SystemError>,
-    /// The actor and the number of the latest message, until its node has [confirmed](Forwarder::confirms_messages) it.
+    /// The actor of the latest message, and a number that changes with each one, until its node has [confirmed](Forwarder::confirms_messages) it.
     pub(crate) unconfirmed: Option<(ActorId, u64)>,
     /// `true` once there was a request that cannot be repeated.
-    pub(crate) sends_messages: bool,
+    pub(crate) has_unrepeatable: bool,
     /// `true` while the task of the search runs.
     pub(crate) is_searching: bool,
     /// `true` if the search has to look for the actor although no request waits.
@@ -50,9 +50,9 @@ pub(crate) struct Queue {
     last_number: u64,
 }
 
-/// What a request sends, and until when.
-pub(super) struct Parcel {
-    pub(super) kind: ParcelKind,
+/// What the queue knows of a request: how to send it, and until when.
+pub(super) struct Queued {
+    pub(super) kind: RequestKind,
     pub(super) header: Header,
     pub(super) bytes: u64,
     /// Streams can be sent only once.
@@ -60,18 +60,10 @@ pub(super) struct Parcel {
     pub(super) send: Box<dyn Fn(Destination) -> Replying + Send + Sync>,
 }
 
-#[derive(PartialEq)]
-pub(super) enum ParcelKind {
-    /// Only for a call does this node learn of a refusal.
-    Call,
-    Message,
-    Signal,
-}
-
-/// A request in the queue.
+/// A request with its place in the queue, and its progress.
 pub(super) struct Entry {
     number: u64,
-    parcel: Parcel,
+    request: Queued,
     state: Mutex<EntryState>,
 }
 
@@ -92,7 +84,7 @@ pub(super) enum Stage {
 pub(super) async fn forward(
     inner: &Arc<Inner>,
     locator: &Arc<dyn Locator>,
-    parcel: Parcel,
+    mut request: Queued,
 ) -> Result<Reply<'static>, SystemError> {
     /// Withdraws or cancels a request that has not ended.
     struct Withdraw<'a>(&'a Forwarder, Arc<Entry>);
@@ -102,10 +94,12 @@ pub(super) async fn forward(
         }
     }
 
-    let Withdraw(forwarder, entry) = &Withdraw(locator.forwarder(), Entry::begin(inner, locator, parcel)?);
-    let (header, mut expiry) = (&entry.parcel.header, None);
     // A message without a deadline must not wait forever for an actor that is nowhere.
-    let patience = if header.deadline.is_some() { header.timeout } else { inner.settings.call_timeout };
+    if request.header.deadline.is_none() {
+        request.header.timeout = inner.settings.call_timeout;
+    }
+    let Withdraw(forwarder, entry) = &Withdraw(locator.forwarder(), Entry::begin(inner, locator, request)?);
+    let (header, mut expiry) = (&entry.request.header, None);
     poll_fn(|cx| {
         loop {
             let mut state = lock(&entry.state);
@@ -119,16 +113,16 @@ pub(super) async fn forward(
                 }
                 Stage::Waiting => {}
             }
-            let end = || inner.runtimes.sleep_until(header.deadline.unwrap_or_else(|| later(now(), patience)));
+            let end = || inner.runtimes.sleep_until(header.deadline.unwrap_or_else(|| after(header.timeout)));
             if expiry.get_or_insert_with(end).as_mut().poll(cx).is_pending() {
                 drop(state);
                 Search::start(inner, locator);
                 return Poll::Pending;
             }
             expiry = None;
-            // It does wait for a node that is busy with earlier messages.
+            // Such a message goes on waiting if the actor was found, and its node is busy with earlier messages.
             if header.deadline.is_some() || forwarder.queue().unconfirmed.is_none() {
-                entry.expire(forwarder, &mut state, patience);
+                entry.expire(forwarder, &mut state);
             }
         }
     })
@@ -137,17 +131,17 @@ pub(super) async fn forward(
 
 impl Entry {
     /// Sends a request at once, or lets it wait.
-    fn begin(inner: &Arc<Inner>, locator: &Arc<dyn Locator>, parcel: Parcel) -> Result<Arc<Self>, SystemError> {
-        let (forwarder, is_repeatable) = (locator.forwarder(), parcel.kind == ParcelKind::Call && !parcel.has_streams);
+    fn begin(inner: &Arc<Inner>, locator: &Arc<dyn Locator>, request: Queued) -> Result<Arc<Self>, SystemError> {
+        let forwarder = locator.forwarder();
         let state = Mutex::new(EntryState { stage: Stage::Waiting, waker: Waker::noop().clone() });
         let number = forwarder.queue().next_number();
-        let entry = Arc::new(Self { number, parcel, state });
+        let entry = Arc::new(Self { number, request, state });
         let (mut state, mut queue) = (lock(&entry.state), forwarder.queue());
-        queue.sends_messages |= !is_repeatable;
-        let known = locator.known(inner, is_repeatable);
+        queue.has_unrepeatable |= entry.request.kind != RequestKind::Call;
+        let known = locator.known(inner, entry.request.kind);
         let Some((to, time_left)) = known.filter(|(to, left)| !left.is_zero() && queue.is_open_to(to.actor)) else {
             let (limits, count) = (&inner.limits, queue.waiting.len());
-            let is_too_long = queue.waiting_bytes + entry.parcel.bytes > limits.calls_waiting_bytes_max;
+            let is_too_long = queue.waiting_bytes + entry.request.bytes > limits.calls_waiting_bytes_max;
             if count > 0 && (count >= limits.calls_waiting_max || is_too_long) {
                 let what = format!("too many calls wait until {} is found", locator.name()).into();
                 return Err(SystemError::Overloaded { what });
@@ -156,13 +150,12 @@ impl Entry {
             drop((state, queue));
             return Ok(entry);
         };
-        // The actor is looked for early, so that a steady flow of requests need not wait for the answer.
-        queue.is_outdated |= time_left < TRUST_TIME / 2 && !queue.is_searching;
+        queue.is_outdated |= time_left < RENEWAL_TIME && !queue.is_searching;
         (queue.actor, queue.is_lost) = (Some(to.actor), false);
-        queue.depart(forwarder, &entry, to.actor);
-        let needs_search = !queue.is_searching && (queue.is_outdated || queue.unconfirmed.is_some());
+        queue.depart(forwarder, &entry);
+        let is_outdated = queue.is_outdated;
         drop(queue);
-        entry.send(forwarder, to, &mut state);
+        let needs_search = entry.send(forwarder, to, &mut state) || is_outdated;
         drop(state);
         if needs_search {
             Search::start(inner, locator);
@@ -170,10 +163,18 @@ impl Entry {
         Ok(entry)
     }
 
-    /// Sends a request that has [departed](Queue::depart).
-    pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) {
-        state.stage = Stage::InFlight(to.actor, (self.parcel.send)(to));
+    /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started that confirms it.
+    pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) -> bool {
+        let actor = to.actor;
+        state.stage = Stage::InFlight(actor, (self.request.send)(to));
         self.check(forwarder, state);
+        if !forwarder.confirms_messages || self.request.kind != RequestKind::Message || actor == forwarder.id {
+            return false;
+        }
+        // Only now, because a look-up that has left before the message does not confirm it.
+        let mut queue = forwarder.queue();
+        queue.unconfirmed = Some((actor, queue.next_number()));
+        !queue.is_searching
     }
 
     /// Polls a request that is in flight. If it was refused, it waits again.
@@ -190,7 +191,7 @@ impl Entry {
             None => queue.misses = 0,
         }
         let is_repeated = refusal.is_some_and(|error| error.outcome() == Outcome::NotExecuted)
-            && !self.parcel.has_streams
+            && !self.request.has_streams
             && !self.is_overdue();
         if is_repeated {
             queue.wait(self);
@@ -200,22 +201,17 @@ impl Entry {
     }
 
     pub(super) fn is_overdue(&self) -> bool {
-        self.parcel.header.deadline.is_some_and(|deadline| deadline <= now())
+        self.request.header.deadline.is_some_and(|deadline| deadline <= now())
     }
 
-    /// Ends a request that has waited for this long.
-    fn expire(&self, forwarder: &Forwarder, state: &mut EntryState, after: std::time::Duration) {
-        let cause = forwarder.queue().cause.clone();
+    /// Ends a request that has waited for too long.
+    pub(super) fn expire(&self, forwarder: &Forwarder, state: &mut EntryState) {
+        let (cause, after) = (forwarder.queue().cause.clone(), self.request.header.timeout);
         self.end(
             forwarder,
             state,
             Some(cause.unwrap_or(SystemError::Deadline { after, outcome: Outcome::NotExecuted })),
         );
-    }
-
-    /// Ends a request that is late, instead of sending it.
-    pub(super) fn end_overdue(&self, forwarder: &Forwarder, state: &mut EntryState) {
-        self.expire(forwarder, state, self.parcel.header.timeout);
     }
 
     /// Takes a request out of the queue. Its caller gets the error, or has given up if there is none.
@@ -241,7 +237,7 @@ impl Queue {
     }
 
     pub(crate) fn has_waiting_messages(&self) -> bool {
-        self.waiting.values().any(|entry| entry.parcel.kind == ParcelKind::Message)
+        self.waiting.values().any(|entry| entry.request.kind == RequestKind::Message)
     }
 
     /// Records that the actor was not where it was expected.
@@ -254,9 +250,14 @@ impl Queue {
     fn is_open_to(&self, actor: ActorId) -> bool {
         let is_in_order = match self.actor {
             Some(last) if last == actor => !self.is_lost,
-            _ => self.in_flight.is_empty() && self.unconfirmed.is_none(),
+            _ => self.in_flight.is_empty(),
         };
-        is_in_order && self.waiting.is_empty() && !self.is_sending
+        is_in_order && self.is_confirmed_for(actor) && self.waiting.is_empty() && !self.is_sending
+    }
+
+    /// Returns `false` if another node than this actor's has messages to pass on.
+    pub(super) fn is_confirmed_for(&self, actor: ActorId) -> bool {
+        self.unconfirmed.is_none_or(|(messaged, _)| messaged.node() == actor.node())
     }
 
     fn next_number(&mut self) -> u64 {
@@ -265,22 +266,19 @@ impl Queue {
     }
 
     fn wait(&mut self, entry: &Arc<Entry>) {
-        self.waiting_bytes += entry.parcel.bytes;
+        self.waiting_bytes += entry.request.bytes;
         self.waiting.insert(entry.number, entry.clone());
     }
 
-    /// Counts a request as in flight to this actor.
-    pub(super) fn depart(&mut self, forwarder: &Forwarder, entry: &Arc<Entry>, to: ActorId) {
+    /// Counts a request as in flight.
+    pub(super) fn depart(&mut self, forwarder: &Forwarder, entry: &Arc<Entry>) {
         self.remove(forwarder, entry);
         self.in_flight.insert(entry.number, entry.clone());
-        if forwarder.confirms_messages && entry.parcel.kind == ParcelKind::Message && to != forwarder.id {
-            self.unconfirmed = Some((to, entry.number));
-        }
     }
 
     fn remove(&mut self, forwarder: &Forwarder, entry: &Entry) {
         if self.waiting.remove(&entry.number).is_some() {
-            self.waiting_bytes -= entry.parcel.bytes;
+            self.waiting_bytes -= entry.request.bytes;
         } else if self.in_flight.remove(&entry.number).is_some() && self.is_sending && self.in_flight.is_empty() {
             forwarder.changed.notify_waiters();
         }

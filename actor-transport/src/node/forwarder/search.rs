@@ -6,7 +6,7 @@ use actor_core::{Pauses, SystemError};
 use actor_wire::now;
 use tokio::time::{sleep, timeout_at};
 
-use super::{Destination, Locator, TRUST_TIME, queue::Stage};
+use super::{Destination, Locator, RENEWAL_TIME, queue::Stage};
 use crate::{
     node::{Inner, runtimes::before},
     waiting::wait_for,
@@ -34,7 +34,7 @@ impl Search {
             let pause = {
                 let queue = &mut *self.locator.forwarder().queue();
                 queue.pauses = (queue.misses > 1).then(|| queue.pauses.take().unwrap_or(Pauses::OF_CALLS));
-                queue.pauses.as_mut().map(Pauses::take)
+                queue.pauses.as_mut().filter(|_| queue.is_lost).map(Pauses::take)
             };
             if let Some(pause) = pause {
                 sleep(pause).await;
@@ -52,7 +52,7 @@ impl Search {
 
     /// Waits until the actor has to be looked for. Returns `false` if there is no need any more.
     async fn has_work(&mut self) -> bool {
-        let (forwarder, confirms_at) = (self.locator.forwarder(), now() + TRUST_TIME / 2);
+        let (forwarder, confirms_at) = (self.locator.forwarder(), now() + RENEWAL_TIME);
         loop {
             let changed = forwarder.changed.notified();
             {
@@ -72,12 +72,13 @@ impl Search {
         }
     }
 
-    /// Sends the waiting requests to the actor that was just found. Stops if one of them is refused.
+    /// Sends the waiting requests to the actor that was just found. Stops if one of them is refused, or if it is time to
+    /// ask again.
     async fn send_waiting(&self, to: Destination) {
-        let forwarder = self.locator.forwarder();
+        let (forwarder, end) = (self.locator.forwarder(), now() + RENEWAL_TIME);
         let former = {
             let mut queue = forwarder.queue();
-            if queue.unconfirmed.is_some_and(|(actor, _)| actor.node() != to.actor.node()) {
+            if !queue.is_confirmed_for(to.actor) {
                 return;
             }
             queue.is_sending = true;
@@ -89,14 +90,14 @@ impl Search {
             before(pin!(has_none), self.locator.await_refusals(&self.inner, former)).await;
             self.collect_refusals();
         }
-        let (mut queue, end) = (forwarder.queue(), now() + TRUST_TIME / 2);
+        let mut queue = forwarder.queue();
         (queue.actor, queue.is_lost, queue.cause) = (Some(to.actor), false, None);
         while let Some(entry) = queue.waiting.values().next().filter(|_| !queue.is_lost && now() < end).cloned() {
             drop(queue);
             entry.change(|state| match state.stage {
-                Stage::Waiting if entry.is_overdue() => entry.end_overdue(forwarder, state),
+                Stage::Waiting if entry.is_overdue() => entry.expire(forwarder, state),
                 Stage::Waiting => {
-                    forwarder.queue().depart(forwarder, &entry, to.actor);
+                    forwarder.queue().depart(forwarder, &entry);
                     entry.send(forwarder, to.clone(), state);
                 }
                 // Its caller has just given up.
