@@ -10,10 +10,7 @@ use std::{
     fmt, io,
     mem::ManuallyDrop,
     pin::Pin,
-    sync::{
-        Arc, Mutex, MutexGuard,
-        mpsc::{SyncSender, sync_channel},
-    },
+    sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError},
     task::{Context as TaskContext, Poll, Wake, Waker},
     thread,
 };
@@ -357,10 +354,10 @@ impl Strand {
 
     /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
     fn drive(mut self, runtime: &Handle) {
-        let (_runtime, (alarm, wakes)) = (runtime.enter(), sync_channel(1));
-        let waker = Waker::from(Arc::new(Alarm(alarm)));
+        let (_runtime, alarm) = (runtime.enter(), Arc::<Alarm>::default());
+        let waker = Waker::from(alarm.clone());
         while Pin::new(&mut self).poll(&mut TaskContext::from_waker(&waker)).is_pending() {
-            let _ = wakes.recv();
+            alarm.wait();
         }
         // The locals of pending methods may need the runtime when they are dropped.
         drop(self);
@@ -472,12 +469,23 @@ impl Drop for Strand {
     }
 }
 
-/// Wakes the thread that drives a strand. The channel holds one wake, which is enough.
-struct Alarm(SyncSender<()>);
+/// Wakes the thread that drives a strand. It does not park the thread, because methods may use its unpark token.
+#[derive(Default)]
+struct Alarm {
+    is_set: Mutex<bool>,
+    changed: Condvar,
+}
+
+impl Alarm {
+    fn wait(&self) {
+        *self.changed.wait_while(lock(&self.is_set), |is_set| !*is_set).unwrap_or_else(PoisonError::into_inner) = false;
+    }
+}
 
 impl Wake for Alarm {
     fn wake(self: Arc<Self>) {
-        let _ = self.0.try_send(());
+        *lock(&self.is_set) = true;
+        self.changed.notify_one();
     }
 }
 
