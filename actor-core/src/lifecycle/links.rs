@@ -2,13 +2,12 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{future::poll_fn, mem, sync::MutexGuard};
+use std::{future::poll_fn, mem, sync::MutexGuard, task::Poll};
 
 use actor_wire::{after, wake};
 
 use super::{
     end_listeners::{Added, LinkState, LinkedActor, Links},
-    hooks::within_limit,
     link::{ActorEnd, LinkKind},
 };
 use crate::{
@@ -222,9 +221,14 @@ impl<S: ActorSystem> ActorCell<S> {
         drop(link_state);
         let Some(me) = self.me.upgrade() else { return false };
         let listeners = listeners.clone();
+        // The limit counts from here, however late the task first runs.
+        let mut expiry = self.system.sleep_until(after(self.system.settings().hook_time_max));
         let stop = async move {
-            let drained = poll_fn(|cx| listeners.poll_drained(life, cx.waker()));
-            within_limit(&me.system, me.system.settings().hook_time_max, drained).await;
+            poll_fn(|cx| match listeners.poll_drained(life, cx.waker()) {
+                Poll::Pending => expiry.as_mut().poll(cx),
+                drained => drained,
+            })
+            .await;
             let link_state = listeners.link_state();
             if link_state.life == life {
                 me.stop_present_state(link_state);
@@ -235,7 +239,11 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         for (id, client) in clients {
             match client {
-                LinkedActor::Here(local) => local.upgrade().iter().for_each(AnyLocal::stop),
+                LinkedActor::Here(local) => {
+                    if let Some(local) = local.upgrade() {
+                        local.stop();
+                    }
+                }
                 LinkedActor::Elsewhere(_) => self.system.remote_stop(&id),
             }
         }
