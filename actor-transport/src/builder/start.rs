@@ -108,7 +108,7 @@ impl NodeBuilder {
         node.settings = within_limits(node.settings.on_one_runtime(), &node.limits);
         let membership = joined.as_ref().map(|joined| joined.membership.clone());
         let cluster = ClusterState::new(id, node.name.clone(), addresses.clone(), joined);
-        (node.connector.transports, node.connector.service_names) = (transports, cluster.service_names());
+        (node.connector.transports, node.connector.service_names) = (transports, Some(cluster.service_names()));
         let inner = Inner::new(id, addresses, node, runtimes, extensions(cluster));
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]

@@ -33,9 +33,10 @@ impl ClusterState {
         !self.contacts.is_empty() || !self.discoveries.is_empty()
     }
 
-    /// Returns the domain names by which the node discovers members.
-    pub(crate) fn service_names(&self) -> Vec<String> {
-        self.discoveries.iter().filter_map(|discovery| discovery.service_name()).map(Into::into).collect()
+    /// Returns a function that asks the discoveries for their domain names.
+    pub(crate) fn service_names(&self) -> Box<dyn Fn() -> Vec<String> + Send + Sync> {
+        let discoveries = self.discoveries.clone();
+        Box::new(move || discoveries.iter().filter_map(|discovery| discovery.service_name()).map(Into::into).collect())
     }
 
     /// Returns what is wrong with the cluster.

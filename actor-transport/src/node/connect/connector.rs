@@ -23,8 +23,9 @@ pub(crate) struct Connector {
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,
     pub(super) catching_up: CatchingUp,
-    /// Domain names that a certificate may have in place of the IP address that is dialed.
-    pub(crate) service_names: Vec<String>,
+    /// Returns the domain names that a certificate may have in place of the IP address that is dialed. Asked at each
+    /// dial, because a discovery may learn its name late.
+    pub(crate) service_names: Option<Box<dyn Fn() -> Vec<String> + Send + Sync>>,
     pub(crate) trusted_proxies: Vec<IpAddr>,
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,

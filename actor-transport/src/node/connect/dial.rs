@@ -412,7 +412,7 @@ impl Inner {
         if !address.is_numeric() {
             return None;
         }
-        let services = self.connector.service_names.clone();
+        let services = self.connector.service_names.as_ref().map(|ask| ask()).unwrap_or_default();
         Some(Arc::new(move |name| {
             expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
         }))
