@@ -1,6 +1,6 @@
 //! How a method gets at its actor, whose type the cell does not know.
 
-use std::{any::Any, cell::Cell, collections::VecDeque, mem::ManuallyDrop, sync::Arc};
+use std::{any::Any, cell::Cell, collections::VecDeque, fmt, mem::ManuallyDrop, sync::Arc};
 
 use actor_wire::drop_safely;
 
@@ -137,6 +137,12 @@ impl<S: ActorSystem> Borrowed<S> {
 /// That needs a state that is `Sync`, which generic code cannot know. The macro knows it, and proves it with
 /// [`lend`](crate::__macro::lend).
 pub struct Lend<S: ActorSystem>(pub(crate) fn(&mut dyn AnyActor<S>) -> Arc<dyn LentState<S>>);
+
+impl<S: ActorSystem> fmt::Debug for Lend<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Lend")
+    }
+}
 
 /// The user's value and its context, while methods that interleave share them.
 pub(crate) trait LentState<S: ActorSystem>: Any + Send + Sync {

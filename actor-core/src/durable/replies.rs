@@ -120,6 +120,12 @@ impl<A: DistributedActor> ReplyEntry<A> {
     }
 }
 
+impl<A: DistributedActor> fmt::Debug for ReplyEntry<A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("ReplyEntry").field(&self.info.name()).finish()
+    }
+}
+
 /// A [`ReplyEntry`] without its type.
 #[doc(hidden)]
 pub type AnyReplyEntry = &'static (dyn Any + Send + Sync);

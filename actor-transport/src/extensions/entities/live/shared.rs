@@ -1,6 +1,6 @@
 //! One evaluation of a live method for all equal subscriptions of a node.
 
-use std::{any::Any, pin::pin, sync::Arc, time::Duration};
+use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, BoxFuture, MethodInfo, Pauses, Place, SystemError};
 use bytes::Bytes;
@@ -51,6 +51,12 @@ pub struct LiveValue {
     pub attached: Box<dyn Any + Send + Sync>,
 }
 
+impl fmt::Debug for LiveValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("LiveValue").field(&self.bytes).finish()
+    }
+}
+
 /// Calls a live method at one place.
 pub(super) type Evaluate = Box<dyn FnMut(&Place<Node>) -> BoxFuture<'static, Result<LiveValue, SystemError>> + Send>;
 
@@ -86,6 +92,12 @@ pub struct LiveSubscription {
     last: Arc<LiveValue>,
     _query: Arc<SharedQuery>,
     _seat: Option<Seat>,
+}
+
+impl fmt::Debug for LiveSubscription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LiveSubscription").field("last", &self.last).finish_non_exhaustive()
+    }
 }
 
 impl Node {
