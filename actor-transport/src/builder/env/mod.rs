@@ -92,94 +92,92 @@ impl NodeBuilder {
 
     fn configure(mut self, variables: &Variables) -> Result<Self, EnvError> {
         if variables.is_empty() && self.listen.is_empty() {
-            return Err(variables.error("LISTEN", "it is not set, and neither is any other setting"));
+            return Err(variables.error(Variable::Listen, "it is not set, and neither is any other setting"));
         }
         self.read_settings(variables)?;
         self.read_certificates(variables)?;
         let transports = Transports::new(self.transports.clone());
-        if let Some(name) = variables.text("NAME") {
+        if let Some(name) = variables.text(Variable::Name) {
             let checked = transports.name_in_certificates(name.into(), &[]);
-            checked.map_err(|error| variables.error("NAME", error))?;
+            checked.map_err(|error| variables.error(Variable::Name, error))?;
         }
         self.read_addresses(variables, &transports)?;
         Ok(self)
     }
 
     fn read_settings(&mut self, variables: &Variables) -> Result<(), EnvError> {
-        if let Some(name) = variables.text("NAME") {
+        if let Some(name) = variables.text(Variable::Name) {
             self.node.name = name.into();
         }
-        if let Some(name) = variables.text("CLUSTER_NAME") {
+        if let Some(name) = variables.text(Variable::ClusterName) {
             if name.len() > CLUSTER_NAME_LENGTH_MAX {
                 let why = format!("it is longer than {CLUSTER_NAME_LENGTH_MAX} bytes");
-                return Err(variables.error("CLUSTER_NAME", why));
+                return Err(variables.error(Variable::ClusterName, why));
             }
             self.node.connector.cluster_name = Some(name.into());
         }
-        if let Some(labels) = variables.list("LABELS", values::label)? {
+        if let Some(labels) = variables.list(Variable::Labels, values::label)? {
             self.joining.labels.extend(labels);
-            self.joining.check_labels().map_err(|error| variables.error("LABELS", error))?;
+            self.joining.check_labels().map_err(|error| variables.error(Variable::Labels, error))?;
         }
-        if let Some(proxies) = variables.list("TRUSTED_PROXIES", values::ip_address)? {
+        if let Some(proxies) = variables.list(Variable::TrustedProxies, values::ip_address)? {
             self.node.connector.trusted_proxies = proxies;
         }
-        if let Some(plaintext) = variables.one("DANGER_ALLOW_PLAINTEXT", values::boolean)? {
+        if let Some(plaintext) = variables.one(Variable::DangerAllowPlaintext, values::boolean)? {
             self.plaintext = plaintext;
         }
-        if let Some(secret) = variables.one("SECRET_FILE", values::secret_in_file)? {
+        if let Some(secret) = variables.one(Variable::SecretFile, values::secret_in_file)? {
             self.node.connector.shared_secret = Some(secret);
         }
-        if let Some(time) = variables.one("CALL_TIMEOUT", values::duration)? {
+        if let Some(time) = variables.one(Variable::CallTimeout, values::duration)? {
             self.node.limits.call_deadline = time;
-            self.node.limits.validate().map_err(|error| variables.error("CALL_TIMEOUT", error))?;
+            self.node.limits.validate().map_err(|error| variables.error(Variable::CallTimeout, error))?;
         }
-        if let Some(time) = variables.one("DRAIN_TIME", values::duration)? {
+        if let Some(time) = variables.one(Variable::DrainTime, values::duration)? {
             self.node.limits.drain_time_max = time;
-            self.node.limits.validate().map_err(|error| variables.error("DRAIN_TIME", error))?;
+            self.node.limits.validate().map_err(|error| variables.error(Variable::DrainTime, error))?;
         }
         Ok(())
     }
 
     fn read_certificates(&mut self, variables: &Variables) -> Result<(), EnvError> {
-        for (set, needed) in [
-            ("TLS_CERT", "TLS_KEY"),
-            ("TLS_KEY", "TLS_CERT"),
-            ("TLS_CERT", "TLS_CA"),
-            ("TLS_CRL", "TLS_CA"),
-            ("TLS_SPIFFE_IDS", "TLS_CA"),
-        ] {
+        use Variable::{TlsCa, TlsCert, TlsCrl, TlsKey, TlsSpiffeIds};
+        for (set, needed) in
+            [(TlsCert, TlsKey), (TlsKey, TlsCert), (TlsCert, TlsCa), (TlsCrl, TlsCa), (TlsSpiffeIds, TlsCa)]
+        {
             if variables.text(set).is_some() && variables.text(needed).is_none() {
                 return Err(variables.missing(needed, set));
             }
         }
         let path = |variable| variables.text(variable).map(Into::into);
-        let Some(authorities) = path("TLS_CA") else { return Ok(()) };
+        let Some(authorities) = path(TlsCa) else { return Ok(()) };
         let files = TlsFiles {
-            identity: path("TLS_CERT").zip(path("TLS_KEY")),
+            identity: path(TlsCert).zip(path(TlsKey)),
             authorities,
-            revocations: path("TLS_CRL"),
-            spiffe_ids: variables.list("TLS_SPIFFE_IDS", |id| Ok(id.to_owned()))?,
+            revocations: path(TlsCrl),
+            spiffe_ids: variables.list(TlsSpiffeIds, |id| Ok(id.to_owned()))?,
         };
         let mut hooks = inventory::iter::<TransportFromEnv>.into_iter().peekable();
         if hooks.peek().is_none() {
-            return Err(variables.error("TLS_CA", "certificates need the feature `tls` or `quic`"));
+            return Err(variables.error(TlsCa, "certificates need the feature `tls` or `quic`"));
         }
         for TransportFromEnv(transport) in hooks {
             self.transports.push(transport(&files).map_err(|error| match error {
-                TlsFilesError::Certificate(why) => variables.error("TLS_CERT", why),
-                TlsFilesError::Key(why) => variables.error("TLS_KEY", why),
+                TlsFilesError::Certificate(why) => variables.error(TlsCert, why),
+                TlsFilesError::Key(why) => variables.error(TlsKey, why),
                 TlsFilesError::Pair(why) => {
-                    variables.error("TLS_KEY", format!("it cannot be used with {}: {why}", variables.name("TLS_CERT")))
+                    variables.error(TlsKey, format!("it cannot be used with {}: {why}", variables.name(TlsCert)))
                 }
-                TlsFilesError::Authorities(why) => variables.error("TLS_CA", why),
-                TlsFilesError::Revocations(why) => variables.error("TLS_CRL", why),
-                TlsFilesError::SpiffeIds(why) => variables.error("TLS_SPIFFE_IDS", why),
+                TlsFilesError::Authorities(why) => variables.error(TlsCa, why),
+                TlsFilesError::Revocations(why) => variables.error(TlsCrl, why),
+                TlsFilesError::SpiffeIds(why) => variables.error(TlsSpiffeIds, why),
             })?);
         }
         Ok(())
     }
 
     fn read_addresses(&mut self, variables: &Variables, transports: &Transports) -> Result<(), EnvError> {
+        use Variable::{Advertise, Discover, Join, Listen};
         let mut read = |variable| {
             let addresses = variables.list(variable, values::address)?;
             for address in addresses.iter().flatten() {
@@ -188,8 +186,7 @@ impl NodeBuilder {
             }
             Ok::<_, EnvError>(addresses)
         };
-        let (listen, advertise, join, discover) =
-            (read("LISTEN")?, read("ADVERTISE")?, read("JOIN")?, read("DISCOVER")?);
+        let (listen, advertise, join, discover) = (read(Listen)?, read(Advertise)?, read(Join)?, read(Discover)?);
         let unchecked = |addresses: Vec<Address>| addresses.into_iter().map(Ok).collect::<Vec<_>>();
         if let Some(listen) = listen {
             self.listen = unchecked(listen);
@@ -197,27 +194,26 @@ impl NodeBuilder {
         if let Some(advertise) = advertise {
             self.advertise = unchecked(advertise);
         }
-        let is_set = |variable: &Variable| variables.text(variable).is_some();
-        if let Some(set) = ["ADVERTISE", "JOIN", "DISCOVER"].into_iter().find(is_set).filter(|_| self.listen.is_empty())
-        {
-            return Err(variables.missing("LISTEN", set));
+        let is_set = |variable: &Variable| variables.text(*variable).is_some();
+        if let Some(set) = [Advertise, Join, Discover].into_iter().find(is_set).filter(|_| self.listen.is_empty()) {
+            return Err(variables.missing(Listen, set));
         }
 
         let valid =
             |addresses: &[Result<Address, SystemError>]| addresses.iter().flatten().cloned().collect::<Vec<_>>();
         let listeners = valid(&self.listen);
         let advertised =
-            Advertised::new(valid(&self.advertise), &listeners).map_err(|error| variables.error("ADVERTISE", error))?;
+            Advertised::new(valid(&self.advertise), &listeners).map_err(|error| variables.error(Advertise, error))?;
         let unreachable = listeners.iter().find(|at| at.is_unspecified() && !advertised.replaces(at, &listeners));
         let can_join =
             self.joining.membership.is_some() || inventory::iter::<DefaultMembership>.into_iter().next().is_some();
-        if let Some(set) = ["JOIN", "DISCOVER"].into_iter().find(is_set) {
+        if let Some(set) = [Join, Discover].into_iter().find(is_set) {
             if !can_join {
                 return Err(variables.error(set, "joining a cluster needs the feature `cluster`"));
             }
             if let Some(listener) = unreachable {
                 let why = format!("other members cannot connect to `{listener}`; set the address that they should use");
-                return Err(variables.error("ADVERTISE", why));
+                return Err(variables.error(Advertise, why));
             }
         }
         if let Some(join) = join {
@@ -225,11 +221,11 @@ impl NodeBuilder {
         }
         if let Some(discover) = discover {
             let hook = inventory::iter::<DiscoveryFromEnv>.into_iter().next();
-            let hook = hook.ok_or_else(|| variables.error("DISCOVER", "discovery needs the feature `cluster`"))?;
+            let hook = hook.ok_or_else(|| variables.error(Discover, "discovery needs the feature `cluster`"))?;
             let discoveries: Result<Vec<Arc<_>>, _> = discover.into_iter().map(hook.0).collect();
-            self.joining.discoveries = discoveries.map_err(|error| variables.error("DISCOVER", error))?;
+            self.joining.discoveries = discoveries.map_err(|error| variables.error(Discover, error))?;
         }
-        if can_join && unreachable.is_none() && ["LISTEN", "DISCOVER"].iter().any(is_set) {
+        if can_join && unreachable.is_none() && [Listen, Discover].iter().any(is_set) {
             self.joining.contacts.get_or_insert_default();
         }
         Ok(())
@@ -248,21 +244,21 @@ fn check(
         let why = format!("it is not set, but `{address}` in {} needs it", variables.name(variable));
         Err(variables.error(needed, why))
     };
-    let has_authorities = variables.text("TLS_CA").is_some();
+    let has_authorities = variables.text(Variable::TlsCa).is_some();
     match (transports.serving(address), secure) {
         // Only other nodes connect to it.
-        _ if variable == "ADVERTISE" => Ok(()),
-        (Ok(_), Some(_)) if variable == "LISTEN" && has_authorities => {
-            variables.text("TLS_CERT").map_or_else(|| lacks("TLS_CERT"), |_| Ok(()))
+        _ if variable == Variable::Advertise => Ok(()),
+        (Ok(_), Some(_)) if variable == Variable::Listen && has_authorities => {
+            variables.text(Variable::TlsCert).map_or_else(|| lacks(Variable::TlsCert), |_| Ok(()))
         }
-        (Ok(_), _) if variable != "LISTEN" && (address.is_unspecified() || address.server().1 == Some(0)) => {
+        (Ok(_), _) if variable != Variable::Listen && (address.is_unspecified() || address.server().1 == Some(0)) => {
             Err(variables.error(variable, format!("no node can be reached at `{address}`")))
         }
         (Ok(_), _) => Ok(()),
         (Err(_), Some((_, features))) if has_authorities => {
             Err(variables.error(variable, format!("`{address}` needs a program with the features {features}")))
         }
-        (Err(_), Some(_)) => lacks("TLS_CERT"),
+        (Err(_), Some(_)) => lacks(Variable::TlsCert),
         (Err(error), None) => Err(variables.error(variable, error)),
     }
 }

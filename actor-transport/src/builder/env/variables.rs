@@ -29,27 +29,45 @@ impl From<EnvError> for SystemError {
     }
 }
 
-/// The name of a variable, without the prefix: one of [`NAMES`].
-pub(super) type Variable = &'static str;
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Variable {
+    Listen,
+    Advertise,
+    Join,
+    Discover,
+    Name,
+    ClusterName,
+    Labels,
+    TlsCert,
+    TlsKey,
+    TlsCa,
+    TlsCrl,
+    TlsSpiffeIds,
+    SecretFile,
+    TrustedProxies,
+    CallTimeout,
+    DrainTime,
+    DangerAllowPlaintext,
+}
 
-const NAMES: [Variable; 17] = [
-    "LISTEN",
-    "ADVERTISE",
-    "JOIN",
-    "DISCOVER",
-    "NAME",
-    "CLUSTER_NAME",
-    "LABELS",
-    "TLS_CERT",
-    "TLS_KEY",
-    "TLS_CA",
-    "TLS_CRL",
-    "TLS_SPIFFE_IDS",
-    "SECRET_FILE",
-    "TRUSTED_PROXIES",
-    "CALL_TIMEOUT",
-    "DRAIN_TIME",
-    "DANGER_ALLOW_PLAINTEXT",
+const NAMES: [(Variable, &str); 17] = [
+    (Variable::Listen, "LISTEN"),
+    (Variable::Advertise, "ADVERTISE"),
+    (Variable::Join, "JOIN"),
+    (Variable::Discover, "DISCOVER"),
+    (Variable::Name, "NAME"),
+    (Variable::ClusterName, "CLUSTER_NAME"),
+    (Variable::Labels, "LABELS"),
+    (Variable::TlsCert, "TLS_CERT"),
+    (Variable::TlsKey, "TLS_KEY"),
+    (Variable::TlsCa, "TLS_CA"),
+    (Variable::TlsCrl, "TLS_CRL"),
+    (Variable::TlsSpiffeIds, "TLS_SPIFFE_IDS"),
+    (Variable::SecretFile, "SECRET_FILE"),
+    (Variable::TrustedProxies, "TRUSTED_PROXIES"),
+    (Variable::CallTimeout, "CALL_TIMEOUT"),
+    (Variable::DrainTime, "DRAIN_TIME"),
+    (Variable::DangerAllowPlaintext, "DANGER_ALLOW_PLAINTEXT"),
 ];
 
 /// The variables that are set, without spaces around their values.
@@ -68,13 +86,13 @@ impl Variables {
         sort_by(&mut all, |one, other| one.0.cmp(&other.0));
         for (name, value) in &all {
             let name = name.to_string_lossy();
-            let Some(variable) = NAMES.into_iter().find(|variable| variables.name(variable) == name) else {
+            let Some((variable, _)) = NAMES.into_iter().find(|(variable, _)| variables.name(*variable) == name) else {
                 others.push((name, value.to_string_lossy()));
                 continue;
             };
             let value = value.to_str().ok_or_else(|| variables.error(variable, "it is not valid Unicode"))?.trim();
             // The first member of a cluster has no contacts.
-            if value.is_empty() && variable != "JOIN" {
+            if value.is_empty() && variable != Variable::Join {
                 return Err(variables.error(variable, "it is empty; give it a value, or remove it"));
             }
             variables.values.push((variable, value.into()));
@@ -94,11 +112,11 @@ impl Variables {
 
     /// Returns the full name of a variable.
     pub(super) fn name(&self, variable: Variable) -> String {
-        format!("{}{variable}", self.prefix)
+        let name = NAMES.iter().find(|(known, _)| *known == variable).map_or("", |(_, name)| name);
+        format!("{}{name}", self.prefix)
     }
 
     pub(super) fn text(&self, variable: Variable) -> Option<&str> {
-        debug_assert!(NAMES.contains(&variable), "{variable} is not listed");
         self.values.iter().rfind(|(known, _)| *known == variable).map(|(_, value)| value.as_str())
     }
 
@@ -145,22 +163,27 @@ impl Variables {
             let edits_max = if known.len() < 8 { 1 } else { 2 };
             (0..=edits_max).find(|edits| may_differ && is_within(name.as_bytes(), known.as_bytes(), *edits))
         };
-        let closest =
-            NAMES.into_iter().filter_map(|known| Some((is_close(known)?, known))).min_by_key(|(edits, _)| *edits);
+        let closest = NAMES.into_iter().filter_map(|(variable, known)| Some((is_close(known)?, variable))).min();
         // A longer or shorter name, such as `TLS_CA_FILE`, counts if it has the value that an unset variable would have.
-        let stands_in = |&known: &Variable| {
+        let stands_in = |(variable, known): &(Variable, &str)| {
             (name.starts_with(known) || known.starts_with(name))
-                && self.text(known).is_none()
-                && match known {
-                    "LISTEN" | "ADVERTISE" | "JOIN" | "DISCOVER" => {
+                && self.text(*variable).is_none()
+                && match variable {
+                    Variable::Listen | Variable::Advertise | Variable::Join | Variable::Discover => {
                         let scheme = value.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
                         matches!(scheme.as_deref(), Some("tcp" | "tls" | "quic"))
                     }
-                    "TLS_CERT" | "TLS_KEY" | "TLS_CA" | "TLS_CRL" | "SECRET_FILE" => Path::new(value).is_file(),
+                    Variable::TlsCert
+                    | Variable::TlsKey
+                    | Variable::TlsCa
+                    | Variable::TlsCrl
+                    | Variable::SecretFile => Path::new(value).is_file(),
                     _ => false,
                 }
         };
-        closest.map(|(_, known)| known).or_else(|| NAMES.into_iter().find(stands_in))
+        closest
+            .map(|(_, variable)| variable)
+            .or_else(|| NAMES.into_iter().find(stands_in).map(|(variable, _)| variable))
     }
 }
 
