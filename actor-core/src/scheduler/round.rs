@@ -22,7 +22,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_wire::{OnDrop, now};
+use actor_wire::now;
 
 use super::{
     abandon::abandon,
@@ -168,10 +168,25 @@ pub(crate) fn collect<S: ActorSystem>(system: &S, task: &Waker, run: &mut dyn Fn
     }
 }
 
+/// A thread whose round pauses while a method runs that may take long. Dropping this ends the pause.
+pub(crate) struct HandOff {
+    of: usize,
+    pool: Option<Arc<Pool>>,
+}
+
+impl Drop for HandOff {
+    fn drop(&mut self) {
+        OF.set(self.of);
+        if let Some(pool) = &self.pool {
+            pool.lock().rounds += 1;
+        }
+    }
+}
+
 /// Lets other threads run the work that is ready on this one, until the result is dropped. With `apart`, they may also
 /// run what becomes ready meanwhile.
 #[inline(never)]
-pub(crate) fn hand_off_queue<S: ActorSystem>(system: &S, apart: bool) -> Option<OnDrop<impl FnMut() + use<S>>> {
+pub(crate) fn hand_off_queue<S: ActorSystem>(system: &S, apart: bool) -> Option<HandOff> {
     let of = OF.get();
     if of == 0 || workers() == 1 {
         return None;
@@ -187,12 +202,7 @@ pub(crate) fn hand_off_queue<S: ActorSystem>(system: &S, apart: bool) -> Option<
     if apart {
         OF.set(0);
     }
-    Some(OnDrop(move || {
-        OF.set(of);
-        if let Some(pool) = &pool {
-            pool.lock().rounds += 1;
-        }
-    }))
+    Some(HandOff { of, pool })
 }
 
 /// Lets other threads run the tasks that are ready on this one, and wait for sockets, while this thread is busy.
