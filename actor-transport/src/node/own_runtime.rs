@@ -6,7 +6,7 @@
 //! No method runs on these threads, however short it has been: they have a stack of their own. There are two of them, so
 //! that decoding long arguments does not hold up the rest.
 
-use std::{io::Error, sync::Arc};
+use std::sync::Arc;
 
 use tokio::runtime::{Builder, Handle, Runtime, RuntimeFlavor};
 
@@ -29,8 +29,13 @@ impl OwnRuntime {
         }
         // The usual limit of blocking threads stays: each name whose server is silent takes one.
         let runtime = Builder::new_multi_thread().worker_threads(WORKERS).thread_name("node").enable_all().build();
-        let warn = |error: &Error| tracing::warn!(%error, "no threads for the node's connections: it shares those of its user");
-        runtime.inspect_err(warn).ok().map(Self::of)
+        match runtime {
+            Ok(runtime) => Some(Self::of(runtime)),
+            Err(error) => {
+                tracing::warn!(%error, "no threads for the node's connections: it shares those of its user");
+                None
+            }
+        }
     }
 
     pub(crate) fn of(runtime: Runtime) -> Self {

@@ -63,7 +63,8 @@ pub(crate) async fn first_success<T, E, F: Future<Output = Result<T, E>>>(
             running.remove(position);
             ended
         });
-        match if waiting.len() > 0 { timeout(head_start, ended).await } else { Ok(ended.await) } {
+        let ended = if waiting.len() > 0 { timeout(head_start, ended).await } else { Ok(ended.await) };
+        match ended {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(error)) => errors.push(error),
             Err(_) => {}

@@ -308,62 +308,63 @@ impl Inner {
         self: &'a Arc<Self>,
         address: &'a Address,
     ) -> BoxFuture<'a, Result<Arc<Link>, SystemError>> {
-        Box::pin(async move {
-            self.caught_up().await;
-            if let Some(node) = self.peer_at(address) {
-                let ended = || {
-                    not_connected(address.as_str(), false, "the connection that the node was given has ended".into())
-                };
-                return self.peers.attached(node).ok_or_else(ended);
-            }
-            self.connector.transports.serving(address)?;
-            let attached = || self.connector.known_at.get(address).and_then(|node| self.peers.attached(node));
-            if let Some(link) = attached() {
-                return Ok(link);
-            }
-            let turn = self.connector.known_at.asking(address);
-            let _turn = turn.lock().await;
-            if let Some(link) = attached() {
-                return Ok(link);
-            }
-            let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
-            let mut answer = connect(self, address, expected, 0).await;
-            if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
-                answer = connect(self, address, Some(NO_NODE), 0).await;
-            }
-            let node = match answer {
-                Ok(connection) => {
-                    let node = connection.agreed.peer().node;
-                    match self.adopt_at(address, connection) {
-                        Some(link) => return Ok(link),
-                        None => node,
-                    }
+        Box::pin(self.find_at(address))
+    }
+
+    async fn find_at(self: &Arc<Self>, address: &Address) -> Result<Arc<Link>, SystemError> {
+        self.caught_up().await;
+        if let Some(node) = self.peer_at(address) {
+            let ended =
+                || not_connected(address.as_str(), false, "the connection that the node was given has ended".into());
+            return self.peers.attached(node).ok_or_else(ended);
+        }
+        self.connector.transports.serving(address)?;
+        let attached = || self.connector.known_at.get(address).and_then(|node| self.peers.attached(node));
+        if let Some(link) = attached() {
+            return Ok(link);
+        }
+        let turn = self.connector.known_at.asking(address);
+        let _turn = turn.lock().await;
+        if let Some(link) = attached() {
+            return Ok(link);
+        }
+        let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
+        let mut answer = connect(self, address, expected, 0).await;
+        if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
+            answer = connect(self, address, Some(NO_NODE), 0).await;
+        }
+        let node = match answer {
+            Ok(connection) => {
+                let node = connection.agreed.peer().node;
+                match self.adopt_at(address, connection) {
+                    Some(link) => return Ok(link),
+                    None => node,
                 }
-                Err(Failure::Replaced(node)) => node,
-                Err(failure) => return Err(failure.at(address.as_str())),
-            };
-            self.connector.known_at.set(address, node);
-            if node == self.id {
-                let why = "it is this node itself".into();
-                return Err(SystemError::Connect { address: address.to_string().into(), why });
             }
-            self.peers.answered(node, address);
-            let link = self.link_by_id(node)?;
-            link.settled().await;
-            let found_others = match link.failure() {
-                Some(SystemError::NodeReplaced { .. }) => true,
-                Some(_) => self.connector.known_at.is_shared(address),
-                None => false,
-            };
-            // A load balancer may not lead to the same node again.
-            if found_others
-                && let Ok(connection) = connect(self, address, None, 0).await
-                && let Some(link) = self.adopt_at(address, connection)
-            {
-                return Ok(link);
-            }
-            Ok(link)
-        })
+            Err(Failure::Replaced(node)) => node,
+            Err(failure) => return Err(failure.at(address.as_str())),
+        };
+        self.connector.known_at.set(address, node);
+        if node == self.id {
+            let why = "it is this node itself".into();
+            return Err(SystemError::Connect { address: address.to_string().into(), why });
+        }
+        self.peers.answered(node, address);
+        let link = self.link_by_id(node)?;
+        link.settled().await;
+        let found_others = match link.failure() {
+            Some(SystemError::NodeReplaced { .. }) => true,
+            Some(_) => self.connector.known_at.is_shared(address),
+            None => false,
+        };
+        // A load balancer may not lead to the same node again.
+        if found_others
+            && let Ok(connection) = connect(self, address, None, 0).await
+            && let Some(link) = self.adopt_at(address, connection)
+        {
+            return Ok(link);
+        }
+        Ok(link)
     }
 
     /// Begins a session with whichever node has answered at `address`.
@@ -446,60 +447,66 @@ pub(super) async fn greet_over(inner: Arc<Inner>, connection: Box<dyn Connection
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
 /// at the time of the decision to dial.
 fn connect<'a>(inner: &'a Arc<Inner>, address: &'a Address, expected: Option<NodeId>, sessions: u64) -> Connecting<'a> {
-    Box::pin(async move {
-        let time = inner.limits.dial_time_max;
-        let until = later(now(), time).into();
-        let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
-        let node = expected.unwrap_or(NO_NODE);
-        if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
-            let attempt: Connecting<'_> =
-                Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions, true).await });
-            return timeout_at(until, attempt).await.map_err(silent)?;
-        }
-        let transports = &inner.connector.transports;
-        let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits()))?;
-        let sockets =
-            timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??;
-        let is_asking = node == NO_NODE;
-        // The outer error lets the next IP address be tried.
-        let attempt = |target: Option<DialTarget>| async move {
-            let attempt: Connecting<'_> = Box::pin(async move {
-                let connection = match &target {
-                    Some(target) => transport.connect_to(address, target).await?,
-                    None => transport.connect(address).await?,
-                };
-                shake_hands(inner, connection, expected, sessions, true).await
-            });
-            match timeout_at(until, attempt).await.map_err(silent)? {
-                Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
-                result => result.map(Ok),
-            }
-        };
-        let names = inner.expected_names(address, expected);
-        let mut attempts: Vec<_> =
-            sockets.iter().map(|at| attempt(Some(DialTarget::new(*at, names.clone())))).collect();
-        if attempts.is_empty() {
-            attempts.push(attempt(None));
-        }
-        // Even the last address gets half of the time.
-        let head_start = HEAD_START.min(time / 2 / u32::try_from(attempts.len()).unwrap_or(u32::MAX));
-        first_success(attempts, head_start).await.map_err(|failures| {
-            let telling = failures.into_iter().min_by_key(|failure| match failure {
-                Failure::Duplicate => 0,
-                Failure::Refused(_) => 1,
-                Failure::Replaced(_) if is_asking => 2,
-                // The expected node may be at an address that is silent.
-                Failure::Address(_) | Failure::Other(_) => 3,
-                Failure::Replaced(_) => 4,
-                Failure::Gone(_) => 5,
-            });
-            telling.unwrap_or_else(|| Failure::Other("the host has no address".into()))
-        })?
-    })
+    Box::pin(try_sockets(inner, address, expected, sessions))
 }
 
 /// Boxed, so that the code that drops a handshake is not compiled into each future that waits for one.
 type Connecting<'a> = BoxFuture<'a, Result<Connected, Failure>>;
+
+async fn try_sockets(
+    inner: &Arc<Inner>,
+    address: &Address,
+    expected: Option<NodeId>,
+    sessions: u64,
+) -> Result<Connected, Failure> {
+    let time = inner.limits.dial_time_max;
+    let until = later(now(), time).into();
+    let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
+    let node = expected.unwrap_or(NO_NODE);
+    if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
+        let attempt: Connecting<'_> =
+            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions, true).await });
+        return timeout_at(until, attempt).await.map_err(silent)?;
+    }
+    let transports = &inner.connector.transports;
+    let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits()))?;
+    let sockets =
+        timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??;
+    let is_asking = node == NO_NODE;
+    // The outer error lets the next IP address be tried.
+    let attempt = |target: Option<DialTarget>| async move {
+        let attempt: Connecting<'_> = Box::pin(async move {
+            let connection = match &target {
+                Some(target) => transport.connect_to(address, target).await?,
+                None => transport.connect(address).await?,
+            };
+            shake_hands(inner, connection, expected, sessions, true).await
+        });
+        match timeout_at(until, attempt).await.map_err(silent)? {
+            Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
+            result => result.map(Ok),
+        }
+    };
+    let names = inner.expected_names(address, expected);
+    let mut attempts: Vec<_> = sockets.iter().map(|at| attempt(Some(DialTarget::new(*at, names.clone())))).collect();
+    if attempts.is_empty() {
+        attempts.push(attempt(None));
+    }
+    // Even the last address gets half of the time.
+    let head_start = HEAD_START.min(time / 2 / u32::try_from(attempts.len()).unwrap_or(u32::MAX));
+    first_success(attempts, head_start).await.map_err(|failures| {
+        let telling = failures.into_iter().min_by_key(|failure| match failure {
+            Failure::Duplicate => 0,
+            Failure::Refused(_) => 1,
+            Failure::Replaced(_) if is_asking => 2,
+            // The expected node may be at an address that is silent.
+            Failure::Address(_) | Failure::Other(_) => 3,
+            Failure::Replaced(_) => 4,
+            Failure::Gone(_) => 5,
+        });
+        telling.unwrap_or_else(|| Failure::Other("the host has no address".into()))
+    })?
+}
 
 async fn shake_hands(
     inner: &Arc<Inner>,
