@@ -141,7 +141,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         match target.as_local() {
             Some(local) => {
                 local.0.stop();
-                Termination { state: TerminationSource::Local(local.0.ended()) }
+                Termination { ended: Ended::Waiting(local.0.ended()) }
             }
             None => {
                 // Watch first: a watch sent after the stop could arrive when the actor is already forgotten.
@@ -161,7 +161,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     pub fn terminated(&self) -> Termination {
         let target = self.target();
         match target.as_local() {
-            Some(local) => Termination { state: TerminationSource::Local(local.0.ended()) },
+            Some(local) => Termination { ended: Ended::Waiting(local.0.ended()) },
             None => watched(target),
         }
     }
@@ -179,10 +179,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 /// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.
 fn watched<A: ?Sized + Callable>(target: &Target<A>) -> Termination {
     let mut ended = target.system().remote_terminated(target.id());
-    if let Some(how) = now_or_never(ended.as_mut()) {
-        ended = Box::pin(std::future::ready(how));
-    }
-    Termination { state: TerminationSource::Remote(ended) }
+    Termination { ended: now_or_never(ended.as_mut()).map_or(Ended::Waiting(ended), Ended::Known) }
 }
 
 /// For implementers of actor systems.
@@ -342,22 +339,14 @@ impl<A: ?Sized + Callable> fmt::Debug for WeakRef<A> {
 ///
 #[doc = include_str!("../examples/terminated.md")]
 pub struct Termination {
-    state: TerminationSource,
-}
-
-enum TerminationSource {
-    Local(Ended),
-    Remote(BoxFuture<'static, Terminated>),
+    ended: Ended<BoxFuture<'static, Terminated>>,
 }
 
 impl Future for Termination {
     type Output = Terminated;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Terminated> {
-        match &mut self.state {
-            TerminationSource::Local(ended) => ended.poll(cx),
-            TerminationSource::Remote(ended) => ended.as_mut().poll(cx),
-        }
+        Pin::new(&mut self.ended).poll(cx)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::{
         scope::Named,
     },
     lifecycle::{
-        end_listeners::{EndListeners, Ended, Links},
+        end_listeners::{EndListeners, Links},
         hooks,
         link::ActorEnd,
         options::CellOptions,
@@ -158,8 +158,9 @@ impl<S: ActorSystem> ActorCell<S> {
         WeakAnyLocal(self.me.clone())
     }
 
-    pub(crate) fn ended(&self) -> Ended {
-        Ended::new(self.listeners().clone())
+    pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
+        let listeners = self.listeners().clone();
+        Box::pin(async move { listeners.terminated.wait().await.clone() })
     }
 
     /// Asks the actor to stop, without waiting for its clients.

@@ -6,6 +6,7 @@ use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
     call::{enqueue::Stop, scope::Named},
+    lifecycle::end_listeners::Ended,
 };
 
 impl<S: ActorSystem> AnyLocal<S> {
@@ -139,8 +140,7 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Waits for the actor's end, without keeping it alive.
     pub fn terminated(&self) -> impl Future<Output = Terminated> + Send + use<S> {
-        let mut ended = self.0.ended();
-        std::future::poll_fn(move |cx| ended.poll(cx))
+        Ended::Waiting(self.0.ended())
     }
 
     /// Returns a reference that does not keep the actor alive.

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak},
+    sync::{Mutex, MutexGuard, OnceLock, Weak},
     task::{Context, Poll, Waker, ready},
 };
 
@@ -19,7 +19,7 @@ use crate::{
 /// The listeners for an actor's end. Created when the first one appears.
 pub(crate) struct EndListeners<S: ActorSystem> {
     /// Set when the actor has ended forever, and linked actors were notified.
-    pub(super) terminated: SetOnce<Terminated>,
+    pub(crate) terminated: SetOnce<Terminated>,
     /// The error for callers, if the actor ends because its method under `#[on_start]` has failed.
     pub(crate) start_failure: OnceLock<SystemError>,
     link_state: Mutex<LinkState<S>>,
@@ -212,20 +212,18 @@ impl<S: ActorSystem> Default for Links<S> {
     }
 }
 
-/// Waits for the end of an actor, without keeping it alive. May be polled again after that.
-pub(crate) enum Ended {
-    Waiting(Pin<Box<dyn Future<Output = Terminated> + Send + Sync>>),
+/// Waits for the end of an actor. May be polled again after that.
+pub(crate) enum Ended<F> {
+    Waiting(F),
     Known(Terminated),
 }
 
-impl Ended {
-    pub(crate) fn new<S: ActorSystem>(listeners: Arc<EndListeners<S>>) -> Self {
-        Self::Waiting(Box::pin(async move { listeners.terminated.wait().await.clone() }))
-    }
+impl<F: Future<Output = Terminated> + Unpin> Future for Ended<F> {
+    type Output = Terminated;
 
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Terminated> {
-        let how = match self {
-            Self::Waiting(ended) => ready!(ended.as_mut().poll(cx)),
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Terminated> {
+        let how = match &mut *self {
+            Self::Waiting(ended) => ready!(Pin::new(ended).poll(cx)),
             Self::Known(how) => how.clone(),
         };
         *self = Self::Known(how.clone());

@@ -207,8 +207,8 @@ impl<S: ActorSystem> Workers<S> {
     pub(super) fn ended(&self) -> BoxFuture<'static, ()> {
         let ends = Vec::from_iter(self.cells.iter().map(|cell| cell.ended()));
         Box::pin(async {
-            for mut end in ends {
-                std::future::poll_fn(|cx| end.poll(cx)).await;
+            for end in ends {
+                end.await;
             }
         })
     }
