@@ -3,7 +3,6 @@
 use std::{
     fmt::{self, Debug, Display},
     hash::Hash,
-    marker::PhantomData,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -14,9 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use super::construct::{Construction, for_caller};
 use crate::{
-    ActorRef, ActorSystem, Arguments, BoxFuture, CallError, CodecError, Constructor, DecodeContext, DecoderOf,
-    DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply, Started,
-    SystemError,
+    ActorRef, ActorSystem, Arguments, BoxFuture, CallError, Callable, CodecError, Constructor, DecodeContext,
+    DecoderOf, DistributedActor, FailureOf, IdOf, InvocationEncoder, MethodInfo, MethodTypes, Never, RemoteCall, Reply,
+    Started, SystemError,
     call::{CallOptions, header::Header},
     system::constructor::constructor_types,
 };
@@ -29,7 +28,7 @@ use crate::{
 /// It keeps its arguments and encodes them again for each start, so its clones can start the actor again and again.
 #[must_use = "no actor is started before a system is asked to"]
 pub struct Spawn<A: DistributedActor, E = Never> {
-    recipe: Arc<dyn Recipe<A, E>>,
+    recipe: Arc<Recipe<A, E>>,
     name: Option<Arc<str>>,
     owner: Option<Orphan>,
     timeout: Option<Duration>,
@@ -51,7 +50,20 @@ pub enum Orphan {
 impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     /// Creates the call of `M` with these arguments.
     pub fn of<M: Constructor<A, Error = E>>(args: M::Args) -> Self {
-        let recipe = Arc::new(Recorded::<A, M> { args: Mutex::new(args), made: PhantomData });
+        // Arguments need not be `Sync`. Each start locks them while it encodes them.
+        let args = Mutex::new(args);
+        let recipe = Arc::new(Recipe::<A, E, _> {
+            info: M::INFO,
+            types: constructor_types::<A, M>(),
+            decode_id: M::Answer::decode_value,
+            decode_error: M::Answer::decode_error,
+            decode: |decoder, header| Ok(Construction::of::<M>(decode_arguments(M::INFO, decoder)?.0, header)),
+            record: move |encoder: &mut <A::System as ActorSystem>::Encoder| {
+                lock(&args).record(encoder)?;
+                M::Answer::record_types(encoder)?;
+                encoder.done()
+            },
+        });
         Self { recipe, name: None, owner: None, timeout: None }
     }
 
@@ -86,7 +98,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     /// Returns the constructor's description.
     #[must_use]
     pub fn constructor(&self) -> &'static MethodInfo {
-        self.recipe.info()
+        self.recipe.info
     }
 
     /// Returns the name that the actor will be registered under.
@@ -111,7 +123,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     pub fn open(&self, system: &A::System) -> Result<RemoteCall, SystemError> {
         let mut options = CallOptions::default();
         options.timeout = self.timeout;
-        Ok(RemoteCall::of(options.open(system)?, Some(self.recipe.types())))
+        Ok(RemoteCall::of(options.open(system)?, Some(self.recipe.types)))
     }
 
     /// Records the arguments in the order that [`InvocationEncoder`] specifies.
@@ -119,7 +131,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     /// # Errors
     /// If an argument cannot be encoded.
     pub fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>> {
-        self.recipe.record(encoder)
+        (self.recipe.record)(encoder)
     }
 
     /// Decodes the id of the new actor.
@@ -127,7 +139,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     /// # Errors
     /// When `input` does not hold one.
     pub fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError> {
-        self.recipe.decode_id(input, context)
+        (self.recipe.decode_id)(input, context)
     }
 
     /// Decodes the constructor's own error.
@@ -135,7 +147,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     /// # Errors
     /// When `input` does not hold one.
     pub fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<E, CodecError> {
-        self.recipe.decode_error(input, context)
+        (self.recipe.decode_error)(input, context)
     }
 
     /// Runs the constructor on this system, with the arguments that `decoder` reads.
@@ -155,7 +167,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     ) -> BoxFuture<'static, Started<A, E>> {
         let (recipe, system) = (self.recipe.clone(), system.clone());
         Box::pin(async move {
-            let construction = recipe.decode(decoder, call.into_header()).map_err(FailureOf::<A>::from)?;
+            let construction = (recipe.decode)(decoder, call.into_header()).map_err(FailureOf::<A>::from)?;
             for_caller(construction.spawn(system).await)
         })
     }
@@ -167,7 +179,7 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     {
         let (call, mut encoder) = (self.open(system)?, system.make_invocation_encoder());
         self.record(&mut encoder)?;
-        Ok(self.recipe.decode(system.reread(encoder)?, call.into_header())?)
+        Ok((self.recipe.decode)(system.reread(encoder)?, call.into_header())?)
     }
 }
 
@@ -180,7 +192,7 @@ impl<A: DistributedActor, E> Clone for Spawn<A, E> {
 impl<A: DistributedActor, E> Debug for Spawn<A, E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Spawn")
-            .field("constructor", &self.recipe.info().name())
+            .field("constructor", &self.recipe.info.name())
             .field("name", &self.name)
             .field("owner", &self.owner)
             .field("timeout", &self.timeout)
@@ -189,50 +201,21 @@ impl<A: DistributedActor, E> Debug for Spawn<A, E> {
 }
 
 /// A constructor with its arguments.
-trait Recipe<A: DistributedActor, E>: Send + Sync {
-    fn info(&self) -> &'static MethodInfo;
-    fn types(&self) -> MethodTypes;
-    fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>>;
-    fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError>;
-    fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<E, CodecError>;
-    /// Returns a call of the constructor with the arguments that `decoder` reads.
-    fn decode(&self, decoder: DecoderOf<A>, header: Header) -> Result<Construction<A, E>, SystemError>;
+struct Recipe<A: DistributedActor, E, R: ?Sized = Record<A>> {
+    info: &'static MethodInfo,
+    types: MethodTypes,
+    decode_id: fn(&mut Bytes, &DecodeContext) -> Result<IdOf<A>, CodecError>,
+    decode_error: fn(&mut Bytes, &DecodeContext) -> Result<E, CodecError>,
+    decode: Decode<A, E>,
+    record: R,
 }
 
-struct Recorded<A: DistributedActor, M: Constructor<A>> {
-    /// In a mutex, because arguments need not be `Sync`. Each start locks them while it encodes them.
-    args: Mutex<M::Args>,
-    made: PhantomData<fn() -> A>,
-}
+/// Records a constructor's arguments.
+type Record<A> =
+    dyn Fn(&mut <<A as Callable>::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>> + Send + Sync;
 
-impl<A: DistributedActor, M: Constructor<A>> Recipe<A, M::Error> for Recorded<A, M> {
-    fn info(&self) -> &'static MethodInfo {
-        M::INFO
-    }
-
-    fn types(&self) -> MethodTypes {
-        constructor_types::<A, M>()
-    }
-
-    fn record(&self, encoder: &mut <A::System as ActorSystem>::Encoder) -> Result<(), FailureOf<A>> {
-        let args = lock(&self.args);
-        args.record(encoder)?;
-        M::Answer::record_types(encoder)?;
-        encoder.done()
-    }
-
-    fn decode_id(&self, input: &mut Bytes, context: &DecodeContext) -> Result<IdOf<A>, CodecError> {
-        M::Answer::decode_value(input, context)
-    }
-
-    fn decode_error(&self, input: &mut Bytes, context: &DecodeContext) -> Result<M::Error, CodecError> {
-        M::Answer::decode_error(input, context)
-    }
-
-    fn decode(&self, decoder: DecoderOf<A>, header: Header) -> Result<Construction<A, M::Error>, SystemError> {
-        Ok(Construction::of::<M>(decode_arguments(M::INFO, decoder)?.0, header))
-    }
-}
+/// Returns a call of a constructor with the arguments that the decoder reads.
+type Decode<A, E> = fn(DecoderOf<A>, Header) -> Result<Construction<A, E>, SystemError>;
 
 /// An actor system that can start actors on other nodes.
 ///
