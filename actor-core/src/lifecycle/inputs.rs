@@ -3,21 +3,20 @@
 use std::{
     fmt,
     future::poll_fn,
-    mem,
     pin::pin,
     sync::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    task::Poll,
     time::{Duration, Instant},
 };
 
-use actor_wire::{after, drop_safely, lock, now};
+use actor_wire::{after, lock, now};
 use futures_core::Stream;
 
 use super::{
     context::StateMark,
+    tasks::contained,
     timers::{Timer, next_tick},
 };
 use crate::{
@@ -31,7 +30,6 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    catch_panic,
     cell::{ActorCell, Job},
 };
 
@@ -54,7 +52,7 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let (input, end) = (self.input(), Arc::new(Mutex::new(StreamEnd::Ahead(Vec::new()))));
+        let (input, end) = (self.input(), Arc::new(Mutex::new(Some(Vec::new()))));
         let (feeding, reached) = (input.clone(), end.clone());
         let token = self.spawn_task(input.contain(Box::pin(async move {
             {
@@ -65,7 +63,10 @@ impl<A: DistributedActor> Context<A> {
                     }
                 }
             }
-            StreamEnd::reach(&reached).await;
+            let calls = lock(&reached).take();
+            for calling in calls.unwrap_or_default() {
+                calling.await;
+            }
         })));
         Attachment { input, token, end }
     }
@@ -137,7 +138,7 @@ impl<A: DistributedActor> Context<A> {
 pub struct Attachment<A: Callable> {
     input: Arc<Input<A::System>>,
     token: CancelToken,
-    end: Arc<Mutex<StreamEnd>>,
+    end: Arc<CallsAtEnd>,
 }
 
 impl<A: DistributedActor> Attachment<A> {
@@ -149,8 +150,10 @@ impl<A: DistributedActor> Attachment<A> {
     pub fn on_end<M: Method<A>>(self, call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static) -> Self {
         let input = self.input.clone();
         let calling = Box::pin(async move { drop(input.queue(call)) });
-        if let Some(late) = StreamEnd::add(&self.end, calling) {
-            drop(self.input.system.execute(self.input.contain(late)));
+        if let Some(calls) = &mut *lock(&self.end) {
+            calls.push(calling);
+        } else {
+            drop(self.input.system.execute(self.input.contain(calling)));
         }
         self
     }
@@ -167,27 +170,8 @@ impl<A: Callable> fmt::Debug for Attachment<A> {
     }
 }
 
-/// The end of a stream, which may come before the calls for it are known.
-enum StreamEnd {
-    Ahead(Vec<BoxFuture<'static, ()>>),
-    Reached,
-}
-
-impl StreamEnd {
-    /// Keeps `calling` for the end. Returns it if the end has been reached.
-    fn add(this: &Mutex<Self>, calling: BoxFuture<'static, ()>) -> Option<BoxFuture<'static, ()>> {
-        let Self::Ahead(calls) = &mut *lock(this) else { return Some(calling) };
-        calls.push(calling);
-        None
-    }
-
-    async fn reach(this: &Mutex<Self>) {
-        let Self::Ahead(calls) = mem::replace(&mut *lock(this), Self::Reached) else { return };
-        for calling in calls {
-            calling.await;
-        }
-    }
-}
+/// The calls to make at the end of a stream. `None` once the stream has ended.
+type CallsAtEnd = Mutex<Option<Vec<BoxFuture<'static, ()>>>>;
 
 /// The state of an actor that an input belongs to.
 struct Input<S: ActorSystem> {
@@ -198,15 +182,10 @@ struct Input<S: ActorSystem> {
 
 impl<S: ActorSystem> Input<S> {
     /// Makes the actor fail if `task` panics. Otherwise it would wait for its input forever.
-    fn contain(self: &Arc<Self>, mut task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+    fn contain(self: &Arc<Self>, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
         let this = self.clone();
         Box::pin(async move {
-            let ran = poll_fn(|cx| match catch_panic(|| task.as_mut().poll(cx)) {
-                Ok(polled) => polled.map(Ok),
-                Err(text) => Poll::Ready(Err(text)),
-            });
-            let ran = ran.await;
-            drop_safely(task);
+            let ran = contained(task).await;
             if let (Err(text), Some(actor)) = (ran, this.living()) {
                 let text = text.filter(|_| this.system.settings().send_panic_text);
                 let detail = text.map(|text| format!(": {text}")).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Tasks that end with their actor.
 
-use std::{any::Any, future::poll_fn, panic::resume_unwind, pin::pin, task::Poll};
+use std::{any::Any, future::poll_fn, panic::resume_unwind, pin::pin};
 
 use actor_wire::drop_safely;
 
@@ -55,13 +55,7 @@ impl<A: ?Sized + Callable> Context<A> {
     {
         let (me, context, state) = (self.me.upgrade(), self.for_call(None), self.state_mark());
         let (token, task) = self.end_with_actor(async move {
-            let mut main = Box::pin(async move { main(context).await });
-            let ran = poll_fn(|cx| match catch_panic(|| main.as_mut().poll(cx)) {
-                Ok(polled) => polled.map(Ok),
-                Err(text) => Poll::Ready(Err(text)),
-            });
-            let ran = ran.await;
-            drop_safely(main);
+            let ran = contained(Box::pin(async move { main(context).await })).await;
             // The state may have ended during the last poll. The next one must not end with this work.
             let Some(me) = me.filter(|_| !state.has_ended()) else { return };
             match ran {
@@ -84,4 +78,11 @@ impl<A: ?Sized + Callable> Context<A> {
         drop(self.system().execute(Box::pin(MainTask::new(self.system(), task))));
         token
     }
+}
+
+/// Runs a user's task and drops it. Fails with the text of its panic.
+pub(super) async fn contained(mut task: BoxFuture<'static, ()>) -> Result<(), Option<Box<str>>> {
+    let ran = poll_fn(|cx| catch_panic(|| task.as_mut().poll(cx))?.map(Ok)).await;
+    drop_safely(task);
+    ran
 }
