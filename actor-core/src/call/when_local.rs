@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use actor_wire::OnDrop;
+
 use super::{
     enqueue::{EnqueueMode, WhenFull},
     reply_cell::{ReplyCell, Waited},
@@ -51,18 +53,10 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     }
     let ticket = local.0.enqueue(job, EnqueueMode { inline: false, full }).ok()?;
     /// Removes the job from the mailbox when the waiting future is dropped.
-    struct Abandon<'a, A: ?Sized + Callable, R> {
-        cell: Arc<ReplyCell<R, crate::Never, SystemError>>,
-        ticket: Option<Ticket<A::System>>,
-        local: &'a Local<A>,
-    }
-    impl<A: ?Sized + Callable, R> Drop for Abandon<'_, A, R> {
-        fn drop(&mut self) {
-            if let (Waited::NeverBegan, Some(ticket)) = (self.cell.abandon(&|| None), &self.ticket) {
-                ticket.withdraw(&self.local.0);
-            }
+    let _abandon = OnDrop(|| {
+        if let (Waited::NeverBegan, Some(ticket)) = (cell.abandon(&|| None), &ticket) {
+            ticket.withdraw(&local.0);
         }
-    }
-    let waiting = Abandon { cell, ticket, local };
-    std::future::poll_fn(|cx| waiting.cell.poll(cx.waker())).await.ok()
+    });
+    std::future::poll_fn(|cx| cell.poll(cx.waker())).await.ok()
 }

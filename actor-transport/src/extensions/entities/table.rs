@@ -3,15 +3,14 @@
 use std::{
     any::TypeId,
     collections::{BTreeMap, HashMap, VecDeque},
-    future::poll_fn,
     sync::{Arc, Mutex, atomic::AtomicUsize},
-    task::Poll,
     time::Instant,
 };
 
 use actor_core::{ActorId, LogLimit, NameTable, NodeId, SystemError};
 use actor_entity::{AnyHost, EntityId};
 use actor_wire::lock;
+use futures_util::future::join_all;
 
 use super::{moves::Moves, search::Whereabouts};
 use crate::{node::Node, snapshot::EntityTypeSnapshot, weak_table::WeakTable};
@@ -104,13 +103,7 @@ impl Entities {
 
     /// Saves and unloads the entities of all types side by side, without running their waiting calls.
     pub(crate) async fn stop_all(&self) {
-        let hosts = self.hosts();
-        let mut left: Vec<_> = hosts.iter().map(|hosted| Box::pin(hosted.host.stop_all())).collect();
-        poll_fn(|cx| {
-            left.retain_mut(|stopping| stopping.as_mut().poll(cx).is_pending());
-            if left.is_empty() { Poll::Ready(()) } else { Poll::Pending }
-        })
-        .await;
+        join_all(self.hosts().iter().map(|hosted| hosted.host.stop_all())).await;
     }
 
     /// Ends all entities at once.

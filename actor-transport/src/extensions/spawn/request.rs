@@ -1,17 +1,17 @@
 //! Spawns actors on other nodes.
 
-use std::task::Waker;
+use std::{sync::Arc, task::Waker};
 
 use actor_core::{
-    ActorId, ActorRef, ActorSystem, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard, RemoteCall,
-    Spawn, SpawnSystem, SystemError,
+    ActorId, ActorRef, ActorSystem, BoxFuture, CallError, DistributedActor, InvocationEncoder, NodeId, Postcard,
+    RemoteCall, Spawn, SpawnSystem, SystemError,
 };
 
 use super::construct::{Reserved, Wanted};
 use crate::{
     extensions::cluster::{Member, Placement},
     node::{
-        Node, NodeStage,
+        Inner, Node, NodeStage,
         calls::{
             arguments::{NodeDecoder, NodeEncoder},
             operation::NODE_INSTANCE,
@@ -21,6 +21,7 @@ use crate::{
         },
     },
     protocol::ReplyBody,
+    waiting::HandOver,
 };
 
 impl Node {
@@ -131,8 +132,8 @@ impl Node {
         let mut request = Request::of(ActorId::new(node, NODE_INSTANCE), constructor, arguments, call);
         let link = self.inner.link_by_id(node)?;
         let pending = PendingReply::begin(ToLink::Found(link.clone()), &mut request, None, Waker::noop())?;
-        let (structure, mut starting) = (pending.structure, Starting(Some(pending)));
-        let reply = starting.reply().await?;
+        let structure = pending.structure;
+        let reply = HandOver::if_dropped(Box::pin(pending), |reply| stop_when_started(&link.inner, reply)).await?;
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });
         let context = link.context_of(&reply, structure);
         match reply {
@@ -188,29 +189,16 @@ fn recorded<A: DistributedActor<System = Node>, E: Send + 'static>(
     encoder.check(spawn.constructor().name()).map(|()| encoder)
 }
 
-/// Waits for the id of an actor that is started on another node. If it is dropped early, the actor is stopped.
-struct Starting(Option<PendingReply<'static>>);
-
-impl Starting {
-    async fn reply(&mut self) -> Result<ReplyBody, SystemError> {
-        let reply = self.0.as_mut().ok_or(SystemError::Cancelled)?.await;
-        self.0 = None;
-        reply
-    }
-}
-
-impl Drop for Starting {
-    /// Waits for the reply in a task, and then stops the actor. Cancelling the call instead would leak the actor if it
-    /// had just been started. The call's deadline bounds the wait.
-    fn drop(&mut self) {
-        let Some(reply) = self.0.take() else { return };
-        let node = Node::without_guard(reply.link.inner.clone());
-        node.inner.clone().runtimes.run(Box::pin(async move {
-            if let Ok(ReplyBody::Value(body)) = reply.await
-                && let Ok(id) = Postcard::read_own::<ActorId>(&body)
-            {
-                node.remote_stop(&id);
-            }
-        }));
-    }
+/// Waits for the reply to a start that its caller has given up, and then stops the actor.
+///
+/// Cancelling the call instead would leak the actor if it had just been started. The call's deadline bounds the wait.
+fn stop_when_started(inner: &Arc<Inner>, reply: BoxFuture<'static, Result<ReplyBody, SystemError>>) {
+    let node = Node::without_guard(inner.clone());
+    inner.runtimes.run(Box::pin(async move {
+        if let Ok(ReplyBody::Value(body)) = reply.await
+            && let Ok(id) = Postcard::read_own::<ActorId>(&body)
+        {
+            node.remote_stop(&id);
+        }
+    }));
 }

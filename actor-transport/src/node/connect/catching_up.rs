@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_core::{BoxFuture, Header, Outcome, SystemError};
-use actor_wire::{lock, now_or_never};
+use actor_wire::{OnDrop, lock, now_or_never};
 use tokio::sync::oneshot;
 
 use crate::node::{Inner, runtimes::before};
@@ -36,9 +36,6 @@ struct WaitingRequests {
     last_number: u64,
 }
 
-/// Sends the waiting requests when it is dropped, even if its task never ran.
-struct Release(Arc<Inner>);
-
 impl Inner {
     /// Returns `true` while requests have to go through [`in_turn`](Self::in_turn).
     #[inline]
@@ -55,9 +52,11 @@ impl Inner {
             return;
         }
         drop(waiting);
-        let release = Release(self.clone());
+        let (inner, held) = (self.clone(), self.clone());
+        // The waiting requests are sent even if the task never runs.
+        let release = OnDrop(move || held.connector.catching_up.release());
         self.runtimes.serve(Box::pin(async move {
-            while release.0.connector.catching_up.rounds_left.fetch_sub(1, Ordering::Relaxed) > 0 {
+            while inner.connector.catching_up.rounds_left.fetch_sub(1, Ordering::Relaxed) > 0 {
                 tokio::task::yield_now().await;
             }
             drop(release);
@@ -117,14 +116,14 @@ impl Inner {
     }
 }
 
-impl Drop for Release {
-    fn drop(&mut self) {
-        let state = &self.0.connector.catching_up;
+impl CatchingUp {
+    /// Sends the waiting requests, and lets later ones pass.
+    fn release(&self) {
         loop {
-            let mut waiting = lock(&state.waiting);
+            let mut waiting = lock(&self.waiting);
             let requests = mem::take(&mut waiting.by_number);
             if requests.is_empty() {
-                return state.is_behind.store(false, Ordering::Relaxed);
+                return self.is_behind.store(false, Ordering::Relaxed);
             }
             drop(waiting);
             requests.into_values().for_each(|send| send());
