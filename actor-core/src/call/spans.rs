@@ -11,6 +11,24 @@ use super::{
 };
 use crate::{BoxFuture, CallScope, ErrorType, MethodInfo, OneLine, Settings, SystemError, SystemFailure, TraceParent};
 
+/// Creates a span with the fields that caller and callee share, followed by further ones.
+macro_rules! call_span {
+    ($name:literal, $kind:literal, $method:ident, $($fields:tt)*) => {
+        tracing::debug_span!(
+            target: "distributed_actor",
+            $name,
+            otel.name = %$method.rpc_name(),
+            otel.kind = $kind,
+            otel.status_code = Empty,
+            otel.status_description = Empty,
+            rpc.system.name = "distributed_actor",
+            rpc.method = %$method.rpc_name(),
+            error.type = Empty,
+            $($fields)*
+        )
+    };
+}
+
 /// The spans in which a job runs.
 pub(crate) struct JobSpans {
     /// The caller's span, which is entered, too: a subscriber may see only this one.
@@ -82,33 +100,14 @@ fn new_callee_span(
     scope: Option<&CallScope>,
     trace: Option<TraceParent>,
 ) -> Span {
-    let span = tracing::debug_span!(
-        target: "distributed_actor",
-        "actor_call",
-        otel.name = %method.rpc_name(),
-        otel.kind = "server",
-        otel.status_code = Empty,
-        otel.status_description = Empty,
-        rpc.system.name = "distributed_actor",
-        rpc.method = %method.rpc_name(),
-        error.type = Empty,
-        actor = %actor,
-        traceparent = Empty,
-    );
-    if !span.is_disabled() {
-        set_trace(settings, &span, scope, trace);
-    }
-    span
-}
-
-#[cold]
-fn set_trace(settings: &Settings, span: &Span, scope: Option<&CallScope>, trace: Option<TraceParent>) {
-    if let Some(trace) = trace {
+    let span = call_span!("actor_call", "server", method, actor = %actor, traceparent = Empty);
+    if let Some(trace) = trace.filter(|_| !span.is_disabled()) {
         span.record("traceparent", tracing::field::display(trace));
         if let Some(propagator) = settings.propagator() {
-            set_parent(propagator, span, trace, scope.and_then(CallScope::trace_state));
+            set_parent(propagator, &span, trace, scope.and_then(CallScope::trace_state));
         }
     }
+    span
 }
 
 /// Gives a span its parent. Without a state of its own, it keeps that of the current span, if both are in one trace.
@@ -129,20 +128,8 @@ pub(crate) fn caller_span(
     trace: &mut Option<TraceParent>,
     state: Option<&str>,
 ) -> Option<Span> {
-    let span = tracing::debug_span!(
-        target: "distributed_actor",
-        "actor_call_out",
-        otel.name = %method.rpc_name(),
-        otel.kind = "client",
-        otel.status_code = Empty,
-        otel.status_description = Empty,
-        rpc.system.name = "distributed_actor",
-        rpc.method = %method.rpc_name(),
-        error.type = Empty,
-        server.address = Empty,
-        server.port = Empty,
-        actor = %actor,
-    );
+    let span =
+        call_span!("actor_call_out", "client", method, server.address = Empty, server.port = Empty, actor = %actor);
     if span.is_disabled() {
         return None;
     }
