@@ -272,10 +272,11 @@ fn saves_after<A: DistributedActor>(
     let (method, kind, call) = (job.head.method, job.head.kind, job.head.call.take());
     let once = call.as_ref().and_then(|call| call.once.clone());
     let user = user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.header.parent.as_ref()));
-    let answer = match call.as_ref().and_then(|call| call.answer.clone()) {
-        Some(answer) => answer,
-        None => dead_letter_on_failure(cell.clone(), method),
-    };
+    let of_caller = call.as_ref().and_then(|call| call.answer.clone());
+    let answer = of_caller.unwrap_or_else(|| {
+        let cell = cell.clone();
+        Arc::new(OnFailure(move |error| cell.dead_letter(method, error)))
+    });
     let work = Saving::<A> { job: Some(job), answer, once, user, cell: cell.clone(), purpose };
     Envelope::Job(Job::new(JobHead { method, kind, call }, work))
 }
@@ -458,12 +459,4 @@ impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
             saving.save(job.head.method, actor, context, change);
         })
     }
-}
-
-/// Returns the receiver of a message's result. If the message's change could not be saved, it becomes a dead letter.
-fn dead_letter_on_failure<S: ActorSystem>(
-    cell: Arc<ActorCell<S>>,
-    method: Option<&'static MethodInfo>,
-) -> Arc<dyn ReplyReceiver> {
-    Arc::new(OnFailure(move |error| cell.dead_letter(method, error)))
 }

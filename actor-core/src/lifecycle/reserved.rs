@@ -52,7 +52,10 @@ impl<A: DistributedActor> Reserved<A> {
 
 impl<A: Callable> Drop for Reserved<A> {
     fn drop(&mut self) {
-        self.reservation.give_up();
+        let Some(cell) = self.reservation.take() else { return };
+        let reason = ExitReason::new(Exit::StartFailed, "its reservation was dropped");
+        cell.note_start_failure(&reason);
+        cell.finish_vacant(Terminated::Failed(Box::new(reason)));
     }
 }
 
@@ -99,12 +102,5 @@ impl<S: ActorSystem> Reservation<S> {
     fn take(&self) -> Option<Arc<ActorCell<S>>> {
         self.is_taken.cancel();
         lock(&self.cell).take()
-    }
-
-    fn give_up(&self) {
-        let Some(cell) = self.take() else { return };
-        let reason = ExitReason::new(Exit::StartFailed, "its reservation was dropped");
-        cell.note_start_failure(&reason);
-        cell.finish_vacant(Terminated::Failed(Box::new(reason)));
     }
 }
