@@ -103,7 +103,9 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns `true` if the owner stops the actor in its turn, so that system shutdown can skip it.
     fn is_supervised(&self) -> bool;
     /// Drops a state that has ended.
-    fn drop_state(&self, state: Option<Box<CellState<S>>>);
+    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
+        CellState::end(state);
+    }
     /// Called when the actor can get another state. Returns `false` if there will be none after all.
     fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool;
 

@@ -35,25 +35,20 @@ pub(super) struct Front<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Front<S> {
-    pub(super) fn new(
+    pub(super) fn spawn(
+        system: &S,
+        actor_type: &'static ActorType<S>,
         count: usize,
         factory: Arc<dyn AnyFactory<S>>,
         dispatcher: Option<Dispatcher>,
-        restart_state: Option<Arc<RestartState>>,
-    ) -> Arc<Self> {
-        Arc::new(Self { count, factory, dispatcher, restart_state, workers: Mutex::default() })
-    }
-
-    pub(super) fn spawn(
-        self: Arc<Self>,
-        system: &S,
-        actor_type: &'static ActorType<S>,
-        gate: Option<Arc<StartGate>>,
+        supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
     ) -> Arc<ActorCell<S>> {
-        let core = self.factory.core(system);
-        let cell = ActorCell::spawn(core, actor_type, cell_options(None), Some(self.clone()), &mut |_| None);
-        self.occupy(&cell, gate);
-        self.factory.announce(&cell);
+        let (restart_state, gate) = supervised.unzip();
+        let this = Arc::new(Self { count, factory, dispatcher, restart_state, workers: Mutex::default() });
+        let core = this.factory.core(system);
+        let cell = ActorCell::spawn(core, actor_type, cell_options(None), Some(this.clone()), &mut |_| None);
+        this.occupy(&cell, gate);
+        this.factory.announce(&cell);
         cell
     }
 
@@ -87,10 +82,6 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
 
     fn is_supervised(&self) -> bool {
         self.restarts().is_some_and(StateOwner::is_supervised)
-    }
-
-    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
-        CellState::end(state);
     }
 
     fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool {

@@ -65,9 +65,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
         dispatcher: Option<Dispatcher>,
         supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
     ) -> Arc<ActorCell<A::System>> {
-        let (restart_state, gate) = supervised.unzip();
-        let front = Front::new(self.count, self.factory.clone(), dispatcher, restart_state);
-        front.spawn(system, Self::FRONT, gate)
+        Front::spawn(system, Self::FRONT, self.count, self.factory.clone(), dispatcher, supervised)
     }
 }
 

@@ -383,10 +383,6 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         true
     }
 
-    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
-        CellState::end(state);
-    }
-
     fn state_has_ended(&self, _: &ActorCell<S>, reason: &ExitReason) -> bool {
         self.workers.upgrade().is_some_and(|workers| workers.has_ended(self.worker, reason))
     }
