@@ -23,15 +23,9 @@ use super::{
     storage::{HeldReply, Storage},
 };
 use crate::{
-    ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
+    ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo,
     OnceReply, Outcome, Presence, SpawnOptions, SystemError,
-    call::{
-        enqueue::Stop,
-        frame::as_unloading,
-        once::user_in,
-        parts::Purpose,
-        reply_cell::{ReplyCell, ReplyReceiver},
-    },
+    call::{enqueue::Stop, frame::as_unloading, once::user_in, parts::Purpose, reply_cell::ReplyReceiver},
     cell::{
         ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, OnFailure, PendingMethod,
         StateOwner,
@@ -78,14 +72,7 @@ impl<A: DistributedActor> Local<A> {
     /// # Errors
     /// If the state cannot be loaded.
     pub async fn when_loaded(&self, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
-        let reached = Arc::new(ReplyCell::<(), Never, SystemError>::new());
-        let reply_to = reached.clone();
-        let work = move |_: &mut A, _: &Context<A>| {
-            run();
-            reply_to.fill(Ok(()));
-        };
-        self.0.notify(self.job(work, reached.clone()).meant_as(Purpose::Mark));
-        poll_fn(|cx| reached.poll(cx.waker())).await.map_err(SystemError::from)
+        self.run_queued(Purpose::Mark, move |_, _| run()).await
     }
 }
 

@@ -10,7 +10,7 @@ use std::{
 use actor_wire::{after, lock, now};
 
 use crate::{
-    ActorSystem, CancelToken, Context, DistributedActor, Never, SystemError, WeakLocal,
+    ActorSystem, Callable, CancelToken, Context, DistributedActor, Local, Never, SystemError,
     call::{parts::Purpose, reply_cell::ReplyCell},
     later,
 };
@@ -82,7 +82,13 @@ impl<A: DistributedActor> Context<A> {
         let ticks = async move {
             let mut next = Some(first);
             while let Some(at) = next {
-                if token.or_cancelled(system.sleep_until(at)).await.is_none() || !done(&me, &run).await {
+                if token.or_cancelled(system.sleep_until(at)).await.is_none() {
+                    break;
+                }
+                let run = run.clone();
+                let tick = move |actor: &mut A, context: &Context<A>| lock(&run)(actor, context);
+                let Some(ran) = me.upgrade().map(|me| me.run_queued(Purpose::Timer, tick)) else { break };
+                if ran.await.is_err() {
                     break;
                 }
                 next = period.map(|period| next_tick(at, period));
@@ -95,22 +101,22 @@ impl<A: DistributedActor> Context<A> {
     }
 }
 
-/// Has the actor do the work, and waits for it. Returns `false` if the actor has ended.
-async fn done<A: DistributedActor, F>(me: &WeakLocal<A>, run: &Arc<Mutex<F>>) -> bool
-where
-    F: FnMut(&mut A, &Context<A>) + Send + 'static,
-{
-    let Some(actor) = me.upgrade() else { return false };
-    let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
-    let (told, run) = (cell.clone(), run.clone());
-    let work = move |actor: &mut A, context: &Context<A>| {
-        lock(&run)(actor, context);
-        told.fill(Ok(()));
-    };
-    actor.0.notify(actor.job(work, cell.clone()).meant_as(Purpose::Timer));
-    // The timer does not keep the actor alive while it waits. Queued work does.
-    drop(actor);
-    poll_fn(|cx| cell.poll(cx.waker())).await.is_ok()
+impl<A: ?Sized + Callable> Local<A> {
+    /// Queues `run`, however full the mailbox is. The result waits until it has run, and does not keep the actor alive.
+    pub(crate) fn run_queued<F: FnOnce(&mut A, &A::Context) + Send + 'static>(
+        &self,
+        purpose: Purpose,
+        run: F,
+    ) -> impl Future<Output = Result<(), SystemError>> + use<A, F> {
+        let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
+        let reply_to = cell.clone();
+        let work = move |actor: &mut A, context: &A::Context| {
+            run(actor, context);
+            reply_to.fill(Ok(()));
+        };
+        self.0.notify(self.job(work, cell.clone()).meant_as(purpose));
+        poll_fn(move |cx| cell.poll(cx.waker()).map_err(SystemError::from))
+    }
 }
 
 /// Returns the first time after `at`, by whole periods, that has not passed yet.
