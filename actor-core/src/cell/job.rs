@@ -61,28 +61,27 @@ impl<S: ActorSystem> Envelope<S> {
     }
 
     pub(crate) fn purpose(&self) -> Purpose {
-        match self {
-            Self::Message(_) => Purpose::Work,
-            Self::Job(job) => job.head.call.as_ref().map_or(Purpose::Work, |call| call.purpose),
-        }
+        self.call().map_or(Purpose::Work, |call| call.purpose)
     }
 
     /// Returns the call that this one descends from.
     #[inline]
     pub(crate) fn parent(&self) -> Option<&CallScope> {
-        match self {
-            Self::Message(_) => None,
-            Self::Job(job) => job.head.call.as_ref()?.header.parent.as_ref(),
-        }
+        self.call()?.header.parent.as_ref()
     }
 
     /// Returns `true` if the caller no longer waits for the call.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
-        let Self::Job(job) = self else { return false };
-        job.head.call.as_ref().is_some_and(|call| {
+        self.call().is_some_and(|call| {
             call.header.deadline.is_some_and(|deadline| deadline <= now)
                 || call.cancel.as_ref().is_some_and(CancelToken::is_cancelled)
         })
+    }
+
+    #[inline(always)]
+    fn call(&self) -> Option<&CallParts> {
+        let Self::Job(job) = self else { return None };
+        job.head.call.as_deref()
     }
 
     /// Takes the receiver of the result, if there is one.

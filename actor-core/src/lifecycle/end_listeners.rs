@@ -137,7 +137,7 @@ impl<S: ActorSystem> EndListeners<S> {
     pub(super) fn take_back(&self, id: &S::ActorId, dependency: LinkKind) -> Option<LinkedActor<S>> {
         let mut link_state = self.link_state();
         let entry = link_state.links.entries.get_mut(id)?;
-        entry.kind = LinkKind { linked: false, ..entry.kind.without(dependency) };
+        entry.kind = entry.kind.unlinked(dependency);
         let (peer, is_empty) = (entry.peer.clone(), entry.kind == LinkKind::default());
         let removed = if is_empty { link_state.links.entries.remove(id) } else { None };
         let drained = link_state.links.drained();

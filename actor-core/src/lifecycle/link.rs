@@ -43,12 +43,9 @@ impl LinkKind {
         }
     }
 
-    pub(crate) fn without(self, other: Self) -> Self {
-        Self {
-            linked: self.linked && !other.linked,
-            client: self.client && !other.client,
-            server: self.server && !other.server,
-        }
+    /// Returns what is left of a link that is taken back together with `dependency`.
+    pub(crate) fn unlinked(self, dependency: Self) -> Self {
+        Self { linked: false, client: self.client && !dependency.client, server: self.server && !dependency.server }
     }
 }
 

@@ -191,10 +191,7 @@ impl Inner {
     /// Goes on dialing a server for as long as one of the actors runs that it was sent, because it may have no way to reach
     /// them by itself. Returns `true` once it is connected, and has them on loan again.
     async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
-        let kept = |id: &ActorId| match self.passed(id) {
-            Passed::Actor { id, keep } => Some((id, keep?)),
-            _ => None,
-        };
+        let kept = |id: &ActorId| self.passed(id).kept();
         // Entries are checked from the end, so that many loans cost little.
         while let Some(id) = lent.last().filter(|_| self.addresses.is_empty() || self.peers.is_server(peer)) {
             if kept(id).is_none() {
@@ -216,6 +213,13 @@ impl Inner {
             tokio::time::sleep(if is_balanced { BALANCED_CALLBACK_PAUSE } else { CALLBACK_PAUSE }).await;
         }
         false
+    }
+}
+
+impl Passed {
+    /// Returns the actor that is passed, if something here keeps it alive.
+    fn kept(self) -> Option<(ActorId, KeepAlive<crate::Node>)> {
+        if let Self::Actor { id, keep } = self { Some((id, keep?)) } else { None }
     }
 }
 
@@ -254,17 +258,11 @@ impl Link {
         if references.is_empty() {
             return Ok(());
         }
-        let ids = || {
-            references.iter().filter_map(|passed| if let Passed::Actor { id, .. } = passed { Some(id) } else { None })
-        };
+        let node_of = |passed: &Passed| if let Passed::Actor { id, .. } = passed { Some(id.node()) } else { None };
         let mut nodes = BTreeSet::new();
-        nodes.extend(ids().map(|id| id.node()));
+        nodes.extend(references.iter().filter_map(node_of));
         self.introduce(nodes);
-        let kept = references.into_iter().filter_map(|passed| match passed {
-            Passed::Actor { id, keep } => Some((id, keep?)),
-            _ => None,
-        });
-        self.inner.lent.lend(&self.inner.limits, self.peer, kept)?;
+        self.inner.lent.lend(&self.inner.limits, self.peer, references.into_iter().filter_map(Passed::kept))?;
         self.inner.check_loans();
         Ok(())
     }
