@@ -8,7 +8,7 @@ use super::{
     enqueue::{EnqueueMode, WhenFull},
     reply_cell::{ReplyCell, Waited},
 };
-use crate::{ActorRef, CallScope, Callable, Local, SystemError, cell::Ticket};
+use crate::{ActorRef, CallScope, Callable, Local, SystemError};
 
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Runs a closure on the state of a local actor.
@@ -52,7 +52,7 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
         call.header.parent = CallScope::current();
     }
     let ticket = local.0.enqueue(job, EnqueueMode { inline: false, full }).ok()?;
-    /// Removes the job from the mailbox when the waiting future is dropped.
+    // Removes the job from the mailbox when the waiting future is dropped.
     let _abandon = OnDrop(|| {
         if let (Waited::NeverBegan, Some(ticket)) = (cell.abandon(&|| None), &ticket) {
             ticket.withdraw(&local.0);

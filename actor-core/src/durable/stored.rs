@@ -259,6 +259,7 @@ fn saves_after<A: DistributedActor>(
     let (method, kind, call) = (job.head.method, job.head.kind, job.head.call.take());
     let once = call.as_ref().and_then(|call| call.once.clone());
     let user = user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.header.parent.as_ref()));
+    // A message has no caller. If its change cannot be saved, it becomes a dead letter.
     let of_caller = call.as_ref().and_then(|call| call.answer.clone());
     let answer = of_caller.unwrap_or_else(|| {
         let cell = cell.clone();

@@ -87,6 +87,7 @@ impl<A: DistributedActor> Context<A> {
                 }
                 let run = run.clone();
                 let tick = move |actor: &mut A, context: &Context<A>| lock(&run)(actor, context);
+                // The timer does not keep the actor alive while it waits. Queued work does.
                 let Some(ran) = me.upgrade().map(|me| me.run_queued(Purpose::Timer, tick)) else { break };
                 if ran.await.is_err() {
                     break;

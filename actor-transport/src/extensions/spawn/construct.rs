@@ -75,20 +75,21 @@ fn construct(
 ) -> Option<CancelToken> {
     // No later request has to wait for a constructor.
     takeover::allow();
-    let admission = match prepare(link, &mut decoder, reply.method()) {
-        Ok(admission) => admission,
+    match prepare(link, &mut decoder, reply.method()) {
+        Ok(keep) => entry.execute(&Node::without_guard(link.inner.clone()), decoder, reply.into(), call, pace, keep),
         Err(error) => {
             reply.fail(error);
-            return None;
+            None
         }
-    };
-    let system = Node::without_guard(link.inner.clone());
-    let link_of_caller = link.clone();
-    let keep = move |actor, id: &_| admission.keep(&link_of_caller, actor, id);
-    entry.execute(&system, decoder, reply.into(), call, pace, keep)
+    }
 }
 
-fn prepare(link: &Link, decoder: &mut NodeDecoder, method: &RemoteMethod) -> Result<Admission, SystemError> {
+/// Takes a place and a name for an actor. Returns the function that keeps the actor alive once it runs.
+fn prepare(
+    link: &Arc<Link>,
+    decoder: &mut NodeDecoder,
+    method: &RemoteMethod,
+) -> Result<impl FnOnce(AnyLocal<Node>, &ActorId) -> Result<(), SystemError> + use<>, SystemError> {
     let bad = |why: String| SystemError::BadArguments { method: method.name.clone(), why: why.into() };
     let Wanted { name, owner } = decoder.header().map_err(|error| bad(error.to_string()))?;
     if name.as_ref().is_some_and(|name| name.len() > NAME_LENGTH_MAX) {
@@ -97,28 +98,17 @@ fn prepare(link: &Link, decoder: &mut NodeDecoder, method: &RemoteMethod) -> Res
     if name.is_some() {
         REGISTER.check(link)?;
     }
-    let permit = SpawnPermit::new(link)?;
+    let mut permit = SpawnPermit::new(link)?;
     let name = name.map(|name| Reserved::new(&link.inner, name)).transpose()?;
-    Ok(Admission { permit, name, owner })
-}
-
-/// What an actor gets that is spawned for a peer.
-struct Admission {
-    permit: SpawnPermit,
-    name: Option<Reserved>,
-    owner: Option<Orphan>,
-}
-
-impl Admission {
-    /// Keeps the actor alive.
-    fn keep(mut self, link: &Link, actor: AnyLocal<Node>, id: &ActorId) -> Result<(), SystemError> {
+    let link = link.clone();
+    Ok(move |actor: AnyLocal<Node>, id: &ActorId| {
         let inner = &link.inner;
-        if let Some(name) = self.name {
+        if let Some(name) = name {
             name.register(id, &actor)?;
         }
-        lock(&Spawning::of(inner).places).occupy(link.peer(), id.instance(), self.owner);
-        self.permit.instance = Some(id.instance());
-        if inner.retain(id, Some(Box::new(self.permit))) != Ok(true) {
+        lock(&Spawning::of(inner).places).occupy(link.peer(), id.instance(), owner);
+        permit.instance = Some(id.instance());
+        if inner.retain(id, Some(Box::new(permit))) != Ok(true) {
             inner.kept.forget(id.instance());
             return Err(SystemError::ShuttingDown);
         }
@@ -129,7 +119,7 @@ impl Admission {
             return Err(SystemError::Cancelled);
         }
         Ok(())
-    }
+    })
 }
 
 /// A place for an actor that a peer spawns. It is free again when this is dropped.
