@@ -40,7 +40,9 @@ pub(crate) async fn await_last_messages(inner: &Inner) {
 
 /// Saves the entities of this node, and sends its messages to those of others.
 pub(crate) async fn save_entities(inner: &Inner) {
-    Entities::of(inner).save_all().await;
+    for hosted in &*Entities::of(inner).hosts() {
+        hosted.host.save_all().await;
+    }
     let end = now() + SEARCH_TIME_MAX;
     let has_messages = |route: &Arc<Whereabouts>| route.forwarder().queue().has_waiting_messages();
     while Entities::of(inner).routes.values().iter().any(has_messages) && now() < end {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use actor_core::{DistributedActor, SystemError};
 use actor_entity::{EntityId, former_kind_of};
+use actor_wire::lock;
 
 use super::{
     names::refused,
@@ -59,7 +60,7 @@ impl EntityTypes {
             hosts.push(hosted);
         }
         if !hosts.is_empty() {
-            Entities::of(inner).host_types(hosts);
+            *lock(&Entities::of(inner).hosts) = hosts.into();
             inner.clone().run_until_closed(follow_members);
             inner.clone().run_until_closed(log_unclaimed_states);
         }

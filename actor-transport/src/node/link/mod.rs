@@ -262,10 +262,6 @@ impl Link {
         }
     }
 
-    pub(crate) fn set_writer(&self, writer: AbortHandle) {
-        *lock(&self.writer) = Some(writer);
-    }
-
     /// Returns the next deadline of the session.
     pub(crate) fn next_timeout(&self) -> Option<std::time::Instant> {
         self.session.peek(|session| session.next_timeout())

@@ -10,7 +10,7 @@ use std::{
 };
 
 use actor_core::{later, yield_now};
-use actor_wire::now;
+use actor_wire::{lock, now};
 use tokio::time::timeout;
 
 use super::{
@@ -36,7 +36,7 @@ const REMINDERS_MAX: u32 = 2;
 pub(crate) fn start(link: &Arc<Link>) {
     let number = link.writer_turns.replace_writer();
     let task = link.inner.runtimes.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
-    link.set_writer(task.abort_handle());
+    *lock(&link.writer) = Some(task.abort_handle());
 }
 
 /// Wakes the writer if it has work, and replaces it if it does not run. tokio keeps the task that was woken last for the
