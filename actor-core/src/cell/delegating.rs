@@ -1,6 +1,6 @@
 //! Calls whose reply comes from another actor, or from a task.
 
-use std::{any::Any, future::poll_fn, marker::PhantomData, pin::Pin, sync::Arc, task::Poll};
+use std::{any::Any, future::poll_fn, marker::PhantomData, sync::Arc, task::Poll};
 
 use actor_wire::drop_safely;
 
@@ -108,7 +108,19 @@ impl DelegatedCall {
     }
 
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
-        let result = self.wait(reply.as_mut()).await;
+        let frame = Frame::from(self.scope.clone());
+        let result = poll_fn(|cx| {
+            if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
+                return Poll::Ready(Err(SystemError::Cancelled));
+            }
+            let mut polled = Poll::Pending;
+            match frame.catch(None, || polled = reply.as_mut().poll(cx)) {
+                Ok(()) => polled,
+                Err(message) => Poll::Ready(Err(panicked(self.method.name(), message))),
+            }
+        })
+        .await;
+        drop(frame);
         drop_safely(reply);
         match (result, self.once.take()) {
             (Ok(reply), _) => {
@@ -121,25 +133,6 @@ impl DelegatedCall {
             }
             (Err(error), None) => self.fail(error),
         }
-    }
-
-    /// Polls `reply` as a part of the call, which passes its deadline, trace and metadata on.
-    async fn wait<T>(
-        &self,
-        mut reply: Pin<&mut (dyn Future<Output = Result<T, SystemError>> + Send)>,
-    ) -> Result<T, SystemError> {
-        let frame = Frame::from(self.scope.clone());
-        poll_fn(move |cx| {
-            if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
-                return Poll::Ready(Err(SystemError::Cancelled));
-            }
-            let mut polled = Poll::Pending;
-            match frame.catch(None, || polled = reply.as_mut().poll(cx)) {
-                Ok(()) => polled,
-                Err(message) => Poll::Ready(Err(panicked(self.method.name(), message))),
-            }
-        })
-        .await
     }
 
     fn fail(&mut self, error: SystemError) {

@@ -220,7 +220,8 @@ impl<A: ?Sized + Callable> Drop for Context<A> {
         if self.is_own
             && let Some(shared) = self.shared.get()
         {
-            shared.cancel_tokens();
+            let tokens = lock(&shared.tokens).take();
+            tokens.iter().flatten().for_each(CancelToken::cancel);
         }
     }
 }
@@ -292,11 +293,6 @@ impl<S: ActorSystem> SharedContext<S> {
         };
         let why = text.map_or_else(|| why.clone(), |text| format!("{why}: {text}"));
         *exit = Some(ExitReason::new(Exit::Panicked, why));
-    }
-
-    fn cancel_tokens(&self) {
-        let tokens = lock(&self.tokens).take();
-        tokens.iter().flatten().for_each(CancelToken::cancel);
     }
 }
 

@@ -5,7 +5,7 @@ use std::{future::poll_fn, sync::Arc, thread};
 use super::{load::Hold, workers::Workers};
 use crate::{
     ActorSystem, BoxFuture, SystemError,
-    call::{frame::MethodKind, parts::Purpose, reply_cell::ReplyReceiver},
+    call::{frame::MethodKind, reply_cell::ReplyReceiver},
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
 };
 
@@ -32,11 +32,6 @@ impl<S: ActorSystem> Turn<S> {
         let head = JobHead { method: job.head.method, kind: job.head.kind, call: job.head.call.take() };
         (self.is_shared, self.is_open) = (head.kind == MethodKind::Shared, true);
         Job::new(head, Handed { job, turn: Some(self) })
-    }
-
-    /// Returns a job that ends the turn when the jobs before it have ended, or were set aside.
-    pub(super) fn into_mark(self) -> Box<Job<S>> {
-        Job::empty(Arc::new(self)).meant_as(Purpose::Mark)
     }
 
     /// Returns `true` if the job may have panicked, so that the worker's state is about to end.

@@ -18,6 +18,7 @@ use crate::{
     call::{
         enqueue::{EnqueueMode, Stop, WhenFull},
         frame::as_method,
+        parts::Purpose,
     },
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, StateOwner},
@@ -353,7 +354,7 @@ impl<S: ActorSystem> Workers<S> {
             // A job that is set aside must not keep its turn.
             job => {
                 job.into_iter().for_each(|job| queue(cell, job));
-                cell.notify(turn.into_mark());
+                cell.notify(Job::empty(Arc::new(turn)).meant_as(Purpose::Mark));
             }
         }
     }
