@@ -108,6 +108,7 @@ impl DelegatedCall {
     }
 
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
+        // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
         let frame = Frame::from(self.scope.clone());
         let result = poll_fn(|cx| {
             if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {

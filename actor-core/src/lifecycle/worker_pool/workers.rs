@@ -354,6 +354,7 @@ impl<S: ActorSystem> Workers<S> {
             // A job that is set aside must not keep its turn.
             job => {
                 job.into_iter().for_each(|job| queue(cell, job));
+                // The mark ends the turn when the jobs before it have ended, or were set aside.
                 cell.notify(Job::empty(Arc::new(turn)).meant_as(Purpose::Mark));
             }
         }

@@ -46,7 +46,16 @@ impl Node {
 pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagnosis {
     if request.record {
         measure_round_trips(inner);
-        first_round_trips(inner).await;
+        // Wait a moment for the first round trip of each connection.
+        let mut links = inner.peers.links();
+        for _ in 0..ROUND_TRIP_LOOKS {
+            links
+                .retain(|link| link.is_attached() && link.session.peek(|session| session.stats().round_trip.is_none()));
+            if links.is_empty() {
+                break;
+            }
+            inner.runtimes.within(ROUND_TRIP_PAUSE, std::future::pending::<()>()).await;
+        }
     }
     #[cfg(feature = "entities")]
     let (stores, entities) =
@@ -61,15 +70,4 @@ pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagno
     let dead = board(inner).dead().iter().map(describe).collect();
     let durations = inner.statistics.durations().into_iter().map(Into::into).collect();
     Diagnosis { problems: problems(inner), dead, stores, entities, durations }
-}
-
-async fn first_round_trips(inner: &Inner) {
-    let mut links = inner.peers.links();
-    for _ in 0..ROUND_TRIP_LOOKS {
-        links.retain(|link| link.is_attached() && link.session.peek(|session| session.stats().round_trip.is_none()));
-        if links.is_empty() {
-            return;
-        }
-        inner.runtimes.within(ROUND_TRIP_PAUSE, std::future::pending::<()>()).await;
-    }
 }

@@ -265,15 +265,13 @@ pub(crate) fn note(passed: Passed) {
 
 /// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or the stream
 /// if there is no message.
-pub(crate) fn note_departing(stream: Departing) -> Result<usize, Departing> {
-    if !is_noting() {
-        return Err(stream);
-    }
-    with_list(|noted| {
+pub(crate) fn note_departing(stream: Departing) -> Option<usize> {
+    let note = |noted: &mut Vec<Passed>| {
         let position = noted.iter().filter(|passed| matches!(passed, Passed::Departing(_))).count();
         noted.push(Passed::Departing(Box::new(stream)));
-        Ok(position)
-    })
+        position
+    };
+    is_noting().then(|| with_list(note))
 }
 
 #[cfg(test)]

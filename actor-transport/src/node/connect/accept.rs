@@ -31,7 +31,7 @@ use crate::{
         Inner, Link, NodeStage,
         link::{
             guard::{LinkGuard, LinkTask},
-            reader, writer,
+            reader,
         },
         runtimes::before,
     },
@@ -135,9 +135,6 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> 
     }
     // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
     let accepted = inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?;
-    if accepted.is_new {
-        writer::start(&accepted.link);
-    }
     if let Some(superseded) = accepted.superseded {
         superseded.say_goodbye(Goodbye::Duplicate);
     }

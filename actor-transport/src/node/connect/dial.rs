@@ -380,9 +380,6 @@ impl Inner {
         let (hello, _open) = (connection.hello(), connection.open_hello.take());
         // The peer has accepted this connection, and so rejects any other dial of this node.
         let accepted = self.peers.take_connection(self, &hello, true)?;
-        if accepted.is_new {
-            writer::start(&accepted.link);
-        }
         connection.begin(&accepted.link);
         Ok(accepted.link)
     }

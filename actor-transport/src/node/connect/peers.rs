@@ -13,7 +13,10 @@ use crate::{
     Address,
     node::{
         Inner, Link,
-        link::session_order::{SessionOrder, SessionOrders},
+        link::{
+            session_order::{SessionOrder, SessionOrders},
+            writer,
+        },
     },
     protocol::{PeerHello, Reject, Session, SessionStats},
 };
@@ -118,10 +121,9 @@ pub(crate) enum Ownership {
     Unknown,
 }
 
-/// The link for a connection that was accepted.
+/// The link for a connection that was accepted. Its writer runs.
 pub(crate) struct AcceptedLink {
     pub(crate) link: Arc<Link>,
-    pub(crate) is_new: bool,
     /// The link that it replaces.
     pub(crate) superseded: Option<Arc<Link>>,
 }
@@ -212,7 +214,11 @@ impl Peers {
         peer.link = Some(link.clone());
         peer.dial = Dial::Accepted;
         peer.began(hello);
-        Ok(AcceptedLink { link, is_new, superseded })
+        drop(table);
+        if is_new {
+            writer::start(&link);
+        }
+        Ok(AcceptedLink { link, superseded })
     }
 
     /// Records that a dialed connection has succeeded.

@@ -67,12 +67,12 @@ pub(crate) fn has_unfinished_streams(link: &Link) -> bool {
 pub(crate) struct Ticket(Arc<SentStream>);
 
 impl Departing {
-    /// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or the
-    /// source if there is no message.
-    pub(crate) fn depart(source: Box<dyn ItemSource>) -> Result<(usize, Ticket), Box<dyn ItemSource>> {
+    /// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or `None`
+    /// if there is no message.
+    pub(crate) fn depart(source: Box<dyn ItemSource>) -> Option<(usize, Ticket)> {
         let sent = Arc::new(SentStream::default());
         let stream = Self { source, sent: sent.clone() };
-        note_departing(stream).map(|position| (position, Ticket(sent))).map_err(|stream| stream.source)
+        note_departing(stream).map(|position| (position, Ticket(sent)))
     }
 }
 

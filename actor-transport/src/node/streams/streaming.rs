@@ -242,13 +242,9 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
         }
         let is_named = Arc::new(AtomicBool::new(false));
         let source = Box::new(Encoding(mem::replace(&mut *items, Items::Ended), is_named.clone()));
-        match Departing::depart(source) {
-            Ok((position, ticket)) => {
-                *items = Items::Sent(Box::new(Sent { position, is_named, _ticket: Some(ticket) }));
-                (position, Follows::<T>::new()).serialize(serializer)
-            }
-            Err(_) => Err(only_sent()),
-        }
+        let (position, ticket) = Departing::depart(source).ok_or_else(only_sent)?;
+        *items = Items::Sent(Box::new(Sent { position, is_named, _ticket: Some(ticket) }));
+        (position, Follows::<T>::new()).serialize(serializer)
     }
 }
 
