@@ -383,6 +383,22 @@ async fn a_thread_ends_with_the_last_handle_and_the_last_actor_of_its_dispatcher
     assert_eq!(stage.log(), ["p starts", "p works", "p stops"]);
 }
 
+#[tokio::test]
+async fn an_idle_dispatcher_leaves_the_unpark_token_of_its_thread() {
+    let (node, dispatcher) = (node().await, Dispatcher::thread("parks").unwrap());
+    let actor = node.spawn_with(player("p", &Arc::default()), SpawnOptions::new().dispatcher(&dispatcher));
+    actor.when_local(|_| thread::current().unpark()).await.unwrap();
+    // Nothing shows that the thread has gone idle. If it has not, the test passes, too.
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    let park = |_: &mut Player| {
+        let began = std::time::Instant::now();
+        thread::park_timeout(Duration::from_secs(5));
+        began.elapsed()
+    };
+    let parked = actor.when_local(park).await.unwrap();
+    assert!(parked < Duration::from_secs(4), "{parked:?}");
+}
+
 #[test]
 fn a_thread_ends_with_its_runtime_and_gives_up_what_waits_on_it() {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();

@@ -432,6 +432,21 @@ async fn a_server_waits_for_its_clients_for_ten_seconds() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_wait_for_clients_counts_from_the_stop() {
+    let node = Node::builder().start().await.unwrap();
+    // Each is a client of the other, so only the limit ends the wait.
+    let (one, two) = (node.spawn(Peer::default()), node.spawn(Peer::default()));
+    one.depend_on(two.clone()).await.unwrap();
+    two.depend_on(one.clone()).await.unwrap();
+    settle().await;
+    let (began, ended) = (Instant::now(), one.stop());
+    // No task runs before the clock has moved.
+    tokio::time::advance(Duration::from_secs(8)).await;
+    ended.await;
+    assert_eq!(began.elapsed().as_secs(), 10);
+}
+
 /// On threads, whatever comes first: a link that is made while the other one ends is answered.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn no_end_is_missed_that_races_with_the_link() {

@@ -2,7 +2,13 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use actor_testkit::Network;
 use distributed_actor::{
@@ -298,6 +304,34 @@ async fn members_that_a_discovery_finds_are_joined() {
     let second = network.node_with(|builder| builder.discover(Later(Instant::now()))).await;
     let third = network.node_with(|builder| builder.discover(vec![first.address().clone()])).await;
     all_see(&[first, second, third], 3, Duration::from_secs(8)).await;
+}
+
+/// With real sockets, because only the dial of an IP address needs the name.
+#[tokio::test]
+async fn a_service_name_that_a_discovery_learns_late_is_used() {
+    struct Learning {
+        contact: Address,
+        has_name: AtomicBool,
+        gave_name: Arc<AtomicBool>,
+    }
+    impl Discovery for Learning {
+        fn addresses(&self) -> BoxFuture<'_, Result<Vec<Address>, SystemError>> {
+            self.has_name.store(true, Ordering::SeqCst);
+            Box::pin(async { Ok(vec![self.contact.clone()]) })
+        }
+
+        fn service_name(&self) -> Option<&str> {
+            let has_name = self.has_name.load(Ordering::SeqCst);
+            self.gave_name.fetch_or(has_name, Ordering::SeqCst);
+            has_name.then_some("service.example")
+        }
+    }
+    let first = Node::builder().listen("tcp://127.0.0.1:0").join(NOTHING).start().await.unwrap();
+    let (contact, gave_name) = (first.address().clone(), Arc::<AtomicBool>::default());
+    let discovery = Learning { contact, has_name: AtomicBool::new(false), gave_name: gave_name.clone() };
+    let second = Node::builder().listen("tcp://127.0.0.1:0").discover(discovery).start().await.unwrap();
+    all_see(&[first, second], 2, Duration::from_secs(30)).await;
+    assert!(gave_name.load(Ordering::SeqCst));
 }
 
 /// A peer that may connect and call is not necessarily trusted with news of the cluster.
