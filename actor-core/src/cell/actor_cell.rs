@@ -158,6 +158,7 @@ impl<S: ActorSystem> ActorCell<S> {
         WeakAnyLocal(self.me.clone())
     }
 
+    /// Waits for the end of the actor, without keeping it alive.
     pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
         let listeners = self.listeners().clone();
         Box::pin(async move { listeners.terminated.wait().await.clone() })

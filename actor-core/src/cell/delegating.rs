@@ -109,19 +109,18 @@ impl DelegatedCall {
 
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
-        let frame = Frame::from(self.scope.clone());
-        let result = poll_fn(|cx| {
-            if self.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
+        let (frame, this, mut pending) = (Frame::from(self.scope.clone()), &self, reply.as_mut());
+        let result = poll_fn(move |cx| {
+            if this.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
                 return Poll::Ready(Err(SystemError::Cancelled));
             }
             let mut polled = Poll::Pending;
-            match frame.catch(None, || polled = reply.as_mut().poll(cx)) {
+            match frame.catch(None, || polled = pending.as_mut().poll(cx)) {
                 Ok(()) => polled,
-                Err(message) => Poll::Ready(Err(panicked(self.method.name(), message))),
+                Err(message) => Poll::Ready(Err(panicked(this.method.name(), message))),
             }
         })
         .await;
-        drop(frame);
         drop_safely(reply);
         match (result, self.once.take()) {
             (Ok(reply), _) => {

@@ -263,7 +263,7 @@ pub(crate) fn note(passed: Passed) {
     }
 }
 
-/// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or the stream
+/// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or `None`
 /// if there is no message.
 pub(crate) fn note_departing(stream: Departing) -> Option<usize> {
     let note = |noted: &mut Vec<Passed>| {
