@@ -29,46 +29,37 @@ impl From<EnvError> for SystemError {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Variable {
-    Listen,
-    Advertise,
-    Join,
-    Discover,
-    Name,
-    ClusterName,
-    Labels,
-    TlsCert,
-    TlsKey,
-    TlsCa,
-    TlsCrl,
-    TlsSpiffeIds,
-    SecretFile,
-    TrustedProxies,
-    CallTimeout,
-    DrainTime,
-    DangerAllowPlaintext,
+/// Declares the enum `Variable`, and `NAMES` with the name of each variable behind the prefix.
+macro_rules! variables {
+    ($($variable:ident = $name:literal,)*) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub(super) enum Variable {
+            $($variable,)*
+        }
+
+        const NAMES: [(Variable, &str); [$($name),*].len()] = [$((Variable::$variable, $name)),*];
+    };
 }
 
-const NAMES: [(Variable, &str); 17] = [
-    (Variable::Listen, "LISTEN"),
-    (Variable::Advertise, "ADVERTISE"),
-    (Variable::Join, "JOIN"),
-    (Variable::Discover, "DISCOVER"),
-    (Variable::Name, "NAME"),
-    (Variable::ClusterName, "CLUSTER_NAME"),
-    (Variable::Labels, "LABELS"),
-    (Variable::TlsCert, "TLS_CERT"),
-    (Variable::TlsKey, "TLS_KEY"),
-    (Variable::TlsCa, "TLS_CA"),
-    (Variable::TlsCrl, "TLS_CRL"),
-    (Variable::TlsSpiffeIds, "TLS_SPIFFE_IDS"),
-    (Variable::SecretFile, "SECRET_FILE"),
-    (Variable::TrustedProxies, "TRUSTED_PROXIES"),
-    (Variable::CallTimeout, "CALL_TIMEOUT"),
-    (Variable::DrainTime, "DRAIN_TIME"),
-    (Variable::DangerAllowPlaintext, "DANGER_ALLOW_PLAINTEXT"),
-];
+variables! {
+    Listen = "LISTEN",
+    Advertise = "ADVERTISE",
+    Join = "JOIN",
+    Discover = "DISCOVER",
+    Name = "NAME",
+    ClusterName = "CLUSTER_NAME",
+    Labels = "LABELS",
+    TlsCert = "TLS_CERT",
+    TlsKey = "TLS_KEY",
+    TlsCa = "TLS_CA",
+    TlsCrl = "TLS_CRL",
+    TlsSpiffeIds = "TLS_SPIFFE_IDS",
+    SecretFile = "SECRET_FILE",
+    TrustedProxies = "TRUSTED_PROXIES",
+    CallTimeout = "CALL_TIMEOUT",
+    DrainTime = "DRAIN_TIME",
+    DangerAllowPlaintext = "DANGER_ALLOW_PLAINTEXT",
+}
 
 /// The variables that are set, without spaces around their values.
 pub(super) struct Variables {
