@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{Postcard, ResultHandler};
-use actor_wire::{compat::is_about_entities, now};
+use actor_wire::{compat::is_about_entities, lock, now};
 use tokio::time::{sleep, sleep_until};
 
 use super::{search::Whereabouts, table::Entities};
@@ -33,7 +33,8 @@ pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &Nod
 
 /// Waits until no peer sends messages to this node's entities any more.
 pub(crate) async fn await_last_messages(inner: &Inner) {
-    if let Some(found_at) = Entities::of(inner).moves.found_at() {
+    let found_at = *lock(&Entities::of(inner).moves.found_at);
+    if let Some(found_at) = found_at {
         sleep_until((found_at + PROMISE_TIME).into()).await;
     }
 }

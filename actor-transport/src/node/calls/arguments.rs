@@ -6,6 +6,7 @@ use actor_core::{
     __json::JsonForms, Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, InvocationDecoder,
     InvocationEncoder, MethodInfo, Permit, Postcard, SystemError,
 };
+use actor_wire::OnDrop;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
@@ -27,11 +28,6 @@ pub struct NodeEncoder {
 }
 
 impl NodeEncoder {
-    /// Wraps arguments that refer to nothing.
-    pub(crate) fn of(body: EncodeBuffer) -> Self {
-        Self { body, references: None, failed: None }
-    }
-
     /// Checks that all arguments of this method could be encoded.
     #[inline]
     pub(crate) fn check(&self, method: &str) -> Result<(), SystemError> {
@@ -225,7 +221,8 @@ impl InvocationDecoder for NodeDecoder {
         if bytes == 0 {
             return None;
         }
-        Some(Box::new(ArgumentMemory { share: self.source.link()?.session.inbound.clone(), bytes }))
+        let share = self.source.link()?.session.inbound.clone();
+        Some(Box::new(OnDrop(move || Share::give_back(&share, bytes))))
     }
 }
 
@@ -238,18 +235,6 @@ impl Drop for NodeDecoder {
         {
             link.session.inbound.give_back(self.held);
         }
-    }
-}
-
-/// The memory that the arguments of a call take up, freed on drop.
-struct ArgumentMemory {
-    share: Arc<Share>,
-    bytes: u64,
-}
-
-impl Drop for ArgumentMemory {
-    fn drop(&mut self) {
-        self.share.give_back(self.bytes);
     }
 }
 

@@ -108,7 +108,7 @@ async fn write(guard: LinkGuard, number: u32) {
             Flushed::Stalled { .. } => {}
             Flushed::Failed(error) => {
                 // The peer may have said goodbye before it closed the connection. Then the reader ends the link.
-                let _ = timeout(READ_TIME, link.closed()).await;
+                let _ = timeout(READ_TIME, link.until(Link::is_closed)).await;
                 link.end(&CloseReason::TransportError(error.to_string().into()));
                 break false;
             }
