@@ -599,6 +599,6 @@ mod tests {
 
         (hello.expected, hello.sessions) = (Some(OWN), 1);
         let second = take(&hello).unwrap();
-        assert!(second.is_new && Arc::ptr_eq(&second.superseded.unwrap(), &first.link));
+        assert!(!Arc::ptr_eq(&second.link, &first.link) && Arc::ptr_eq(&second.superseded.unwrap(), &first.link));
     }
 }
