@@ -6,9 +6,12 @@ Each row runs twice, with different numbers of operations. The difference leaves
 all threads. The profiles stay beside the program, for `callgrind_annotate`.
 """
 
+import os
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 
@@ -19,13 +22,19 @@ def total(program: str, row: str, operations: int) -> int:
     return int(re.findall(r"^summary: (\d+)", profile.read_text(), re.MULTILINE)[0])
 
 
+def count(program: str, row: str) -> int:
+    few = 640 if row.startswith("count-remote") else 12_800
+    more = 4 * few
+    before = total(program, row, few)
+    return round((total(program, row, more) - before) / (more - few))
+
+
 def main() -> None:
     program, *rows = sys.argv[1:]
-    for row in rows:
-        few = 640 if row.startswith("count-remote") else 12_800
-        more = 4 * few
-        before = total(program, row, few)
-        print(f"{row}\tdistributed-actor\t{round((total(program, row, more) - before) / (more - few))}")
+    # The counts do not depend on the machine's load.
+    with ThreadPoolExecutor(os.cpu_count()) as pool:
+        for row, instructions in zip(rows, pool.map(partial(count, program), rows), strict=True):
+            print(f"{row}\tdistributed-actor\t{instructions}")
 
 
 if __name__ == "__main__":

@@ -72,7 +72,7 @@ pub(crate) struct Mailbox<S, J> {
 /// An empty queue keeps the memory for at most this many jobs. A longer burst pays for growing it again, but its many
 /// jobs share that cost.
 #[doc(hidden)]
-pub const KEPT_LENGTH_MAX: usize = 64;
+pub const KEPT_LENGTH_MAX: usize = 128;
 
 /// The smallest and the largest number of messages that are taken out together.
 const MORE_MIN: usize = if cfg!(loom) { 1 } else { 4 };
