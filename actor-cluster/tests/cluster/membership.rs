@@ -308,7 +308,7 @@ async fn members_that_a_discovery_finds_are_joined() {
 
 /// With real sockets, because only the dial of an IP address needs the name.
 #[tokio::test]
-async fn a_service_name_that_a_discovery_learns_late_is_used() {
+async fn a_discovery_is_asked_for_its_name_at_each_dial() {
     struct Learning {
         contact: Address,
         has_name: AtomicBool,

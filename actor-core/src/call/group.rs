@@ -98,7 +98,7 @@ impl<A: ?Sized + Callable> Group<A> {
     /// Returns the members, ordered by id. Each is listed as often as it has joined.
     #[must_use]
     pub fn members(&self) -> Vec<ActorRef<A>> {
-        let each = lock(&self.0).forget_ended();
+        let each = self.each();
         each.into_iter().flat_map(|(actor, count)| std::iter::repeat_n(actor, count)).collect()
     }
 
@@ -113,8 +113,11 @@ impl<A: ?Sized + Callable> Group<A> {
     where
         F: Future<Output = Result<(), E>>,
     {
-        let members = lock(&self.0).forget_ended();
-        broadcast(members.into_iter().map(|(actor, _)| actor), say).await
+        broadcast(self.each().into_iter().map(|(actor, _)| actor), say).await
+    }
+
+    fn each(&self) -> Vec<(ActorRef<A>, usize)> {
+        lock(&self.0).forget_ended()
     }
 }
 

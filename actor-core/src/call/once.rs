@@ -165,7 +165,7 @@ const LOST: u8 = 2;
 
 /// The reply to a call that is to take effect once. The encoded result can be stored before it is sent.
 pub struct OnceReply {
-    pub(crate) id: OnceId,
+    id: OnceId,
     /// Set for a post to an entity, whose `id` means nothing.
     pub(crate) mark: Option<PostMark>,
     wants_result: bool,
@@ -308,6 +308,10 @@ impl OnceReply {
         } else {
             error
         }));
+    }
+
+    pub(crate) fn id(&self) -> OnceId {
+        self.id
     }
 
     fn result(&self) -> Option<Result<Bytes, SystemError>> {

@@ -73,6 +73,11 @@ impl CallScope {
         Self::from_links(vec![compat::post_link(call, id)], peer)
     }
 
+    /// Returns the id of the post, if this scope stands for one.
+    pub(crate) fn post_id(&self) -> Option<String> {
+        compat::is_post(self.method()).then(|| self.actor())
+    }
+
     /// Creates the scope for a call that was made on another node by code outside of any actor.
     #[must_use]
     pub fn of_peer(peer: Peer) -> Self {

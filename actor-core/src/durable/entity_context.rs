@@ -8,7 +8,6 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::compat::is_post;
 use bytes::Bytes;
 
 use super::{
@@ -147,7 +146,7 @@ impl<A: DistributedActor> Context<A> {
     /// The id is the same in each attempt, and no other post has it, even after a store was restored from a backup. Pass
     /// it to other systems as an idempotency key.
     pub fn post_id(&self) -> Option<String> {
-        self.scope.as_ref()?.parent().filter(|parent| is_post(parent.method())).map(|post| post.actor())
+        self.scope.as_ref()?.parent()?.post_id()
     }
 
     /// Deletes this entity when the running method has returned: its state, its reminders and its stored results.

@@ -72,7 +72,7 @@ impl<A: DistributedActor> Local<A> {
     /// # Errors
     /// If the state cannot be loaded.
     pub async fn when_loaded(&self, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
-        self.run_queued(Purpose::Mark, move |_, _| run()).await
+        self.run_in_turn(Purpose::Mark, move |_, _| run()).await
     }
 }
 
@@ -363,7 +363,7 @@ impl<A: DistributedActor> Saving<A> {
             return None;
         }
         if let Some(once) = &self.once
-            && let Some(result) = stored.storage.result_of(once.id)
+            && let Some(result) = stored.storage.result_of(once.id())
         {
             let method = self.job.as_ref().and_then(|job| job.head.method).map_or("", MethodInfo::name);
             let schema_of = |results| stored.storage.signature_of(results)?.schema().ok();
@@ -375,7 +375,7 @@ impl<A: DistributedActor> Saving<A> {
         if let Some(once) = &self.once
             && let Some(method) = self.job.as_ref().and_then(|job| job.head.method)
             && stored.guards(method)
-            && !stored.storage.has_room_for(&self.user, once.id)
+            && !stored.storage.has_room_for(&self.user, once.id())
         {
             self.answer.fail(Refusal::TooManyKeys.error(method.name()));
             return None;
@@ -411,7 +411,7 @@ impl<A: DistributedActor> Saving<A> {
             && let Some(result) = once.to_stored(&context)
         {
             let signature = method.zip(once.types()).map(|(method, types)| Signature::of(method, types, &context));
-            stored.storage.keep_result_of(user, once.id, result, signature);
+            stored.storage.keep_result_of(user, once.id(), result, signature);
         }
         let mut reply = HeldReply::new(answer.clone(), &stored.presence);
         (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Timer);

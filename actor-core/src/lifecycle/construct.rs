@@ -146,10 +146,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     let mut task: BoxFuture<'static, ()> = Box::pin(async move {
         let made = making.await.and_then(|made| match made {
             Ok(_) if cancelled.is_cancelled() => Err(SystemError::Cancelled),
-            Ok(actor) => match ActorRef::local(&actor) {
-                Some(local) => keep(local.erase(), actor.id()).map(|()| Ok(actor.id().clone())),
-                None => Err(SystemError::UnknownActor { actor: actor.id().to_string().into() }),
-            },
+            Ok(actor) => keep_made(&actor, keep).map(|()| Ok(actor.id().clone())),
             Err(error) => Ok(Err(error)),
         });
         match made {
@@ -165,6 +162,13 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     // Without a runtime the task is dropped. This drops the handler, which then replies.
     drop(system.execute(task));
     Some(cancel)
+}
+
+fn keep_made<A: DistributedActor>(actor: &ActorRef<A>, keep: Keep<A::System>) -> Result<(), SystemError> {
+    match ActorRef::local(actor) {
+        Some(local) => keep(local.erase(), actor.id()),
+        None => Err(SystemError::UnknownActor { actor: actor.id().to_string().into() }),
+    }
 }
 
 /// The call of a constructor, or of a function that stands for one.

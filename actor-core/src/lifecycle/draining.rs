@@ -77,13 +77,17 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Calls `reached` when the jobs that wait now have left the mailbox. A pending method is polled again.
     fn mark(&self, reached: impl FnMut() + Send + Sync + 'static) {
-        self.0.notify(Job::empty(Arc::new(OnDrop(reached))).meant_as(Purpose::Mark));
+        self.0.notify(Job::empty(Arc::new(Mark { _reached: OnDrop(reached) })).meant_as(Purpose::Mark));
         self.0.mailbox.wake_running();
     }
 }
 
-/// Stands for the caller of a mark. The mark never runs: its function is called when it leaves the mailbox.
-impl<F: FnMut() + Send + Sync> ReplyReceiver for OnDrop<F> {
+/// A place in a mailbox. It is dropped when no job is left before it.
+struct Mark<F: FnMut()> {
+    _reached: OnDrop<F>,
+}
+
+impl<F: FnMut() + Send + Sync> ReplyReceiver for Mark<F> {
     fn begin(&self) -> bool {
         false
     }

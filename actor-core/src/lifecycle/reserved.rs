@@ -5,7 +5,7 @@ use std::{
     future::poll_fn,
     marker::PhantomData,
     sync::{Arc, Mutex},
-    task::Poll,
+    task::{Poll, Waker},
 };
 
 use actor_wire::lock;
@@ -79,15 +79,7 @@ impl<S: ActorSystem> Reservation<S> {
         // A shutdown would wait in vain for the queued calls, unless the reservation is made by work that it waits for.
         let (watched, ends_at_shutdown) = (this.clone(), !cell.system.settings().is_draining());
         drop(cell.system.execute(Box::pin(async move {
-            // Waits for a request to stop, as a running method would. The lock keeps this from displacing a real one's waker.
-            let stopped = poll_fn(|cx| {
-                let is_stopped = lock(&watched.cell).as_ref().is_none_or(|cell| {
-                    cell.mailbox.poll_stop_now(cx.waker())
-                        || cell.mailbox.is_stopping()
-                        || (ends_at_shutdown && cell.system.settings().is_draining())
-                });
-                if is_stopped { Poll::Ready(()) } else { Poll::Pending }
-            });
+            let stopped = poll_fn(|cx| watched.poll_stopped(ends_at_shutdown, cx.waker()));
             if watched.is_taken.or_cancelled(stopped).await.is_some()
                 && let Some(cell) = watched.take()
             {
@@ -95,6 +87,16 @@ impl<S: ActorSystem> Reservation<S> {
             }
         })));
         this
+    }
+
+    /// Waits for a request to stop, as a running method would. The lock keeps this from displacing the waker of a real one.
+    fn poll_stopped(&self, ends_at_shutdown: bool, waker: &Waker) -> Poll<()> {
+        let is_stopped = lock(&self.cell).as_ref().is_none_or(|cell| {
+            cell.mailbox.poll_stop_now(waker)
+                || cell.mailbox.is_stopping()
+                || (ends_at_shutdown && cell.system.settings().is_draining())
+        });
+        if is_stopped { Poll::Ready(()) } else { Poll::Pending }
     }
 
     fn take(&self) -> Option<Arc<ActorCell<S>>> {

@@ -88,7 +88,7 @@ impl<A: DistributedActor> Context<A> {
                 let run = run.clone();
                 let tick = move |actor: &mut A, context: &Context<A>| lock(&run)(actor, context);
                 // The timer does not keep the actor alive while it waits. Queued work does.
-                let Some(ran) = me.upgrade().map(|me| me.run_queued(Purpose::Timer, tick)) else { break };
+                let Some(ran) = me.upgrade().map(|me| me.run_in_turn(Purpose::Timer, tick)) else { break };
                 if ran.await.is_err() {
                     break;
                 }
@@ -104,7 +104,7 @@ impl<A: DistributedActor> Context<A> {
 
 impl<A: ?Sized + Callable> Local<A> {
     /// Queues `run`, however full the mailbox is. The result waits until it has run, and does not keep the actor alive.
-    pub(crate) fn run_queued<F: FnOnce(&mut A, &A::Context) + Send + 'static>(
+    pub(crate) fn run_in_turn<F: FnOnce(&mut A, &A::Context) + Send + 'static>(
         &self,
         purpose: Purpose,
         run: F,

@@ -478,7 +478,8 @@ struct Alarm {
 
 impl Alarm {
     fn wait(&self) {
-        *self.changed.wait_while(lock(&self.is_set), |is_set| !*is_set).unwrap_or_else(PoisonError::into_inner) = false;
+        let woken = self.changed.wait_while(lock(&self.is_set), |is_set| !*is_set);
+        *woken.unwrap_or_else(PoisonError::into_inner) = false;
     }
 }
 

@@ -17,7 +17,7 @@ pub struct ErrorType {
 
 thread_local! {
     /// The error of the queued method that has just ended on this thread. A result is sent where its time is not known.
-    pub(super) static ENDED_WITH: Cell<Option<ErrorType>> = const { Cell::new(None) };
+    static ENDED_WITH: Cell<Option<ErrorType>> = const { Cell::new(None) };
 }
 
 impl ErrorType {
@@ -62,6 +62,10 @@ impl ErrorType {
     #[inline]
     pub(crate) fn set_latest(error: Option<Self>) {
         ENDED_WITH.replace(error);
+    }
+
+    pub(crate) fn take_latest() -> Option<Self> {
+        ENDED_WITH.take()
     }
 }
 

@@ -335,7 +335,7 @@ impl Statistics {
     pub(crate) fn method_took(&self, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
         self.took(method, CallSide::Callee, elapsed, measured);
         if measured == Measured::Always
-            && let Some(error) = errors::ENDED_WITH.take()
+            && let Some(error) = ErrorType::take_latest()
         {
             self.failed_after(method, CallSide::Callee, error, elapsed);
         }

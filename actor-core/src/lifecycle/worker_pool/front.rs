@@ -60,7 +60,7 @@ impl<S: ActorSystem> Front<S> {
             CellState::new(Box::new(FrontState { workers: Some(workers.clone()), shared: OnceLock::new() })),
             None,
         );
-        (0..self.count).for_each(|worker| workers.replace(worker, None));
+        workers.start();
     }
 
     fn restarts(&self) -> Option<&dyn StateOwner<S>> {

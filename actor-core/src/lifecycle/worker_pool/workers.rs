@@ -103,8 +103,12 @@ impl<S: ActorSystem> Workers<S> {
         this
     }
 
+    pub(super) fn start(self: &Arc<Self>) {
+        (0..self.cells.len()).for_each(|worker| self.replace(worker, None));
+    }
+
     /// Gives a vacant worker a state, on a task of its own.
-    pub(super) fn replace(self: &Arc<Self>, worker: usize, pause: Option<Duration>) {
+    fn replace(self: &Arc<Self>, worker: usize, pause: Option<Duration>) {
         let (this, cell) = (self.clone(), &self.cells[worker]);
         let pause = pause.map(|pause| cell.system.sleep_until(after(pause)));
         cell.run_task(Box::pin(async move {

@@ -28,7 +28,7 @@ pub(crate) struct Board {
     sender: Mutex<Option<watch::Sender<ClusterView>>>,
     views: watch::Receiver<ClusterView>,
     /// The last view with other members, once the node has left.
-    pub(crate) left: OnceLock<ClusterView>,
+    left: OnceLock<ClusterView>,
     pub(crate) attempts: Attempts,
     missing: Mutex<Missing>,
 }
@@ -52,6 +52,12 @@ impl Board {
 
     pub(crate) fn view(&self) -> ClusterView {
         self.views.borrow().clone()
+    }
+
+    /// Returns the cluster that the node has left, as it was then.
+    #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "entities alone need it"))]
+    pub(crate) fn left_view(&self) -> Option<&ClusterView> {
+        self.left.get()
     }
 
     pub(crate) fn views(&self) -> watch::Receiver<ClusterView> {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{Postcard, ResultHandler};
-use actor_wire::{compat::is_about_entities, lock, now};
+use actor_wire::{compat::is_about_entities, now};
 use tokio::time::{sleep, sleep_until};
 
 use super::{search::Whereabouts, table::Entities};
@@ -33,17 +33,14 @@ pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &Nod
 
 /// Waits until no peer sends messages to this node's entities any more.
 pub(crate) async fn await_last_messages(inner: &Inner) {
-    let found_at = *lock(&Entities::of(inner).moves.found_at);
-    if let Some(found_at) = found_at {
+    if let Some(found_at) = Entities::of(inner).moves.found_at() {
         sleep_until((found_at + PROMISE_TIME).into()).await;
     }
 }
 
 /// Saves the entities of this node, and sends its messages to those of others.
 pub(crate) async fn save_entities(inner: &Inner) {
-    for hosted in &*Entities::of(inner).hosts() {
-        hosted.host.save_all().await;
-    }
+    Entities::of(inner).save_all().await;
     let end = now() + SEARCH_TIME_MAX;
     let has_messages = |route: &Arc<Whereabouts>| route.forwarder().queue().has_waiting_messages();
     while Entities::of(inner).routes.values().iter().any(has_messages) && now() < end {

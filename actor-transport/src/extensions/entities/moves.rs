@@ -12,7 +12,7 @@ pub(crate) struct Moves {
     /// Members that have lost the store of a kind, and until when that counts. `None` for this node, which knows.
     without_store: Mutex<BTreeMap<HostOfKind, Option<Instant>>>,
     /// When this node has last told a peer that it runs an entity.
-    pub(super) found_at: Mutex<Option<Instant>>,
+    found_at: Mutex<Option<Instant>>,
 }
 
 impl Moves {
@@ -35,5 +35,9 @@ impl Moves {
 
     pub(crate) fn note_found(&self) {
         *lock(&self.found_at) = Some(now());
+    }
+
+    pub(crate) fn found_at(&self) -> Option<Instant> {
+        *lock(&self.found_at)
     }
 }

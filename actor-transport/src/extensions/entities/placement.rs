@@ -84,7 +84,7 @@ pub(crate) fn conflict(view: &ClusterView, kind: &str) -> Option<String> {
 pub(crate) fn owner_of(inner: &Inner, id: &EntityId) -> Option<NodeId> {
     let current = board(inner).view();
     // A node that has left does not take entities from its former cluster, as long as it reaches that.
-    let left = board(inner).left.get();
+    let left = board(inner).left_view();
     let counts = |member: &&Member| left.is_none() || inner.peers.attached(member.id()).is_some();
     let members = || left.unwrap_or(&current).members().iter().filter(counts);
     let Some(first) = owner_among(members(), id) else { return left.and_then(|_| owner(&current, id)) };

@@ -18,7 +18,7 @@ use crate::{node::Node, snapshot::EntityTypeSnapshot, weak_table::WeakTable};
 /// The entities extension.
 #[derive(Default)]
 pub(crate) struct Entities {
-    pub(super) hosts: Mutex<Arc<[HostedType]>>,
+    hosts: Mutex<Arc<[HostedType]>>,
     /// Entities that may run elsewhere, by the first part of their ids.
     pub(super) routes: Arc<WeakTable<NodeId, Whereabouts>>,
     /// The numbers under which other nodes call the entities of this one.
@@ -40,6 +40,10 @@ pub(crate) struct HostedType {
 }
 
 impl Entities {
+    pub(crate) fn host_types(&self, hosts: Vec<HostedType>) {
+        *lock(&self.hosts) = hosts.into();
+    }
+
     pub(crate) fn hosts(&self) -> Arc<[HostedType]> {
         lock(&self.hosts).clone()
     }
@@ -88,6 +92,13 @@ impl Entities {
             loaded: host.loaded() as u64,
         };
         self.hosts().iter().map(describe).collect()
+    }
+
+    /// Saves and unloads all entities.
+    pub(crate) async fn save_all(&self) {
+        for hosted in &*self.hosts() {
+            hosted.host.save_all().await;
+        }
     }
 
     /// Saves and unloads the entities of all types side by side, without running their waiting calls.

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use actor_core::{DistributedActor, SystemError};
 use actor_entity::{EntityId, former_kind_of};
-use actor_wire::lock;
 
 use super::{
     names::refused,
@@ -60,7 +59,7 @@ impl EntityTypes {
             hosts.push(hosted);
         }
         if !hosts.is_empty() {
-            *lock(&Entities::of(inner).hosts) = hosts.into();
+            Entities::of(inner).host_types(hosts);
             inner.clone().run_until_closed(follow_members);
             inner.clone().run_until_closed(log_unclaimed_states);
         }

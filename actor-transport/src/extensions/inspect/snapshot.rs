@@ -234,7 +234,7 @@ fn connections(inner: &Inner) -> Vec<ConnectionSnapshot> {
             name: link.identity.get().map(|peer| peer.claimed_name().to_owned()).unwrap_or_default(),
             address: inner.peers.addresses(link.peer()).first().map(ToString::to_string).unwrap_or_default(),
             connected: link.is_attached(),
-            age_seconds: now().saturating_duration_since(link.session.begun).as_secs_f64(),
+            age_seconds: link.age().as_secs_f64(),
             calls_out: stats.calls_out as u64,
             calls_in: stats.calls_in as u64,
             waiting: stats.waiting as u64,

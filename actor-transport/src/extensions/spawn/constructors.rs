@@ -26,11 +26,10 @@ impl Constructors {
 
     /// Finds the constructor that a peer names. `node` is this node's id, for the error.
     pub(crate) fn find(&self, node: NodeId, wanted: &RemoteMethod) -> Result<Arc<Constructor>, SystemError> {
-        let unknown = |why: &str| {
-            let path = std::env::current_exe().unwrap_or_default();
-            let program = path.file_name().map(|name| format!(", `{}`,", name.to_string_lossy())).unwrap_or_default();
-            let why = format!("its program{program} has {why}").into();
-            SystemError::UnknownConstructor { constructor: wanted.name.clone(), node, why }
+        let unknown = |why: &str| SystemError::UnknownConstructor {
+            constructor: wanted.name.clone(),
+            node,
+            why: format!("its program{} has {why}", program()).into(),
         };
         let known = self.0.get(&wanted.hash).map(Vec::as_slice).unwrap_or_default();
         let mut named = known.iter().filter(|known| *known.entry.info().name() == *wanted.name);
@@ -40,4 +39,11 @@ impl Constructors {
         }
         Ok(constructor.clone())
     }
+}
+
+/// Returns the name of this program for an error message, or an empty string if it is unknown.
+fn program() -> String {
+    let path = std::env::current_exe().ok();
+    let name = path.as_deref().and_then(|path| path.file_name()).map(|name| name.to_string_lossy().into_owned());
+    name.map(|name| format!(", `{name}`,")).unwrap_or_default()
 }

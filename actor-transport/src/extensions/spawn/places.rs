@@ -56,13 +56,7 @@ impl Places {
         if let Some((node, instance)) = evicted {
             self.leave(node, Some(instance));
         }
-        let spawner =
-            self.spawners.entry(node).or_insert_with(|| Spawner { account, places: 0, actors: BTreeMap::new() });
-        spawner.places += 1;
-        let account = self.accounts.entry(spawner.account.clone()).or_default();
-        account.nodes.insert(node);
-        account.places += 1;
-        self.places += 1;
+        self.enter(node, account);
         Ok(evicted.map(|(_, instance)| instance))
     }
 
@@ -113,6 +107,16 @@ impl Places {
     fn gone(&self, account: &Account, is_connected: &impl Fn(NodeId) -> bool) -> Option<(NodeId, u64)> {
         let gone = account.nodes.iter().filter(|node| !is_connected(**node));
         gone.filter_map(|node| Some((*node, *self.spawners.get(node)?.actors.keys().next()?))).next()
+    }
+
+    fn enter(&mut self, node: NodeId, account: Arc<str>) {
+        let spawner =
+            self.spawners.entry(node).or_insert_with(|| Spawner { account, places: 0, actors: BTreeMap::new() });
+        spawner.places += 1;
+        let account = self.accounts.entry(spawner.account.clone()).or_default();
+        account.nodes.insert(node);
+        account.places += 1;
+        self.places += 1;
     }
 
     /// Frees the place of an actor, or one that no actor has taken.

@@ -30,7 +30,7 @@ pub(crate) struct HeldActor {
 pub(crate) struct HeldActors {
     table: Mutex<HeldTable>,
     /// Notified when references were dropped.
-    pub(super) dropped: Notify,
+    dropped: Notify,
 }
 
 #[derive(Default)]
@@ -72,6 +72,11 @@ impl HeldActors {
     /// Returns the nodes on which the actors run.
     pub(crate) fn nodes(&self) -> HashSet<NodeId> {
         lock(&self.table).actors.keys().map(ActorId::node).collect()
+    }
+
+    /// Waits until references were dropped.
+    pub(crate) async fn dropped(&self) {
+        self.dropped.notified().await;
     }
 
     /// Takes the dropped references that were not reported yet.

@@ -22,7 +22,7 @@ pub(crate) const CHECK_PAUSE: Duration = Duration::from_secs(60);
 pub(crate) struct LentActors {
     loans: Mutex<Loans>,
     /// Notifies the task that checks loans when none are left.
-    pub(super) emptied: Notify,
+    emptied: Notify,
 }
 
 #[derive(Default)]
@@ -135,6 +135,11 @@ impl LentActors {
         if is_empty {
             self.emptied.notify_one();
         }
+    }
+
+    /// Waits until no loans are left to check.
+    pub(crate) async fn emptied(&self) {
+        self.emptied.notified().await;
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -346,7 +346,7 @@ where
 /// Regularly asks peers whether they still have the references that were sent to them.
 async fn check(inner: Arc<Inner>) {
     loop {
-        let emptied = tokio::time::timeout(CHECK_PAUSE / 2, inner.lent.emptied.notified()).await;
+        let emptied = tokio::time::timeout(CHECK_PAUSE / 2, inner.lent.emptied()).await;
         if emptied.is_ok() && !inner.lent.is_empty() {
             continue;
         }
@@ -368,7 +368,7 @@ async fn check(inner: Arc<Inner>) {
 /// Tells peers which references were dropped.
 async fn release(inner: Arc<Inner>) {
     loop {
-        inner.held.dropped.notified().await;
+        inner.held.dropped().await;
         tokio::time::sleep(RELEASE_PAUSE).await;
         for (peer, released) in inner.held.take_released() {
             // A peer that is not connected asks about its references when it is back.

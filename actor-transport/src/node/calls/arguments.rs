@@ -6,7 +6,6 @@ use actor_core::{
     __json::JsonForms, Codec, CodecError, DecodeContext, DecodeMemory, EncodeBuffer, InvocationDecoder,
     InvocationEncoder, MethodInfo, Permit, Postcard, SystemError,
 };
-use actor_wire::OnDrop;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
@@ -28,6 +27,11 @@ pub struct NodeEncoder {
 }
 
 impl NodeEncoder {
+    /// Wraps arguments that refer to nothing.
+    pub(crate) fn of(body: EncodeBuffer) -> Self {
+        Self { body, references: None, failed: None }
+    }
+
     /// Checks that all arguments of this method could be encoded.
     #[inline]
     pub(crate) fn check(&self, method: &str) -> Result<(), SystemError> {
@@ -221,8 +225,7 @@ impl InvocationDecoder for NodeDecoder {
         if bytes == 0 {
             return None;
         }
-        let share = self.source.link()?.session.inbound.clone();
-        Some(Box::new(OnDrop(move || Share::give_back(&share, bytes))))
+        Some(Box::new(ArgumentMemory { share: self.source.link()?.session.inbound.clone(), bytes }))
     }
 }
 
@@ -235,6 +238,18 @@ impl Drop for NodeDecoder {
         {
             link.session.inbound.give_back(self.held);
         }
+    }
+}
+
+/// The memory that the arguments of a call take up, freed on drop.
+struct ArgumentMemory {
+    share: Arc<Share>,
+    bytes: u64,
+}
+
+impl Drop for ArgumentMemory {
+    fn drop(&mut self) {
+        self.share.give_back(self.bytes);
     }
 }
 

@@ -165,12 +165,12 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     }
 
     fn request(&'static self, link: &Link, arguments: &A, header: Header) -> Result<Request, SystemError> {
-        let (method, mut encoder) = (&self.permission.info, NodeEncoder::default());
-        if let Err(why) = arguments.write(&mut encoder.body) {
+        let (method, mut body) = (&self.permission.info, EncodeBuffer::new());
+        if let Err(why) = arguments.write(&mut body) {
             return Err(SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() });
         }
-        let target = ActorId::new(link.peer(), NODE_INSTANCE);
-        Ok(Request { target, method, types: None, header, arguments: encoder, is_one_way: false, is_new: false })
+        let (target, arguments) = (ActorId::new(link.peer(), NODE_INSTANCE), NodeEncoder::of(body));
+        Ok(Request { target, method, types: None, header, arguments, is_one_way: false, is_new: false })
     }
 }
 

@@ -1,6 +1,6 @@
 //! Sends the results of a peer's calls.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use actor_core::{
     ActorId, CallSide, Codec, CodecError, DeadLetter, EncodeBuffer, ErrorType, MethodInfo, OnceId, OnceReply, Outcome,
@@ -41,7 +41,7 @@ impl NodeReply {
     #[inline]
     pub(crate) fn new(link: Arc<Link>, origin: Origin, instance: u64, method: Arc<RemoteMethod>) -> Self {
         if matches!(origin, Origin::Cast(_)) {
-            link.casts.fetch_add(1, Ordering::AcqRel);
+            link.cast_begun();
         }
         Self { link, origin, instance, method, info: None, answered: false }
     }
@@ -207,7 +207,7 @@ impl NodeReply {
         if let Origin::Cast(key) = &mut self.origin
             && let Some(key) = key.take()
         {
-            self.link.casts.fetch_sub(1, Ordering::AcqRel);
+            self.link.cast_ended();
             self.link.with(|session| session.cast_done(key));
         }
     }

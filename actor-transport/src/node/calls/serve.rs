@@ -45,7 +45,7 @@ pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
     let _runtime = link.inner.runtimes.enter_users_runtime();
     let in_order = link.session_order.begin();
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
-    let served = turn.serve(in_order.is_last);
+    let served = turn.serve(in_order.is_last());
     let Some(mut reader) = turn.reader else {
         // The takeover has ended it.
         std::mem::forget(in_order);

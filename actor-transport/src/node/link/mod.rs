@@ -97,6 +97,11 @@ impl Link {
         arrived.saturating_sub(deadline.saturating_sub(call.timeout))
     }
 
+    /// Returns how long the link has existed.
+    pub(crate) fn age(&self) -> Duration {
+        now().saturating_duration_since(self.session.begun)
+    }
+
     /// Returns `true` if other nodes relay this link's traffic.
     pub(crate) fn is_relayed(&self) -> bool {
         self.identity.get().is_some_and(PeerIdentity::is_relayed)
@@ -199,6 +204,11 @@ impl Link {
         self.until(|link| link.session.peek(|session| session.is_attached() || session.is_closed())).await;
     }
 
+    /// Waits until the link is closed.
+    pub(crate) async fn closed(&self) {
+        self.until(Self::is_closed).await;
+    }
+
     async fn until(&self, is_so: fn(&Self) -> bool) {
         wait_for(&self.changed, || is_so(self).then_some(())).await;
     }
@@ -222,6 +232,16 @@ impl Link {
         }
     }
 
+    /// Records that a cast of the peer was accepted.
+    pub(crate) fn cast_begun(&self) {
+        self.casts.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Records that a cast of the peer is done.
+    pub(crate) fn cast_ended(&self) {
+        self.casts.fetch_sub(1, Ordering::AcqRel);
+    }
+
     /// Cancels an incoming call. One that waits for its actor is answered at once: it would otherwise keep its slot for as
     /// long as the actor is stuck.
     pub(crate) fn cancel(&self, key: InboundKey) {
@@ -240,6 +260,10 @@ impl Link {
         {
             reader.abort();
         }
+    }
+
+    pub(crate) fn set_writer(&self, writer: AbortHandle) {
+        *lock(&self.writer) = Some(writer);
     }
 
     /// Returns the next deadline of the session.

@@ -35,8 +35,7 @@ pub(crate) struct Order {
 /// A round in which a session serves what it has read.
 pub(crate) struct ServingRound<'a> {
     session_order: &'a SessionOrder,
-    /// `true` if there is no newer session. Calls of an older session must not begin.
-    pub(crate) is_last: bool,
+    is_last: bool,
 }
 
 /// The session orders of all peers that have links.
@@ -77,6 +76,13 @@ impl SessionOrder {
     }
 }
 
+impl ServingRound<'_> {
+    /// Returns `true` if there is no newer session. Calls of an older session must not begin.
+    pub(crate) fn is_last(&self) -> bool {
+        self.is_last
+    }
+}
+
 impl Drop for ServingRound<'_> {
     fn drop(&mut self) {
         self.session_order.end_round();
@@ -101,7 +107,7 @@ mod tests {
         );
         old.comes().await;
         let round = old.begin();
-        assert!(round.is_last);
+        assert!(round.is_last());
         // Other peers are not affected.
         other.comes().await;
         let mut coming = Box::pin(new.comes());
@@ -111,8 +117,8 @@ mod tests {
         })
         .await;
         let ((), ()) = tokio::join!(coming, async { drop(round) });
-        assert!(new.begin().is_last);
-        assert!(!old.begin().is_last);
+        assert!(new.begin().is_last());
+        assert!(!old.begin().is_last());
     }
 
     /// However the threads interleave, the new session's calls run after those of the old one.
@@ -126,7 +132,7 @@ mod tests {
                 scope.spawn(|| {
                     for _ in 0..20 {
                         let round = old.begin();
-                        if round.is_last {
+                        if round.is_last() {
                             served.lock().unwrap().push(1);
                         }
                     }

@@ -265,7 +265,7 @@ impl SharedSession {
         let SessionState { session, has_replies, .. } = &mut *state;
         // Before the session is attached, `transmit_all` only updates its deadlines. From then on, its data has to wait
         // for the sender.
-        if !session.wants_transmit() || (session.is_attached() && outbox.sender.is_none()) {
+        if !session.wants_transmit() || (session.is_attached() && !outbox.has_sender()) {
             return false;
         }
         if session.timeout_moved() {
@@ -348,6 +348,10 @@ impl Outbox {
     pub(crate) fn new(sender: Box<dyn Sender>, bulk_streams: usize) -> Self {
         let (bulk, progress) = (vec![VecDeque::new(); bulk_streams], vec![Progress::default(); bulk_streams + 1]);
         Self { sender: Some(sender), bulk, progress, ..Self::default() }
+    }
+
+    pub(crate) fn has_sender(&self) -> bool {
+        self.sender.is_some()
     }
 
     /// Returns the number of bytes that the transport has not taken yet.

@@ -10,7 +10,7 @@ use std::{
 };
 
 use actor_core::{later, yield_now};
-use actor_wire::{lock, now};
+use actor_wire::now;
 use tokio::time::timeout;
 
 use super::{
@@ -36,7 +36,7 @@ const REMINDERS_MAX: u32 = 2;
 pub(crate) fn start(link: &Arc<Link>) {
     let number = link.writer_turns.replace_writer();
     let task = link.inner.runtimes.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
-    *lock(&link.writer) = Some(task.abort_handle());
+    link.set_writer(task.abort_handle());
 }
 
 /// Wakes the writer if it has work, and replaces it if it does not run. tokio keeps the task that was woken last for the
@@ -108,7 +108,7 @@ async fn write(guard: LinkGuard, number: u32) {
             Flushed::Stalled { .. } => {}
             Flushed::Failed(error) => {
                 // The peer may have said goodbye before it closed the connection. Then the reader ends the link.
-                let _ = timeout(READ_TIME, link.until(Link::is_closed)).await;
+                let _ = timeout(READ_TIME, link.closed()).await;
                 link.end(&CloseReason::TransportError(error.to_string().into()));
                 break false;
             }
