@@ -363,3 +363,29 @@ async fn a_message_that_has_waited_for_refusals_is_not_sent_on_an_outdated_promi
         assert_eq!((client.dead_letters(), leaving.dead_letters()), (0, 0));
     }
 }
+
+/// The look-up for a call is under way when the first message is queued. Its answer promises nothing for messages.
+#[tokio::test(start_paused = true)]
+async fn the_first_message_is_not_sent_on_the_look_up_of_a_call() {
+    for leaves_after in (20..400).step_by(20) {
+        let (network, numbers) = (Network::seeded(1), Numbers::default());
+        network.latency(20 * MS);
+        let [leaving, staying, client] = network.nodes().await;
+        for node in [&leaving, &staying] {
+            node.register("ledger", &node.spawn(Ledger(numbers.clone()))).unwrap();
+        }
+        client.connect(leaving.address()).await.unwrap();
+        let ledger: ActorRef<Ledger> = client.service([leaving.address(), staying.address()], "ledger").unwrap();
+        // This call makes the shutdown take long.
+        let busy = leaving.spawn(Ledger(Numbers::default()));
+        let (called, _, ()) = tokio::join!(ledger.add(0, Duration::ZERO), busy.add(0, 2000 * MS), async {
+            sleep(10 * MS).await;
+            ledger.add(1, Duration::ZERO).send().unwrap();
+            sleep(leaves_after * MS).await;
+            leaving.shutdown().await;
+        });
+        called.unwrap();
+        ledger.add(2, Duration::ZERO).await.unwrap();
+        assert_eq!(*numbers.lock().unwrap(), [0, 1, 2], "leaves after {leaves_after} ms");
+    }
+}

@@ -102,9 +102,11 @@ impl Role {
     /// Asks the former holder's node, and then all addresses. Returns `None` if no request waits any more.
     async fn find(&self) -> Result<Option<Holder>, SystemError> {
         let Some(former) = lock(&self.holder).clone() else { return self.try_addresses(0).await };
-        if self.forwarder.queue().misses <= 1
-            && let Ok(found) = self.ask(former.link.as_ref(), former.address).await
-        {
+        let is_worth_asking = {
+            let queue = self.forwarder.queue();
+            !queue.is_lost || queue.misses <= 1
+        };
+        if is_worth_asking && let Ok(found) = self.ask(former.link.as_ref(), former.address).await {
             return Ok(Some(found));
         }
         self.forwarder.queue().is_lost = true;

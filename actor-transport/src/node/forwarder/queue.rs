@@ -14,7 +14,7 @@ use std::{
 };
 
 use actor_core::{ActorId, Header, Outcome, Pauses, SystemError};
-use actor_wire::{after, lock, now};
+use actor_wire::{after, lock, now, now_or_never};
 
 use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, search::Search};
 use crate::node::{
@@ -63,7 +63,7 @@ pub(super) struct Queued {
 /// A request with its place in the queue, and its progress.
 pub(super) struct Entry {
     number: u64,
-    request: Queued,
+    pub(super) request: Queued,
     state: Mutex<EntryState>,
 }
 
@@ -165,16 +165,19 @@ impl Entry {
 
     /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started that confirms it.
     pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) -> bool {
-        let actor = to.actor;
-        state.stage = Stage::InFlight(actor, (self.request.send)(to));
-        self.check(forwarder, state);
-        if !forwarder.confirms_messages || self.request.kind != RequestKind::Message || actor == forwarder.id {
-            return false;
+        let (actor, mut replying, mut needs_search) = (to.actor, (self.request.send)(to), false);
+        if forwarder.confirms_messages && self.request.kind == RequestKind::Message && actor != forwarder.id {
+            // The message leaves first, because a look-up that is ahead of it does not confirm it. It is marked before it
+            // stops being in flight, so that no later request slips through in between.
+            if let Some(sent) = now_or_never(replying.as_mut()) {
+                replying = Box::pin(std::future::ready(sent));
+            }
+            let mut queue = forwarder.queue();
+            (queue.unconfirmed, needs_search) = (Some((actor, queue.next_number())), !queue.is_searching);
         }
-        // Only now, because a look-up that has left before the message does not confirm it.
-        let mut queue = forwarder.queue();
-        queue.unconfirmed = Some((actor, queue.next_number()));
-        !queue.is_searching
+        state.stage = Stage::InFlight(actor, replying);
+        self.check(forwarder, state);
+        needs_search
     }
 
     /// Polls a request that is in flight. If it was refused, it waits again.

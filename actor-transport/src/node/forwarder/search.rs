@@ -6,7 +6,7 @@ use actor_core::{Pauses, SystemError};
 use actor_wire::now;
 use tokio::time::{sleep, timeout_at};
 
-use super::{Destination, Locator, RENEWAL_TIME, queue::Stage};
+use super::{Destination, Locator, RENEWAL_TIME, RequestKind, queue::Stage};
 use crate::{
     node::{Inner, runtimes::before},
     waiting::wait_for,
@@ -92,7 +92,15 @@ impl Search {
         }
         let mut queue = forwarder.queue();
         (queue.actor, queue.is_lost, queue.cause) = (Some(to.actor), false, None);
-        while let Some(entry) = queue.waiting.values().next().filter(|_| !queue.is_lost && now() < end).cloned() {
+        // A call can be repeated if the answer is outdated. Other requests need one that is recent, and that covers them.
+        let may_go = |kind| {
+            kind == RequestKind::Call
+                || (now() < end && (to.actor == forwarder.id || self.locator.known(&self.inner, kind).is_some()))
+        };
+        while !queue.is_lost
+            && queue.is_confirmed_for(to.actor)
+            && let Some(entry) = queue.waiting.values().next().filter(|entry| may_go(entry.request.kind)).cloned()
+        {
             drop(queue);
             entry.change(|state| match state.stage {
                 Stage::Waiting if entry.is_overdue() => entry.expire(forwarder, state),

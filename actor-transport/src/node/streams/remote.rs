@@ -319,11 +319,13 @@ impl Reading {
                 self.is_over = !matches!(item, Some(Ok(_)));
                 return Poll::Ready(item);
             }
-            failed => {
+            Some(Err(error)) => {
                 self.is_over = true;
-                let error = failed.and_then(|from| from.as_ref().err().cloned());
-                let unnamed = || bad_item::<T>("the message does not say which stream it is".into());
-                return Poll::Ready(Some(Err(error.unwrap_or_else(unnamed))));
+                return Poll::Ready(Some(Err(error.clone())));
+            }
+            None => {
+                self.is_over = true;
+                return Poll::Ready(Some(Err(bad_item::<T>("the message does not say which stream it is".into()))));
             }
         };
         if self.items.as_ref().is_none_or(|items| items.count == 0) {
