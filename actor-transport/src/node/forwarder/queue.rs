@@ -34,7 +34,8 @@ pub(crate) struct Queue {
     pub(super) pauses: Option<Pauses>,
     /// The error for a request that waits until its deadline, if the reason is known.
     pub(crate) cause: Option<SystemError>,
-    /// The actor of the latest message, and a number that changes with each one, until its node has [confirmed](Forwarder::confirms_messages) it.
+    /// The actor of the latest message, until its node has [confirmed](Forwarder::confirms_messages) that. The number
+    /// changes with each message.
     pub(crate) unconfirmed: Option<(ActorId, u64)>,
     /// `true` once there was a request that cannot be repeated.
     pub(crate) has_unrepeatable: bool,
