@@ -7,9 +7,9 @@
 
 use std::{error::Error, process::Stdio};
 
-use distributed_actor::{ActorRef, Node, distributed_actor, transport::stream_connection};
+use distributed_actor::{ActorRef, Node, distributed_actor};
 use tokio::{
-    io::{stdin, stdout},
+    io::{join, stdin, stdout},
     process::Command,
 };
 
@@ -53,7 +53,7 @@ async fn host() -> Result<(), Box<dyn Error>> {
     let (child_out, child_in) = child.stdout.take().zip(child.stdin.take()).ok_or("the plugin has no pipes")?;
 
     let host = Node::builder().start().await?;
-    let plugin = host.connect_over(stream_connection(child_out, child_in, "plugin", true)).await?;
+    let plugin = host.connect_over(join(child_out, child_in)).await?;
     let tool: ActorRef<dyn Tool> = host.lookup(&plugin, "tool").await?;
     println!("{}", tool.run("hello".into(), host.spawn(Log)).await?);
 
@@ -66,7 +66,7 @@ async fn host() -> Result<(), Box<dyn Error>> {
 async fn plugin() -> Result<(), Box<dyn Error>> {
     let node = Node::builder().start().await?;
     node.register("tool", &node.spawn(Shout))?;
-    let host = node.accept(stream_connection(stdin(), stdout(), "host", true)).await?;
+    let host = node.accept(join(stdin(), stdout())).await?;
     host.closed().await;
     Ok(())
 }

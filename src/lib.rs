@@ -393,7 +393,9 @@ pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 pub use actor_gateway::{Gateway, GrpcService};
 #[cfg(feature = "entities")]
 pub use actor_transport::Live;
-pub use actor_transport::{Address, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming, TestContext};
+pub use actor_transport::{
+    Address, Dial, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming, TestContext,
+};
 
 /// Clusters, whose nodes find each other and share names.
 ///
@@ -462,8 +464,8 @@ pub mod system;
 /// The built-in transports, and the traits for your own.
 ///
 /// The scheme of an address chooses the transport. Those without certificates need no setup. Pass others to
-/// [`NodeBuilder::transport`]. To use a connection that you have already, wrap it with
-/// [`stream_connection`] for [`Node::connect_over`] or [`Node::accept`].
+/// [`NodeBuilder::transport`]. To use a stream that you have already, pass it to [`Node::connect_over`] or
+/// [`Node::accept`]. With a [`Dial`], a service makes such connections whenever it needs one.
 pub mod transport;
 
 #[doc(hidden)]

@@ -4,11 +4,11 @@ use actor_wire::NodeId;
 use bytes::{Buf, Bytes, BytesMut};
 
 use super::{
+    connection_facts::{ConnectionFacts, SessionToken},
     hello::{
         Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, in_words,
         write_challenge, write_hello, write_proof, write_reject,
     },
-    loopback::LoopbackPorts,
     secret::{PROOF_LENGTH, Role},
     wire::{Malformed, Reader},
 };
@@ -24,7 +24,7 @@ const PREFIX_LENGTH: usize = 10;
 #[derive(Debug)]
 pub struct Handshake {
     own: HelloConfig,
-    loopback: Option<LoopbackPorts>,
+    connection: ConnectionFacts,
     state: HandshakeState,
     transmit: Option<Bytes>,
 }
@@ -74,11 +74,11 @@ pub struct Agreed {
 }
 
 impl Agreed {
-    fn new(own: &HelloConfig, loopback: Option<LoopbackPorts>, peer: PeerHello, version: u16) -> Self {
+    fn new(own: &HelloConfig, connection: &ConnectionFacts, peer: PeerHello, version: u16) -> Self {
         let limits = Announced::of(&own.limits).agree(peer.announced);
         // A handshake with a secret gets this far only if the peer has proved it.
         let shares_secret = own.secret.is_some();
-        let is_loopback = loopback.is_some_and(|ports| peer.loopback == Some(ports.mirrored()));
+        let is_loopback = connection.loopback.is_some_and(|ports| peer.connection.loopback == Some(ports.mirrored()));
         Self { version, features: own.features & peer.features, limits, peer, shares_secret, is_loopback }
     }
 
@@ -190,29 +190,29 @@ impl Handshake {
     /// Creates the handshake of the node that connects. Its hello is ready to be sent.
     #[must_use]
     pub fn dial(own: HelloConfig) -> Self {
-        Self::dial_over(own, None)
+        Self::dial_over(own, ConnectionFacts::default())
     }
 
-    /// Acts like [`dial`](Self::dial). Over a loopback connection, it offers to leave out the checksums of frames.
+    /// Acts like [`dial`](Self::dial), and adds facts about the connection to the hello.
     #[doc(hidden)]
     #[must_use]
-    pub fn dial_over(own: HelloConfig, loopback: Option<LoopbackPorts>) -> Self {
-        let transmit: Bytes = write_hello(&own, loopback).into();
+    pub fn dial_over(own: HelloConfig, connection: ConnectionFacts) -> Self {
+        let transmit: Bytes = write_hello(&own, &connection).into();
         let hello = transmit.slice(PREFIX_LENGTH.min(transmit.len())..);
-        Self { own, loopback, state: HandshakeState::Dialing { hello, proved: false }, transmit: Some(transmit) }
+        Self { own, connection, state: HandshakeState::Dialing { hello, proved: false }, transmit: Some(transmit) }
     }
 
     /// Creates the handshake of the node that accepts a connection.
     #[must_use]
     pub fn listen(own: HelloConfig) -> Self {
-        Self::listen_over(own, None)
+        Self::listen_over(own, ConnectionFacts::default())
     }
 
-    /// Acts like [`listen`](Self::listen). Over a loopback connection, it agrees to leave out the checksums of frames.
+    /// Acts like [`listen`](Self::listen), and adds facts about the connection to the hello.
     #[doc(hidden)]
     #[must_use]
-    pub fn listen_over(own: HelloConfig, loopback: Option<LoopbackPorts>) -> Self {
-        Self { own, loopback, state: HandshakeState::Listening, transmit: None }
+    pub fn listen_over(own: HelloConfig, connection: ConnectionFacts) -> Self {
+        Self { own, connection, state: HandshakeState::Listening, transmit: None }
     }
 
     /// Takes the peer's hello from the front of `input` once it is complete.
@@ -243,9 +243,16 @@ impl Handshake {
         };
         let answer = HelloConfig { expected: None, secret: None, ..self.own.clone() };
         let version = peer.versions.newest_in_common(VERSIONS).ok_or(HandshakeError::OutOfOrder)?;
-        let agreed = Agreed::new(&self.own, self.loopback, *peer, version);
-        self.transmit = Some(write_hello(&answer, self.loopback.filter(|_| agreed.is_loopback)).into());
+        let agreed = Agreed::new(&self.own, &self.connection, *peer, version);
+        self.connection.loopback.take_if(|_| !agreed.is_loopback);
+        self.transmit = Some(write_hello(&answer, &self.connection).into());
         Ok(agreed)
+    }
+
+    /// Adds the tokens of lost sessions to an acceptor's hello, once it knows the dialer.
+    #[doc(hidden)]
+    pub fn show_lost_tokens(&mut self, tokens: Vec<SessionToken>) {
+        self.connection.lost_tokens = tokens;
     }
 
     /// Rejects the connection. An acceptor can do this at any time before it accepts. Send what
@@ -303,7 +310,7 @@ impl Handshake {
                 self.check(true, &hello)?;
                 let peer = hello.versions;
                 let version = peer.newest_in_common(VERSIONS).ok_or(HandshakeError::VersionUnsupported { peer })?;
-                Ok(Some(Progress::Accepted(Agreed::new(&self.own, self.loopback, hello, version))))
+                Ok(Some(Progress::Accepted(Agreed::new(&self.own, &self.connection, hello, version))))
             }
             Greeting::Unknown(peer) => Err(HandshakeError::VersionUnsupported { peer }),
             Greeting::Challenge { .. } | Greeting::Proof(_) => Err(HandshakeError::Malformed { field: "kind" }),

@@ -4,9 +4,9 @@ use actor_wire::NodeId;
 
 use crate::{
     close::clip,
+    connection_facts::ConnectionFacts,
     frame::{clip_addresses, put_addresses, put_node, read_addresses, read_node},
     limits::Limits,
-    loopback::LoopbackPorts,
     secret::{PROOF_LENGTH, Secret},
     wire::{Malformed, Put, Reader},
 };
@@ -26,12 +26,11 @@ const HELLO: u8 = 1;
 const REJECT: u8 = 2;
 const CHALLENGE: u8 = 3;
 const PROOF: u8 = 4;
-/// Tags of extensions. Unknown ones are skipped.
+/// Tags of extensions. `connection_facts.rs` has the others.
 const EXTENSION_CLUSTER: u64 = 1;
 const EXTENSION_EXPECTED: u64 = 2;
 const EXTENSION_SESSIONS: u64 = 3;
 const EXTENSION_NONCE: u64 = 4;
-const EXTENSION_LOOPBACK: u64 = 5;
 const TEXT_LENGTH_MAX: usize = 256;
 /// Longest addresses in total, in bytes. Sixteen addresses of maximum length would not leave room for the other fields.
 const ADDRESSES_LENGTH_MAX: usize = 2048;
@@ -154,7 +153,8 @@ pub struct PeerHello {
     pub nonce: Option<[u8; 32]>,
     /// The limits that the peer announced.
     pub announced: Announced,
-    pub(crate) loopback: Option<LoopbackPorts>,
+    #[doc(hidden)]
+    pub connection: ConnectionFacts,
 }
 
 /// The limits that a node announces to its peer.
@@ -431,7 +431,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         sessions: 0,
         nonce: None,
         announced: Announced::read(reader)?,
-        loopback: None,
+        connection: ConnectionFacts::default(),
     };
     if hello.addresses.iter().map(String::len).sum::<usize>() > ADDRESSES_LENGTH_MAX {
         return Err(Malformed("length of addresses"));
@@ -449,11 +449,10 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
             EXTENSION_EXPECTED if hello.expected.is_none() => hello.expected = Some(read_node(&mut value)?),
             EXTENSION_SESSIONS if sessions.is_none() => sessions = Some(value.u64("sessions")?),
             EXTENSION_NONCE if hello.nonce.is_none() => hello.nonce = Some(value.array("nonce")?),
-            EXTENSION_LOOPBACK if hello.loopback.is_none() => hello.loopback = Some(LoopbackPorts::read(&mut value)?),
-            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE | EXTENSION_LOOPBACK => {
+            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE => {
                 return Err(Malformed("repeated extension"));
             }
-            _ => continue,
+            _ => hello.connection.read(tag, &mut value)?,
         }
         value.end()?;
     }
@@ -462,7 +461,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
 }
 
 /// Encodes the hello of a node, ready to be sent.
-pub(crate) fn write_hello(config: &HelloConfig, loopback: Option<LoopbackPorts>) -> Vec<u8> {
+pub(crate) fn write_hello(config: &HelloConfig, connection: &ConnectionFacts) -> Vec<u8> {
     let mut body = vec![HELLO];
     body.put(&VERSIONS.least.to_le_bytes());
     body.put(&VERSIONS.most.to_le_bytes());
@@ -492,10 +491,7 @@ pub(crate) fn write_hello(config: &HelloConfig, loopback: Option<LoopbackPorts>)
         body.put_varint(EXTENSION_NONCE);
         body.put_bytes(secret.nonce());
     }
-    if let Some(ports) = loopback {
-        body.put_varint(EXTENSION_LOOPBACK);
-        ports.put(&mut body);
-    }
+    connection.put(&mut body);
     enclose(&body)
 }
 

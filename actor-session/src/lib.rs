@@ -20,6 +20,7 @@ mod backlogs;
 mod byte_stream;
 mod close;
 mod congestion;
+mod connection_facts;
 mod counted;
 mod credit;
 mod delivery_rate;
@@ -55,7 +56,11 @@ mod window;
 mod wire;
 
 #[doc(hidden)]
-pub use self::{byte_stream::ByteStreamId, loopback::LoopbackPorts};
+pub use self::{
+    byte_stream::ByteStreamId,
+    connection_facts::{ConnectionFacts, LOST_TOKENS_MAX, SessionToken},
+    loopback::LoopbackPorts,
+};
 pub use self::{
     close::{CloseReason, Fault, Goodbye},
     event::{

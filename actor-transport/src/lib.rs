@@ -48,7 +48,8 @@ pub use self::{
             here::EncodedCall,
         },
         connect::{
-            given::{Accept, PeerConnection},
+            closure::Dial,
+            given::{Accept, ConnectOver, PeerConnection},
             identity::PeerIdentity,
             peers::PeerInfo,
             refused::{RefusedConnection, RefusedReason},

@@ -239,6 +239,19 @@ impl Session {
         Self { agreed: Announced::of(&limits), limits, ..Self::default() }
     }
 
+    /// Returns the limits of this session.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn limits(&self) -> &Limits {
+        &self.limits
+    }
+
+    /// Replaces the limits before the session is attached. Those that are announced must stay the same.
+    #[doc(hidden)]
+    pub fn set_limits(&mut self, limits: Limits) {
+        self.limits = limits;
+    }
+
     /// Attaches a connection. Waiting calls begin, in order.
     ///
     /// `checksum` decides whether frames carry a checksum. Both nodes must choose the same. Transports that protect
@@ -256,7 +269,7 @@ impl Session {
             return;
         }
         let limits = *agreed.limits();
-        let checksum = checksum && !agreed.is_loopback;
+        let checksum = (checksum || agreed.peer().connection.needs_checksum) && !agreed.is_loopback;
         let window = limits.inbound_bytes_max / 2;
         let reserve = if agreed.features() & feature::RESERVE == 0 { 0 } else { RESERVE };
         let largest = limits.message_length_max.saturating_add(CHAIN_LENGTH_MAX as u64);

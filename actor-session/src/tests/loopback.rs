@@ -11,8 +11,9 @@ fn ports(own: &str, peer: &str) -> Option<LoopbackPorts> {
 
 /// Returns for the dialer and for the acceptor whether its frames have a checksum.
 fn checksums(dialer: Option<LoopbackPorts>, acceptor: Option<LoopbackPorts>) -> [bool; 2] {
-    let mut dialer = Handshake::dial_over(config(1), dialer);
-    let mut acceptor = Handshake::listen_over(config(2), acceptor);
+    let facts = |loopback| crate::ConnectionFacts { loopback, ..Default::default() };
+    let mut dialer = Handshake::dial_over(config(1), facts(dialer));
+    let mut acceptor = Handshake::listen_over(config(2), facts(acceptor));
     acceptor.receive(&mut input(&dialer.transmit().unwrap())).unwrap();
     let theirs = acceptor.accept().unwrap();
     let answer = dialer.receive(&mut input(&acceptor.transmit().unwrap()));

@@ -19,6 +19,8 @@ pub(super) struct Scanner {
     pending: Vec<u8>,
     /// Number of bytes before it.
     position: u64,
+    /// The position behind the latest greeting.
+    greetings_end: u64,
     /// Method names, by the indices that the sender has defined.
     methods: BTreeMap<u32, String>,
 }
@@ -49,7 +51,7 @@ impl Scanner {
             let begin = self.position;
             self.position += unit.len() as u64;
             match Frame::parse(unit.get(FRAME_HEADER..).unwrap_or_default()) {
-                _ if unit.starts_with(MAGIC) => {}
+                _ if unit.starts_with(MAGIC) => self.greetings_end = self.position,
                 Ok(Frame::Reply { .. } | Frame::Error { .. }) => seen.push(Seen::Answer { begin }),
                 Ok(Frame::DefineMethod { index, name, .. }) => drop(self.methods.insert(index, name.to_owned())),
                 Ok(Frame::Call { request, .. }) => seen.push(self.call(begin, &request, false)),
@@ -60,6 +62,10 @@ impl Scanner {
         }
         input.drain(..input.len() - rest.len());
         self.pending = input;
+    }
+
+    pub(super) fn greetings_end(&self) -> u64 {
+        self.greetings_end
     }
 
     fn call(&self, begin: u64, request: &actor_transport::protocol::Request<'_>, is_cast: bool) -> Seen {

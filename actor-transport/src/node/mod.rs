@@ -40,6 +40,7 @@ use self::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
         peers::Peers,
+        tokens::{MadeBy, SessionTokens},
     },
     extension::Extensions,
     link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
@@ -135,6 +136,8 @@ pub(crate) struct Link {
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
     pub(crate) identity: OnceLock<PeerIdentity>,
+    /// Who has made the connection, and the tokens of its session.
+    origin: OnceLock<(MadeBy, SessionTokens)>,
     /// The caller scope of calls that come from outside any actor of the peer.
     caller: OnceLock<CallScope>,
     /// The context for references in the peer's replies.

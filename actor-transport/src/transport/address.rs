@@ -19,6 +19,7 @@ pub struct Address {
 
 /// Maximum length of an address in bytes. Peers send addresses to each other.
 const LENGTH_MAX: usize = 256;
+const CLOSURE_SCHEME: &str = "closure";
 
 impl Address {
     /// Returns the part before `://`.
@@ -132,6 +133,16 @@ impl Address {
         format!("relay://{relay}").parse().ok()
     }
 
+    /// Returns the address that stands for a closure which makes connections.
+    pub(crate) fn of_closure(key: u64) -> Self {
+        Self { text: format!("{CLOSURE_SCHEME}://{key:016x}").into(), scheme_length: CLOSURE_SCHEME.len() }
+    }
+
+    /// Returns `true` if the address has the form of one that stands for a closure.
+    pub(crate) fn is_of_closure(&self) -> bool {
+        self.scheme() == CLOSURE_SCHEME && self.rest().len() == 16 && u64::from_str_radix(self.rest(), 16).is_ok()
+    }
+
     /// Returns the node through which this address leads, if it names one.
     pub(crate) fn through(&self) -> Option<actor_core::NodeId> {
         if self.scheme() == "relay" { self.rest().parse().ok() } else { None }
@@ -222,13 +233,19 @@ impl IntoAddress for String {
     }
 }
 
-/// Converts one address, or an array, slice or `Vec` of them, into a list.
+/// Converts one address, or an array, slice or `Vec` of them, into a list. A [`Dial`](crate::Dial) counts as one address.
 pub trait IntoAddresses {
     /// Converts `self` into addresses.
     ///
     /// # Errors
     /// [`SystemError::BadAddress`] if a text is not a valid address.
     fn into_addresses(self) -> Result<Vec<Address>, SystemError>;
+
+    /// Returns the closure for which the address stands.
+    #[doc(hidden)]
+    fn to_dial(&self) -> Option<crate::Dial> {
+        None
+    }
 }
 
 impl<T: IntoAddress> IntoAddresses for T {

@@ -1,7 +1,7 @@
 //! The connection of all built-in transports: two halves, which a handshake may have to produce first.
 
 use actor_core::{BoxFuture, PeerProcess};
-use actor_session::LoopbackPorts;
+use actor_session::{ConnectionFacts, LoopbackPorts, SessionToken};
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -25,6 +25,14 @@ pub fn stream_connection(
 ) -> Box<dyn Connection> {
     let carries = Carries { checksum: !keeps_integrity, ..Carries::INTACT };
     carries.established(remote.into(), stream_halves(reader, writer, TransportError::Io), Proven::default())
+}
+
+/// Lets a node take any stream as a connection. Its frames have checksums.
+impl<S: AsyncRead + AsyncWrite + Send + 'static> From<S> for Box<dyn Connection> {
+    fn from(stream: S) -> Self {
+        let (reader, writer) = tokio::io::split(stream);
+        stream_connection(reader, writer, "the given stream", false)
+    }
 }
 
 /// What the handshake of a transport has proved.
@@ -64,6 +72,11 @@ impl Carries {
             process: connection.process(),
             loopback: connection.loopback(),
         }
+    }
+
+    /// Returns what a hello says about such a connection.
+    pub(crate) fn facts(self, token: Option<SessionToken>) -> ConnectionFacts {
+        ConnectionFacts { loopback: self.loopback, needs_checksum: self.checksum, token, lost_tokens: Vec::new() }
     }
 
     /// Returns a connection that needs no further setup.

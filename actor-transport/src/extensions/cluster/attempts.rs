@@ -9,7 +9,7 @@ use super::view::ClusterView;
 use crate::{
     Address,
     health::{Problem, ProblemKind},
-    node::Inner,
+    node::{Inner, connect::known_addresses::Endpoint},
     sort::sort_by_key,
 };
 
@@ -77,7 +77,7 @@ impl Attempts {
         let results = lock(&self.0);
         let discovered = results.discoveries.values().flatten().flatten().flatten();
         let (own, mut others): (Vec<_>, Vec<_>) =
-            contacts.iter().chain(discovered).partition(|address| inner.is_at(address));
+            contacts.iter().chain(discovered).partition(|address| inner.is_at(&Endpoint::any(address)));
         sort_by_key(&mut others, |address| address.as_str());
         others.dedup();
 

@@ -106,8 +106,7 @@ impl Host {
     /// # Errors
     /// See [`Node::connect`](crate::Node::connect).
     pub async fn connect(&self, address: &Address) -> Result<NodeId, SystemError> {
-        let linked = self.inner.link_at(address).await;
-        let connected = linked.and_then(|link| link.failure().map_or(Ok(link.peer()), Err));
+        let connected = self.inner.link_at(address).await.map(|link| link.peer());
         board(&self.inner).attempts.connected(address, connected.clone().map(drop));
         connected
     }

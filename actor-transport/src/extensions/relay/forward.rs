@@ -16,7 +16,12 @@ use super::{
 };
 use crate::{
     Address,
-    node::{Inner, Link, calls::operation::Responder, connect::accept::welcome_unlisted, extension::Extension},
+    node::{
+        Inner, Link,
+        calls::operation::Responder,
+        connect::{accept::welcome_unlisted, terms::Terms},
+        extension::Extension,
+    },
     transport::Connection,
 };
 
@@ -119,7 +124,7 @@ fn accept_tunnel(link: &Arc<Link>, route: Vec<NodeId>, number: u64, reply: Respo
     match tunnel::open(link.clone(), back, TunnelNumber { is_openers: false, number }) {
         Ok(tunnel) => {
             reply.send(Ok(Hops(Some(route))));
-            let welcome = welcome_unlisted(link.inner.clone(), tunnel, Vec::new());
+            let welcome = welcome_unlisted(link.inner.clone(), tunnel, Terms::default());
             link.inner.runtimes.serve(Box::pin(async { drop(welcome.await) }));
         }
         Err(error) => reply.send(Err(error)),

@@ -42,6 +42,7 @@ impl Node {
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
         let expected = ExpectedType { name: type_name::<A>(), methods: methods_of::<A>() };
+        let _closure = addresses.to_dial().map(|dial| dial.lend_to(&self.inner)).transpose()?;
         let role = Role::checked(&self.inner, addresses.into_addresses()?, name, expected)?;
         // The reference holds the role from now on.
         Ok(ActorRef::remote(self, role.id))

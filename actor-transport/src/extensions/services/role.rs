@@ -11,7 +11,7 @@ use actor_wire::lock;
 use super::{Services, search::Holder};
 use crate::{
     Address,
-    node::{Inner, extension::Extension, forwarder::Forwarder},
+    node::{Inner, connect::closure::Closure, extension::Extension, forwarder::Forwarder},
 };
 
 /// The instance number in the ids of services. Actors are counted from one, and do not get that far.
@@ -24,6 +24,8 @@ pub(super) struct Role {
     pub(super) id: ActorId,
     pub(super) inner: Arc<Inner>,
     pub(super) addresses: Vec<Address>,
+    /// Keeps the closure for which an address stands.
+    _closure: Option<Arc<Closure>>,
     pub(super) name: String,
     /// `None` if the references have several types, or have come in messages.
     expected: Mutex<Option<ExpectedType>>,
@@ -51,9 +53,7 @@ impl Role {
             let why = format!("service `{name}` has {} addresses, but needs 1 to {ADDRESSES_MAX}", addresses.len());
             return Err(SystemError::BadAddress { address: "".into(), why: why.into() });
         }
-        for address in addresses.iter().filter(|address| inner.peer_at(address).is_none()) {
-            inner.connector.transports.serving(address)?;
-        }
+        addresses.iter().try_for_each(|address| inner.can_dial(address))?;
         let role = Self::shared(inner, addresses, name, Some(expected));
         lock(&role.expected).take_if(|known| known.name != expected.name);
         Ok(role)
@@ -72,6 +72,7 @@ impl Role {
         Services::of(inner).roles.get_or_add(id, || Self {
             id,
             inner: inner.clone(),
+            _closure: addresses.first().and_then(|address| inner.connector.closures.get(address)),
             addresses,
             name: name.into(),
             expected: Mutex::new(expected),

@@ -19,6 +19,7 @@ use crate::{
     node::{
         Inner, Link, Node,
         actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type, registered},
+        connect::known_addresses::Endpoint,
         forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
         runtimes::before,
     },
@@ -111,7 +112,9 @@ impl Role {
         }
         self.forwarder.queue().is_lost = true;
         // A load balancer or a host name may lead to another server by now.
-        self.addresses.get(former.address).inspect(|address| self.inner.connector.known_at.forget(address));
+        self.addresses
+            .get(former.address)
+            .inspect(|address| self.inner.connector.known_at.forget(&Endpoint::any(address), former.to.actor.node()));
         self.try_addresses(former.address + 1).await
     }
 
@@ -144,10 +147,11 @@ impl Role {
         let (inner, mut pauses) = (&self.inner, Pauses::OF_CALLS);
         let Some(address) = self.addresses.get(position) else { return Ok(None) };
         while self.forwarder.queue().has_waiting() {
-            let link = if inner.is_at(address) { Ok(None) } else { inner.link_at(address).await.map(Some) };
+            let link =
+                if inner.is_at(&Endpoint::any(address)) { Ok(None) } else { inner.link_at(address).await.map(Some) };
             let found = match link {
                 Ok(link) => self.ask(link.as_ref(), position).await,
-                Err(_) if inner.is_at(address) => self.ask(None, position).await,
+                Err(_) if inner.is_at(&Endpoint::any(address)) => self.ask(None, position).await,
                 Err(error) => Err(error),
             };
             let error = match found {
@@ -159,7 +163,8 @@ impl Role {
                 Err(error) => error,
             };
             missed(error.clone());
-            inner.connector.known_at.forget(address);
+            let (known, endpoint) = (&inner.connector.known_at, Endpoint::any(address));
+            known.get(&endpoint).inspect(|node| known.forget(&endpoint, *node));
             if !may_pass(&error) {
                 return Err(error);
             }

@@ -11,6 +11,7 @@ use crate::{
     node::{
         Inner, Link,
         calls::operation::{Needs, Operation, Payload, Permission, Responder},
+        connect::known_addresses::Endpoint,
     },
 };
 
@@ -60,13 +61,14 @@ async fn named_at(
 ) -> Result<LookedUp, SystemError> {
     let unknown = || SystemError::UnknownName { name: name.into() };
     let here = || inner.kept.actor(name).map(|(id, _)| (id, None)).ok_or_else(unknown);
-    if inner.is_at(address) {
+    let is_here = || inner.is_at(&Endpoint::any(address));
+    if is_here() {
         return here();
     }
     let call = Header::new(inner.settings.call_timeout);
     let link = match tokio::time::timeout(call.timeout, inner.link_at(address)).await {
         Ok(Ok(link)) => link,
-        Ok(Err(_)) if inner.is_at(address) => return here(),
+        Ok(Err(_)) if is_here() => return here(),
         Ok(Err(error)) => return Err(error),
         Err(_) => return Err(call.deadline_passed(actor_core::Outcome::NotExecuted)),
     };

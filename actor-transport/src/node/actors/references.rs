@@ -271,7 +271,8 @@ impl Link {
     pub(crate) fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
         let introduce = |node: NodeId, addresses: &[Address]| {
             if node != self.peer && node != self.inner.id {
-                let addresses: Vec<_> = addresses.iter().map(Address::to_string).collect();
+                let usable = addresses.iter().filter(|address| !address.is_of_closure());
+                let addresses: Vec<_> = usable.map(Address::to_string).collect();
                 self.with(|session| session.introduce(node, &addresses));
             }
         };

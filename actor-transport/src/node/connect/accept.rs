@@ -20,9 +20,11 @@ use tokio::{
 use super::{
     announced::retain_meaningful,
     dial::{not_connected, receive, send},
-    identity::{PeerValues, check},
+    identity::check,
     network::{network_of, site_of},
     refused::RefusedReason,
+    terms::Terms,
+    tokens::mint_token,
     turns::{Turn, Turns},
 };
 use crate::{
@@ -117,9 +119,9 @@ async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: T
 pub(crate) async fn welcome_unlisted(
     inner: Arc<Inner>,
     connection: Box<dyn Connection>,
-    values: PeerValues,
+    terms: Terms,
 ) -> Result<Arc<Link>, SystemError> {
-    let inbound = InboundConnection { values: Mutex::new(values), ..InboundConnection::new(&inner, &*connection) };
+    let inbound = InboundConnection { terms: Mutex::new(terms), ..InboundConnection::new(&inner, &*connection) };
     let link = greet(&inbound, connection, true).await;
     link.ok_or_else(|| match inbound.refusal.get() {
         Some(reason) => not_connected(&inbound.remote, reason.is_about_identity(), reason.to_string()),
@@ -149,8 +151,9 @@ async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, _permit: 
 /// Performs the handshake within its time limit.
 async fn greet(inbound: &InboundConnection<'_>, connection: Box<dyn Connection>, admitted: bool) -> Option<Arc<Link>> {
     let inner = inbound.inner;
+    let time = lock(&inbound.terms).handshake_time(&inner.limits);
     let shake_hands: BoxFuture<'_, _> = Box::pin(shake_hands(inbound, connection, admitted));
-    let greeted = inner.unless_closed(timeout(inner.limits.handshake_time_max, shake_hands)).await?;
+    let greeted = inner.unless_closed(timeout(time, shake_hands)).await?;
     greeted.map_err(|_| inbound.refused(RefusedReason::TimedOut)).ok()?
 }
 
@@ -160,12 +163,12 @@ struct InboundConnection<'a> {
     remote: String,
     /// Set once the refusal was reported. The handshake may go on for a while, so that the peer can read the reason.
     refusal: OnceLock<RefusedReason>,
-    values: Mutex<PeerValues>,
+    terms: Mutex<Terms>,
 }
 
 impl<'a> InboundConnection<'a> {
     fn new(inner: &'a Arc<Inner>, connection: &dyn Connection) -> Self {
-        Self { inner, remote: connection.remote(), refusal: OnceLock::new(), values: Mutex::default() }
+        Self { inner, remote: connection.remote(), refusal: OnceLock::new(), terms: Mutex::default() }
     }
 
     fn refused(&self, reason: RefusedReason) {
@@ -187,7 +190,8 @@ async fn shake_hands(
     let (mut receiver, mut sender) = connection.split();
     let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
     retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
-    let mut handshake = Handshake::listen_over(own, carries.loopback);
+    let token = mint_token();
+    let mut handshake = Handshake::listen_over(own, carries.facts(token));
     let mut input = BytesMut::new();
     let mut hello = loop {
         match handshake.receive(&mut input) {
@@ -225,9 +229,10 @@ async fn shake_hands(
         }
     };
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
+    let terms = std::mem::take(&mut *lock(&inbound.terms));
+    handshake.show_lost_tokens(inner.peers.lost_tokens(Some(hello.node), &terms.made_by));
     let agreed = handshake.accept().ok()?;
-    let values = std::mem::take(&mut *lock(&inbound.values));
-    if !link.attach(agreed, proof, inbound.remote.clone(), carries, values) {
+    if !link.attach(agreed, proof, inbound.remote.clone(), carries, terms, token) {
         return None;
     }
     let guard = LinkGuard::new(&link, LinkTask::Acceptor);

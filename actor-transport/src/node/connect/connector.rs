@@ -6,20 +6,23 @@ use actor_core::{LogLimit, OneLine, catch_panic};
 
 use super::{
     catching_up::CatchingUp,
+    closure::Closure,
     crossing::Crossings,
+    known_addresses::KnownAddresses,
     listening::Listening,
-    peers::KnownAddresses,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
     transports::Transports,
 };
-use crate::{TransportError, protocol::Secret, transport::Connection};
+use crate::{Address, TransportError, protocol::Secret, transport::Connection, weak_table::WeakTable};
 
 /// The builder sets the fields that are options.
 #[derive(Default)]
 pub(crate) struct Connector {
     pub(crate) transports: Transports,
     pub(crate) known_at: KnownAddresses,
+    /// The closures that services dial with, by the addresses that stand for them.
+    pub(crate) closures: WeakTable<Address, Closure>,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,
     pub(super) catching_up: CatchingUp,

@@ -1,4 +1,4 @@
-//! Connects to other nodes.
+//! Connects to a known node, and performs the handshake of each connection that this node makes.
 
 use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, time::Duration};
 
@@ -11,8 +11,11 @@ use super::{
     announced::retain_meaningful,
     crossing::OpenHello,
     identity::{check, is_id_for},
-    peers::{Dial, Ownership},
+    known_addresses::Endpoint,
+    peers::{DialStage, Ownership},
     refused::RefusedReason,
+    terms::Terms,
+    tokens::{MadeBy, mint_token},
 };
 use crate::{
     Address, Proof,
@@ -25,7 +28,8 @@ use crate::{
         runtimes::before,
     },
     protocol::{
-        Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
+        Agreed, CloseReason, ConnectionFacts, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress,
+        Reject, Session, SessionToken,
     },
     sort::sort_by_key,
     transport::{
@@ -41,7 +45,7 @@ const DUPLICATE_WAIT: Duration = Duration::from_secs(1);
 /// How long calls wait for a peer that was gone at the last attempt, if refusals are slow.
 const RETURN_WAIT: Duration = Duration::from_millis(100);
 /// The id that a dialer expects in order to learn which node is at an address. No node has it.
-const NO_NODE: NodeId = NodeId::from_bits(0);
+pub(super) const NO_NODE: NodeId = NodeId::from_bits(0);
 /// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
 /// expected node has announced, and at any other. A load balancer would have chosen differently by then.
 const ANSWERS_AT_OWN_ADDRESS: usize = 2;
@@ -85,7 +89,7 @@ async fn try_addresses(link: &Arc<Link>) {
     for address in addresses {
         let until = later(now(), inner.limits.handshake_time_max);
         let attempt = loop {
-            let attempt = match inner.peers.set_dial(link, Dial::UnderWay) {
+            let attempt = match inner.peers.set_dial(link, DialStage::UnderWay) {
                 Some(sessions) => before(pin!(link.settled()), reach(inner, &address, node, sessions)).await,
                 // This node has accepted the peer's connection.
                 None => Some(Err(Failure::Duplicate)),
@@ -95,7 +99,7 @@ async fn try_addresses(link: &Arc<Link>) {
                 break attempt;
             }
             // The peer prefers its own dial. That connection arrives soon, unless it fails.
-            inner.peers.set_dial(link, Dial::Waiting);
+            inner.peers.set_dial(link, DialStage::Waiting);
             if timeout(DUPLICATE_WAIT.min(inner.limits.handshake_time_max), link.settled()).await.is_ok() {
                 return;
             }
@@ -139,16 +143,21 @@ async fn try_addresses(link: &Arc<Link>) {
 
 /// Connects to a node. If another one answers, tries again: the address may be that of a load balancer.
 async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u64) -> Result<Connected, Failure> {
-    let until = later(now(), inner.limits.dial_time_max);
+    // A closure has one connection at a time, to whichever node answers.
+    if inner.connector.closures.get(address).is_some() {
+        let answered = inner.link_at(address).await?.peer();
+        return Err(if answered == node { Failure::Duplicate } else { Failure::Replaced(answered) });
+    }
+    let (until, endpoint) = (later(now(), inner.limits.dial_time_max), &Endpoint::any(address));
     let answers_max = match inner.peers.ownership(node, address) {
         // The member's own addresses are tried next.
-        Ownership::NotOfMember => return connect(inner, address, Some(node), sessions).await,
+        Ownership::NotOfMember => return connect(inner, endpoint, Some(node), sessions).await,
         Ownership::OfMember | Ownership::Announced => ANSWERS_AT_OWN_ADDRESS,
         Ownership::Unknown => ANSWERS_AT_ANY_ADDRESS,
     };
     let (mut other, mut attempts) = (None, 0);
     loop {
-        let attempt = connect(inner, address, Some(node), sessions).await;
+        let attempt = connect(inner, endpoint, Some(node), sessions).await;
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
@@ -195,6 +204,8 @@ pub(crate) struct Connected {
     receiver: Box<dyn Receiver>,
     sender: Box<dyn Sender>,
     rest: BytesMut,
+    terms: Terms,
+    token: Option<SessionToken>,
     /// Kept until the link has the connection.
     open_hello: Option<OpenHello>,
 }
@@ -209,7 +220,7 @@ impl Connected {
 
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<Link>) {
-        if link.attach(self.agreed, self.proof, self.remote, self.carries, Vec::new()) {
+        if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
         }
@@ -233,7 +244,7 @@ pub(crate) enum Failure {
 
 impl Failure {
     /// Returns the error for a node that could not be reached at this address.
-    fn at(self, address: &str) -> SystemError {
+    pub(super) fn at(self, address: &str) -> SystemError {
         match self {
             Self::Replaced(node) => not_connected(address, false, format!("node {node} answers there")),
             Self::Duplicate => not_connected(address, false, Reject::Duplicate.to_string()),
@@ -264,6 +275,9 @@ impl From<SystemError> for Failure {
     fn from(error: SystemError) -> Self {
         match error {
             SystemError::Unauthorized { why } => Self::Refused(why.into()),
+            SystemError::Connect { address, why } if address.parse().is_ok_and(|at: Address| at.is_of_closure()) => {
+                Self::Other(why.into())
+            }
             error => Self::Other(error.to_string()),
         }
     }
@@ -300,86 +314,12 @@ impl Inner {
         Ok(link)
     }
 
-    /// Returns the link to the node that answers at `address`. By then the link is attached, or has failed.
-    ///
-    /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
-    /// dialed like any other, so that both nodes have a common rule to choose one connection.
-    pub(crate) fn link_at<'a>(
-        self: &'a Arc<Self>,
-        address: &'a Address,
-    ) -> BoxFuture<'a, Result<Arc<Link>, SystemError>> {
-        Box::pin(self.find_at(address))
-    }
-
-    async fn find_at(self: &Arc<Self>, address: &Address) -> Result<Arc<Link>, SystemError> {
-        self.caught_up().await;
-        if let Some(node) = self.peer_at(address) {
-            let ended =
-                || not_connected(address.as_str(), false, "the connection that the node was given has ended".into());
-            return self.peers.attached(node).ok_or_else(ended);
-        }
-        self.connector.transports.serving(address)?;
-        let attached = || self.connector.known_at.get(address).and_then(|node| self.peers.attached(node));
-        if let Some(link) = attached() {
-            return Ok(link);
-        }
-        let turn = self.connector.known_at.asking(address);
-        let _turn = turn.lock().await;
-        if let Some(link) = attached() {
-            return Ok(link);
-        }
-        let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
-        let mut answer = connect(self, address, expected, 0).await;
-        if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
-            answer = connect(self, address, Some(NO_NODE), 0).await;
-        }
-        let node = match answer {
-            Ok(connection) => {
-                let node = connection.agreed.peer().node;
-                match self.adopt_at(address, connection) {
-                    Some(link) => return Ok(link),
-                    None => node,
-                }
-            }
-            Err(Failure::Replaced(node)) => node,
-            Err(failure) => return Err(failure.at(address.as_str())),
-        };
-        self.connector.known_at.set(address, node);
-        if node == self.id {
-            let why = "it is this node itself".into();
-            return Err(SystemError::Connect { address: address.to_string().into(), why });
-        }
-        self.peers.answered(node, address);
-        let link = self.link_by_id(node)?;
-        link.settled().await;
-        let found_others = match link.failure() {
-            Some(SystemError::NodeReplaced { .. }) => true,
-            Some(_) => self.connector.known_at.is_shared(address),
-            None => false,
-        };
-        // A load balancer may not lead to the same node again.
-        if found_others
-            && let Ok(connection) = connect(self, address, None, 0).await
-            && let Some(link) = self.adopt_at(address, connection)
-        {
-            return Ok(link);
-        }
-        Ok(link)
-    }
-
-    /// Begins a session with whichever node has answered at `address`.
-    fn adopt_at(self: &Arc<Self>, address: &Address, connection: Connected) -> Option<Arc<Link>> {
-        let node = connection.agreed.peer().node;
-        self.connector.known_at.set(address, node);
-        self.peers.answered(node, address);
-        self.adopt(connection).ok()
-    }
-
     /// Begins a session on a connection that was not dialed for a link.
-    fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<Link>, Reject> {
+    pub(super) fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<Link>, Reject> {
         let (hello, _open) = (connection.hello(), connection.open_hello.take());
         // The peer has accepted this connection, and so rejects any other dial of this node.
         let accepted = self.peers.take_connection(self, &hello, true)?;
+        accepted.superseded.inspect(|link| link.say_goodbye(Goodbye::Duplicate));
         connection.begin(&accepted.link);
         Ok(accepted.link)
     }
@@ -415,36 +355,34 @@ impl Inner {
             expected.is_some_and(|node| is_id_for(node, name)) || services.iter().any(|host| covers_host(name, host))
         }))
     }
-
-    /// Returns `true` if this node itself answers at `address`.
-    pub(crate) fn is_at(&self, address: &Address) -> bool {
-        self.addresses.contains(address) || self.connector.known_at.get(address) == Some(self.id)
-    }
-
-    /// Connects to the node at `address`, and returns its id.
-    pub(crate) fn connect(self: &Arc<Self>, address: Address) -> BoxFuture<'_, Result<NodeId, SystemError>> {
-        let inner = self.clone();
-        let connecting = Box::pin(async move {
-            let link = inner.link_at(&address).await?;
-            link.failure().map_or(Ok(link.peer()), Err)
-        });
-        Box::pin(self.runtimes.on_runtime(self.settings.call_timeout, connecting))
-    }
 }
 
 /// Begins a session with the node at the other end of a connection that the program has made.
-pub(super) async fn greet_over(inner: Arc<Inner>, connection: Box<dyn Connection>) -> Result<Arc<Link>, SystemError> {
-    let (remote, time) = (connection.remote(), inner.limits.handshake_time_max);
-    let connected = timeout(time, shake_hands(&inner, connection, None, 0, false)).await;
-    let silent = || Failure::Other(format!("no reply within {} ms", time.as_millis()));
-    let connected = connected.unwrap_or_else(|_| Err(silent())).map_err(|failure| failure.at(&remote))?;
+pub(super) async fn greet_over(
+    inner: Arc<Inner>,
+    connection: Box<dyn Connection>,
+    terms: Terms,
+) -> Result<Arc<Link>, SystemError> {
+    let (remote, time) = (connection.remote(), terms.handshake_time(&inner.limits));
+    let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
+    let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
+    let connected = connected.unwrap_or_else(|_| Err(silent_for(time))).map_err(|failure| failure.at(&remote))?;
     inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
+}
+
+fn silent_for(time: Duration) -> Failure {
+    Failure::Other(format!("no reply within {} ms", time.as_millis()))
 }
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
 /// at the time of the decision to dial.
-fn connect<'a>(inner: &'a Arc<Inner>, address: &'a Address, expected: Option<NodeId>, sessions: u64) -> Connecting<'a> {
-    Box::pin(try_sockets(inner, address, expected, sessions))
+pub(super) fn connect<'a>(
+    inner: &'a Arc<Inner>,
+    endpoint: &'a Endpoint,
+    expected: Option<NodeId>,
+    sessions: u64,
+) -> Connecting<'a> {
+    Box::pin(try_sockets(inner, endpoint, expected, sessions))
 }
 
 /// Boxed, so that the code that drops a handshake is not compiled into each future that waits for one.
@@ -452,34 +390,49 @@ type Connecting<'a> = BoxFuture<'a, Result<Connected, Failure>>;
 
 async fn try_sockets(
     inner: &Arc<Inner>,
-    address: &Address,
+    Endpoint { address, socket }: &Endpoint,
     expected: Option<NodeId>,
     sessions: u64,
 ) -> Result<Connected, Failure> {
     let time = inner.limits.dial_time_max;
     let until = later(now(), time).into();
-    let silent = |_| Failure::Other(format!("no reply within {} ms", time.as_millis()));
+    let silent = |_| silent_for(time);
     let node = expected.unwrap_or(NO_NODE);
+    if let Some(closure) = inner.connector.closures.get(address) {
+        let attempt: Connecting<'_> = Box::pin(async move {
+            let connection = closure.call(inner).await.map_err(Failure::Other)?;
+            shake_hands(inner, connection, expected, sessions, closure.terms()).await
+        });
+        return timeout_at(until, attempt).await.map_err(silent)?;
+    }
     if let Some(dialing) = inner.extensions.iter().find_map(|extension| extension.dial(inner, address, node)) {
         let attempt: Connecting<'_> =
-            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions, true).await });
+            Box::pin(async move { shake_hands(inner, dialing.await?, expected, sessions, Terms::default()).await });
         return timeout_at(until, attempt).await.map_err(silent)?;
     }
     let transports = &inner.connector.transports;
-    let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits()))?;
-    let sockets =
-        timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??;
+    let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits(address)))?;
+    let sockets = match socket {
+        Some(socket) => vec![*socket],
+        None => timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??,
+    };
     let is_asking = node == NO_NODE;
     // The outer error lets the next IP address be tried.
     let attempt = |target: Option<DialTarget>| async move {
+        let socket = target.as_ref().map(DialTarget::socket).filter(|_| !address.is_numeric());
         let attempt: Connecting<'_> = Box::pin(async move {
             let connection = match &target {
                 Some(target) => transport.connect_to(address, target).await?,
                 None => transport.connect(address).await?,
             };
-            shake_hands(inner, connection, expected, sessions, true).await
+            shake_hands(inner, connection, expected, sessions, Terms::default()).await
         });
-        match timeout_at(until, attempt).await.map_err(silent)? {
+        let result = timeout_at(until, attempt).await.map_err(silent)?;
+        // A search that tries each server of a host need not dial this one again.
+        if let (Some(_), Ok(connected)) = (socket, &result) {
+            inner.connector.known_at.set(&Endpoint { address: address.clone(), socket }, connected.agreed.peer().node);
+        }
+        match result {
             Err(Failure::Replaced(node)) if is_asking && node != inner.id => Ok(Err(Failure::Replaced(node))),
             result => result.map(Ok),
         }
@@ -510,7 +463,7 @@ async fn shake_hands(
     mut connection: Box<dyn Connection>,
     expected: Option<NodeId>,
     sessions: u64,
-    can_dial_again: bool,
+    terms: Terms,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
@@ -518,10 +471,11 @@ async fn shake_hands(
     let (mut receiver, mut sender) = connection.split();
     let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
     // If that is not safe, the node only asks for the id.
-    let expected = expected.or((open_hello.is_none() && can_dial_again).then_some(NO_NODE));
+    let expected = expected.or((open_hello.is_none() && terms.made_by == MadeBy::Node).then_some(NO_NODE));
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
-    let mut handshake = Handshake::dial_over(own, carries.loopback);
+    let (token, lost_tokens) = (mint_token(), inner.peers.lost_tokens(expected, &terms.made_by));
+    let mut handshake = Handshake::dial_over(own, ConnectionFacts { lost_tokens, ..carries.facts(token) });
     let mut rest = BytesMut::new();
     loop {
         // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
@@ -536,7 +490,18 @@ async fn shake_hands(
                     part(inner, agreed, carries, &mut *sender, &reject).await;
                     return Err(RefusedReason::Rejected(reject).into());
                 }
-                return Ok(Connected { agreed, proof, remote, carries, receiver, sender, rest, open_hello });
+                return Ok(Connected {
+                    agreed,
+                    proof,
+                    remote,
+                    carries,
+                    receiver,
+                    sender,
+                    rest,
+                    terms,
+                    token,
+                    open_hello,
+                });
             }
             Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),
             Ok(Some(Progress::Offered(_)) | None) => {}

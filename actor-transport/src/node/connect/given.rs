@@ -5,11 +5,12 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
+    time::Duration,
 };
 
 use actor_core::{BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
 
-use super::{accept::welcome_unlisted, dial::greet_over, identity::PeerValues};
+use super::{accept::welcome_unlisted, dial::greet_over, terms::Terms};
 use crate::{
     Address, Connection, IntoAddress,
     node::{Inner, Link, Node, calls::operation::NODE_INSTANCE},
@@ -29,40 +30,53 @@ const SCHEME: &str = "peer";
 #[derive(Clone)]
 pub struct PeerConnection(Arc<Link>);
 
+/// The future of [`Node::connect_over`].
+#[must_use = "the connection is not used unless this is awaited"]
+pub struct ConnectOver(Greeting);
+
 /// The future of [`Node::accept`].
 #[must_use = "the connection is not served unless this is awaited"]
-pub struct Accept {
+pub struct Accept(Greeting);
+
+/// A handshake that begins at its first poll.
+struct Greeting {
     inner: Arc<Inner>,
-    /// Taken by the first poll, as are the values.
+    /// Taken by the first poll, as are the terms.
     connection: Option<Box<dyn Connection>>,
-    values: PeerValues,
-    greeting: Option<BoxFuture<'static, Result<PeerConnection, SystemError>>>,
+    terms: Terms,
+    begun: Option<BoxFuture<'static, Result<Arc<Link>, SystemError>>>,
 }
 
+/// Performs one side of a handshake.
+type Greet = fn(Arc<Inner>, Box<dyn Connection>, Terms) -> BoxFuture<'static, Result<Arc<Link>, SystemError>>;
+
 impl Node {
-    /// Begins a session over a connection that exists already, such as the pipes of a child process.
+    /// Begins a session over a connection that exists already, such as a serial line or the pipes of a child process.
     ///
-    /// The node at the other end calls [`accept`](Self::accept), or listens there. Calls then go in both directions. Make
-    /// the connection with [`stream_connection`](crate::stream_connection) or
-    /// [`message_connection`](crate::message_connection).
+    /// The connection is any `AsyncRead + AsyncWrite`, or a [`message_connection`](crate::message_connection). Two pipes
+    /// become one stream with [`tokio::io::join`]. The node at the other end calls [`accept`](Self::accept), or listens
+    /// there. Calls then go in both directions.
+    ///
+    /// The node cannot make this connection again. To have it reconnect, give [`service`](Self::service) a
+    /// [`Dial`](crate::Dial) instead.
+    ///
+    /// Once this node has closed or lost a connection, a new one replaces it, even if the peer has not noticed the loss.
+    /// A peer of version 0.1.3 refuses the new one until it has.
     ///
     /// # Errors
     /// - [`SystemError::Connect`] if the handshake fails or takes longer than 5 s, or if the nodes are connected already.
     /// - [`SystemError::Unauthorized`] if they differ in their shared secrets or the names of their clusters.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
-    pub async fn connect_over(
-        &self,
-        connection: impl Into<Box<dyn Connection>>,
-    ) -> Result<PeerConnection, SystemError> {
-        let greeting = Box::pin(greet_over(self.inner.clone(), connection.into()));
-        begin(self.inner.clone(), greeting).await
+    pub fn connect_over(&self, connection: impl Into<Box<dyn Connection>>) -> ConnectOver {
+        ConnectOver(Greeting::new(self, connection.into()))
     }
 
     /// Serves a connection that the program has accepted itself, such as a WebSocket whose user it has checked.
     ///
-    /// The node at the other end calls [`connect_over`](Self::connect_over), or dials with a transport. The future completes
-    /// with the handshake, and the session goes on by itself. The limits on the connections of a listener do not apply.
+    /// It takes what [`connect_over`](Self::connect_over) takes. The node at the other end calls that, or dials with a
+    /// transport or a [`Dial`](crate::Dial). The future completes with the handshake, and the session goes on by itself.
+    /// The limits on the connections of a listener do not apply.
     ///
     /// # Errors
     /// As for [`connect_over`](Self::connect_over). A peer that dials may also use a connection only to ask for this
@@ -70,15 +84,39 @@ impl Node {
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
     pub fn accept(&self, connection: impl Into<Box<dyn Connection>>) -> Accept {
-        Accept { inner: self.inner.clone(), connection: Some(connection.into()), values: Vec::new(), greeting: None }
+        Accept(Greeting::new(self, connection.into()))
     }
 }
 
-async fn begin(
-    inner: Arc<Inner>,
-    greeting: BoxFuture<'static, Result<Arc<Link>, SystemError>>,
-) -> Result<PeerConnection, SystemError> {
-    inner.runtimes.on_runtime(inner.limits.handshake_time_max, greeting).await.map(PeerConnection)
+impl Greeting {
+    fn new(node: &Node, connection: Box<dyn Connection>) -> Self {
+        Self { inner: node.inner.clone(), connection: Some(connection), terms: Terms::of_program(), begun: None }
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>, greet: Greet) -> Poll<Result<PeerConnection, SystemError>> {
+        if let Some(connection) = self.connection.take() {
+            let (inner, terms) = (self.inner.clone(), mem::take(&mut self.terms));
+            Terms::check_silence(&inner, terms.silence_max)?;
+            let (time, greeting) = (terms.handshake_time(&inner.limits), greet(inner.clone(), connection, terms));
+            self.begun = Some(Box::pin(async move { inner.runtimes.on_runtime(time, greeting).await }));
+        }
+        self.begun.as_mut().map_or(Poll::Pending, |begun| begun.as_mut().poll(cx).map_ok(PeerConnection))
+    }
+}
+
+impl ConnectOver {
+    /// Sets how long the other end may be silent, or take no bytes, before this node gives the connection up.
+    ///
+    /// The default is 5 s, or the node's `Limits::silence_max`. With `Duration::MAX` there is no limit, so the other end
+    /// may be frozen for any time, even during the handshake. Calls still end at their own deadlines.
+    ///
+    /// This concerns only this node's end. If the line itself may stall, set it at both ends.
+    ///
+    /// A time of about 100 ms or less leaves no room for a ping. The future then fails with `BadLimits`.
+    pub fn silence_max(mut self, time: Duration) -> Self {
+        self.0.terms.silence_max = Some(time);
+        self
+    }
 }
 
 impl Accept {
@@ -87,8 +125,22 @@ impl Accept {
     /// The methods that the peer calls over this connection get it with [`Context::get`](actor_core::Context::get). The value
     /// never leaves this node, and a later connection of the same peer does not have it.
     pub fn with<T: Send + Sync + 'static>(mut self, value: T) -> Self {
-        self.values.push(Box::new(value));
+        self.0.terms.values.push(Box::new(value));
         self
+    }
+
+    /// Sets how long the other end may be silent, or take no bytes. See [`ConnectOver::silence_max`].
+    pub fn silence_max(mut self, time: Duration) -> Self {
+        self.0.terms.silence_max = Some(time);
+        self
+    }
+}
+
+impl Future for ConnectOver {
+    type Output = Result<PeerConnection, SystemError>;
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        self.0.poll(cx, |inner, connection, terms| Box::pin(greet_over(inner, connection, terms)))
     }
 }
 
@@ -96,12 +148,13 @@ impl Future for Accept {
     type Output = Result<PeerConnection, SystemError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let Self { inner, connection, values, greeting } = &mut *self;
-        if let Some(connection) = connection.take() {
-            let welcome = Box::pin(welcome_unlisted(inner.clone(), connection, mem::take(values)));
-            *greeting = Some(Box::pin(begin(inner.clone(), welcome)));
-        }
-        greeting.as_mut().map_or(Poll::Pending, |greeting| greeting.as_mut().poll(cx))
+        self.0.poll(cx, |inner, connection, terms| Box::pin(welcome_unlisted(inner, connection, terms)))
+    }
+}
+
+impl fmt::Debug for ConnectOver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ConnectOver")
     }
 }
 

@@ -2,17 +2,22 @@
 
 pub(crate) mod accept;
 pub(crate) mod announced;
+pub(crate) mod by_address;
 pub(crate) mod catching_up;
+pub(crate) mod closure;
 pub(crate) mod connector;
 pub(crate) mod crossing;
 pub(crate) mod dial;
 pub(crate) mod given;
 pub(crate) mod identity;
+pub(crate) mod known_addresses;
 pub(crate) mod listening;
 pub(crate) mod network;
 pub(crate) mod peers;
 pub(crate) mod refused;
 pub(crate) mod resolver;
+pub(crate) mod terms;
+pub(crate) mod tokens;
 pub(crate) mod transports;
 pub(crate) mod trust;
 pub(crate) mod turns;

@@ -1,7 +1,7 @@
 //! The nodes that are known, the links to them, and their addresses.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashSet},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
@@ -9,6 +9,7 @@ use std::{
 use actor_core::{NodeId, SystemError, later};
 use actor_wire::{lock, now};
 
+use super::tokens::{LostSessions, MadeBy, has_lost};
 use crate::{
     Address,
     node::{
@@ -18,7 +19,7 @@ use crate::{
             writer,
         },
     },
-    protocol::{PeerHello, Reject, Session, SessionStats},
+    protocol::{PeerHello, Reject, Session, SessionStats, SessionToken},
 };
 
 /// Maximum number of known nodes. When it is reached, those without a link are forgotten.
@@ -34,8 +35,6 @@ const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
 const SLOW_REFUSAL_MIN: Duration = Duration::from_secs(1);
 /// Maximum number of addresses remembered for one node.
 const ADDRESSES_MAX: usize = 16;
-/// Maximum number of addresses for which a node remembers who answered.
-const KNOWN_MAX: usize = 4096;
 
 #[derive(Default)]
 pub(crate) struct Peers {
@@ -46,6 +45,7 @@ pub(crate) struct Peers {
 struct PeerTable {
     peers: BTreeMap<NodeId, KnownNode>,
     orders: SessionOrders,
+    lost: LostSessions,
     /// Number of peers known only by hearsay.
     hearsay: usize,
     /// No node is forgotten before this time.
@@ -74,6 +74,8 @@ struct KnownNode {
     /// Number of sessions with the peer so far. Tells a dial that crossed this node's own from one after a lost
     /// connection.
     sessions: u64,
+    /// This node's token for the latest session that it has lost.
+    lost_token: Option<SessionToken>,
     failures: u32,
     /// The peer is not dialed before this time.
     retry_at: Option<Instant>,
@@ -82,7 +84,7 @@ struct KnownNode {
     refusal: RefusalSpeed,
     /// `true` if the peer was found at an address, as a server is by its clients.
     is_server: bool,
-    dial: Dial,
+    dial: DialStage,
 }
 
 /// How long it takes to learn that a peer's addresses have no listener.
@@ -98,7 +100,7 @@ enum RefusalSpeed {
 
 /// The state of the dial for a link that is not attached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) enum Dial {
+pub(super) enum DialStage {
     /// The dialer pauses, or waits for the peer to connect. Any connection from the peer is accepted.
     #[default]
     Waiting,
@@ -169,7 +171,7 @@ impl Peers {
         }
         let link = Link::new(inner, node, SessionOrder::next(orders, node));
         peer.link = Some(link.clone());
-        peer.dial = Dial::Waiting;
+        peer.dial = DialStage::Waiting;
         Ok((link, true))
     }
 
@@ -192,9 +194,8 @@ impl Peers {
         let mut superseded = None;
         let known = match peer.link.take() {
             // Another thread may be about to attach an accepted connection.
-            Some(link) if link.is_attached() || (peer.dial == Dial::Accepted && !link.is_closed()) => {
-                // A dialer that knows of this session must have lost it. Any other dial crossed it on the way.
-                if hello.expected.is_none() || hello.sessions < peer.sessions {
+            Some(link) if link.is_attached() || (peer.dial == DialStage::Accepted && !link.is_closed()) => {
+                if !has_lost(hello, link.tokens(), peer.sessions) {
                     peer.link = Some(link);
                     return Err(Reject::Duplicate);
                 }
@@ -202,7 +203,7 @@ impl Peers {
                 None
             }
             Some(link) if link.is_closed() => None,
-            Some(link) if peer.dial != Dial::UnderWay || wins => Some(link),
+            Some(link) if peer.dial != DialStage::UnderWay || wins => Some(link),
             Some(link) => {
                 peer.link = Some(link);
                 return Err(Reject::Duplicate);
@@ -212,7 +213,7 @@ impl Peers {
         let is_new = known.is_none();
         let link = known.unwrap_or_else(|| Link::new(inner, hello.node, SessionOrder::next(orders, hello.node)));
         peer.link = Some(link.clone());
-        peer.dial = Dial::Accepted;
+        peer.dial = DialStage::Accepted;
         peer.began(hello);
         drop(table);
         if is_new {
@@ -229,7 +230,7 @@ impl Peers {
     /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
     /// connection was accepted in the meantime.
     pub(crate) fn give_up(&self, link: &Arc<Link>) -> bool {
-        let gives_up = self.set_dial(link, Dial::Waiting).is_some();
+        let gives_up = self.set_dial(link, DialStage::Waiting).is_some();
         if gives_up {
             self.lost(link);
         }
@@ -238,10 +239,11 @@ impl Peers {
 
     /// Records whether a connection is being made for this link. Returns the number of sessions so far, or `None` if the
     /// peer's connection was accepted, so that no dial is needed.
-    pub(super) fn set_dial(&self, link: &Arc<Link>, dial: Dial) -> Option<u64> {
+    pub(super) fn set_dial(&self, link: &Arc<Link>, dial: DialStage) -> Option<u64> {
         match lock(&self.table).peers.get_mut(&link.peer()) {
             Some(peer)
-                if peer.dial != Dial::Accepted && peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) =>
+                if peer.dial != DialStage::Accepted
+                    && peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) =>
             {
                 peer.dial = dial;
                 Some(peer.sessions)
@@ -270,17 +272,30 @@ impl Peers {
 
     /// Removes a link that has failed or was lost.
     pub(crate) fn lost(&self, link: &Arc<Link>) {
-        let mut table = lock(&self.table);
+        let table = &mut *lock(&self.table);
         let Some(peer) = table.peers.get_mut(&link.peer()) else { return };
         if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
             return;
         }
         peer.link = None;
+        if let Some(token) = link.tokens().and_then(|tokens| tokens.own) {
+            peer.lost_token = Some(token);
+            table.lost.add(link.peer(), link.made_by(), token);
+        }
         // A client that cannot be dialed is unknown until it connects again, whether or not there are references to it.
         if peer.addresses.is_empty() && !peer.is_member && peer.replaced_by.is_none() {
             table.hearsay -= usize::from(!peer.is_wanted);
             table.peers.remove(&link.peer());
         }
+    }
+
+    /// Returns the tokens of the lost sessions that a new one may replace: with `peer` or, if that is not known yet, on
+    /// connections that were made in the same way.
+    pub(super) fn lost_tokens(&self, peer: Option<NodeId>, made_by: &MadeBy) -> Vec<SessionToken> {
+        let table = lock(&self.table);
+        let Some(node) = peer else { return table.lost.tokens_of(made_by) };
+        let token = table.peers.get(&node).and_then(|peer| peer.lost_token);
+        token.or_else(|| table.lost.token_for(node)).into_iter().collect()
     }
 
     /// Records that a peer `has_ended`, or else that its connection was lost and that it has `time` to come back.
@@ -518,57 +533,6 @@ impl KnownNode {
                 self.addresses.push(address);
             }
         }
-    }
-}
-
-/// Remembers which node answered last at an address.
-#[derive(Default)]
-pub(crate) struct KnownAddresses(Mutex<Known>);
-
-#[derive(Default)]
-struct Known {
-    nodes: HashMap<Address, NodeId>,
-    /// Addresses at which several nodes answer in turn, as behind a load balancer.
-    shared: HashSet<Address>,
-    /// Locked by the task that asks which node is at an address. Other tasks wait for the answer.
-    asking: HashMap<Address, Arc<tokio::sync::Mutex<()>>>,
-}
-
-impl KnownAddresses {
-    pub(crate) fn get(&self, address: &Address) -> Option<NodeId> {
-        lock(&self.0).nodes.get(address).copied()
-    }
-
-    pub(crate) fn set(&self, address: &Address, node: NodeId) {
-        let mut known = lock(&self.0);
-        if known.nodes.len() >= KNOWN_MAX {
-            known.nodes.clear();
-        }
-        known.nodes.insert(address.clone(), node);
-    }
-
-    /// Has the next look-up at this address ask which node is there, even if the last one is still connected.
-    pub(crate) fn forget(&self, address: &Address) {
-        lock(&self.0).nodes.remove(address);
-    }
-
-    pub(crate) fn is_shared(&self, address: &Address) -> bool {
-        lock(&self.0).shared.contains(address)
-    }
-
-    pub(crate) fn set_shared(&self, address: &Address) {
-        let mut known = lock(&self.0);
-        if known.shared.len() >= KNOWN_MAX {
-            known.shared.clear();
-        }
-        known.shared.insert(address.clone());
-    }
-
-    pub(crate) fn asking(&self, address: &Address) -> Arc<tokio::sync::Mutex<()>> {
-        let mut known = lock(&self.0);
-        // Remove the locks that no task holds or waits for.
-        known.asking.retain(|_, turn| Arc::strong_count(turn) > 1);
-        known.asking.entry(address.clone()).or_default().clone()
     }
 }
 

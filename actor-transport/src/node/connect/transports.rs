@@ -39,12 +39,16 @@ impl Transports {
     /// # Errors
     /// [`SystemError::BadAddress`] if there is none.
     pub(crate) fn serving(&self, address: &Address) -> Result<&Arc<dyn Transport>, SystemError> {
-        let none = || SystemError::BadAddress { address: address.to_string().into(), why: self.none_fits().into() };
+        let none =
+            || SystemError::BadAddress { address: address.to_string().into(), why: self.none_fits(address).into() };
         self.get(address).ok_or_else(none)
     }
 
-    /// Returns the error text for a scheme that no transport serves.
-    pub(crate) fn none_fits(&self) -> String {
+    /// Returns the error text for an address that no transport serves.
+    pub(crate) fn none_fits(&self, address: &Address) -> String {
+        if address.is_of_closure() {
+            return "it stands for a `Dial`, which works only on a node that has a service with it".into();
+        }
         let mut schemes: Vec<_> = self.0.keys().map(String::as_str).collect();
         sort_by(&mut schemes, Ord::cmp);
         format!("no transport of this node has that scheme; it has: {}", schemes.join(", "))

@@ -35,11 +35,15 @@ use super::{
     Inner, Link,
     actors::watches::Watches,
     calls::callee_versions::CalleeVersions,
-    connect::identity::{PeerIdentity, PeerValues},
+    connect::{
+        identity::PeerIdentity,
+        terms::Terms,
+        tokens::{MadeBy, SessionTokens},
+    },
 };
 use crate::{
     Proof,
-    protocol::{Agreed, InboundKey, Session, message_buffer::KeepsBuffers},
+    protocol::{Agreed, InboundKey, Session, SessionToken, message_buffer::KeepsBuffers},
     transport::{Sender, connection::Carries},
     waiting::wait_for,
 };
@@ -53,6 +57,7 @@ impl Link {
             session_order,
             inner: inner.clone(),
             identity: OnceLock::new(),
+            origin: OnceLock::new(),
             caller: OnceLock::new(),
             context: inner.decode_context(),
             context_of_arguments: inner.decode_context().with_memory(inbound.clone()),
@@ -105,6 +110,15 @@ impl Link {
     /// Returns `true` if other nodes relay this link's traffic.
     pub(crate) fn is_relayed(&self) -> bool {
         self.identity.get().is_some_and(PeerIdentity::is_relayed)
+    }
+
+    pub(crate) fn made_by(&self) -> &MadeBy {
+        self.origin.get().map_or(&MadeBy::Node, |(made_by, _)| made_by)
+    }
+
+    /// Returns the tokens of the session, once there is a connection.
+    pub(crate) fn tokens(&self) -> Option<SessionTokens> {
+        self.origin.get().map(|(_, tokens)| *tokens)
     }
 
     pub(crate) fn caller(&self) -> Option<&CallScope> {
@@ -165,15 +179,21 @@ impl Link {
         proof: Proof,
         remote: String,
         carries: Carries,
-        values: PeerValues,
+        terms: Terms,
+        token: Option<SessionToken>,
     ) -> bool {
         let identity = PeerIdentity::new(&agreed, proof, remote, carries.process);
         let attached = self.with(|session| {
             let free = !session.is_attached() && !session.is_closed();
             if free {
+                if let Some(limits) = terms.limits(&self.inner.limits) {
+                    session.set_limits(limits);
+                }
+                let tokens = SessionTokens { own: token, of_peer: agreed.peer().connection.token };
+                let _ = self.origin.set((terms.made_by, tokens));
                 let peer =
                     Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
-                        .with_values(values);
+                        .with_values(terms.values);
                 let _ = self.caller.set(CallScope::of_peer(peer));
                 let _ = self.identity.set(identity);
                 session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);

@@ -18,7 +18,7 @@ use super::{
     shared_session::{Flushed, SentBy},
 };
 use crate::{
-    node::{Link, actors::watch::tell_ends},
+    node::{Link, actors::watch::tell_ends, connect::tokens::MadeBy},
     protocol::{CloseReason, Session, message_buffer},
 };
 
@@ -116,9 +116,9 @@ async fn write(guard: LinkGuard, number: u32) {
         if is_closed && stalled.is_none() {
             break true;
         }
-        let stall_end = stalled.map(|(since, _)| later(since, link.inner.limits.write_stall_max));
+        let stall_end = stalled.map(|(since, _)| later(since, stall_max(link)));
         if stall_end.is_some_and(|end| end <= began) {
-            link.end(&CloseReason::write_stalled(link.inner.limits.write_stall_max));
+            link.end(&CloseReason::write_stalled(stall_max(link)));
             break false;
         }
         wake_at = link.session.plan_turn(stall_end);
@@ -137,12 +137,25 @@ async fn write(guard: LinkGuard, number: u32) {
     drop(guard);
 }
 
+/// Returns how long the transport may take no bytes. However patient a link was, its end is not.
+fn stall_max(link: &Link) -> Duration {
+    if link.is_closed() {
+        link.inner.limits.write_stall_max
+    } else {
+        link.session.peek(|session| session.limits().write_stall_max)
+    }
+}
+
 /// Returns `true` if this node would lose more than an idle connection, should a short pause of the peer end it.
 fn is_depended_on(link: &Link) -> bool {
     let inner = &link.inner;
     // Without an address, this node cannot be reached by a peer that calls it back.
     let is_called_back = inner.addresses.is_empty() && inner.lent.has(link.peer());
-    is_called_back || link.watches.waiting() > 0 || inner.extensions.iter().any(|extension| extension.depends_on(link))
+    // A connection that the program has made is costly to replace, or cannot be replaced at all.
+    is_called_back
+        || *link.made_by() != MadeBy::Node
+        || link.watches.waiting() > 0
+        || inner.extensions.iter().any(|extension| extension.depends_on(link))
 }
 
 #[derive(Clone, Copy, PartialEq)]

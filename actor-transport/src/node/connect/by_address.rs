@@ -1,0 +1,177 @@
+//! Connects to whichever node answers at an address.
+//!
+//! All who need an address share one dial. It has a task of its own, so it goes on when they give up.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use actor_core::{BoxFuture, NodeId, SystemError, later};
+use actor_wire::now;
+use tokio::sync::oneshot;
+
+use super::{
+    closure::Closure,
+    dial::{Connected, Failure, NO_NODE, connect, not_connected},
+    known_addresses::{Endpoint, FailedDial},
+};
+use crate::{
+    Address,
+    node::{Inner, Link, NodeStage},
+};
+
+/// For how long the IP addresses of a host are used to try each of its servers.
+const SOCKETS_TIME: Duration = Duration::from_millis(250);
+
+type Linked = Result<Arc<Link>, SystemError>;
+
+/// Decides whether the failure of another's dial also answers a request that was made at this time.
+type Accepts = fn(&FailedDial, Instant) -> bool;
+
+impl Inner {
+    /// Connects to the node at `address`, and returns its id.
+    pub(crate) fn connect(self: &Arc<Self>, address: Address) -> BoxFuture<'_, Result<NodeId, SystemError>> {
+        let inner = self.clone();
+        let connecting = Box::pin(async move { Ok(inner.link_at(&address).await?.peer()) });
+        Box::pin(self.runtimes.on_runtime(self.settings.call_timeout, connecting))
+    }
+
+    /// Returns the link to the node that answers at `address`, once it has a connection.
+    pub(crate) fn link_at(self: &Arc<Self>, address: &Address) -> BoxFuture<'_, Linked> {
+        // The server may have started since an earlier dial began.
+        Box::pin(self.share_dial(Endpoint::any(address), |failed, asked_at| failed.begun > asked_at))
+    }
+
+    /// Acts like [`link_at`](Self::link_at), for a caller that tries again. It gets the error of a dial that has just failed.
+    pub(crate) fn link_at_shared_pace(self: &Arc<Self>, endpoint: &Endpoint) -> BoxFuture<'_, Linked> {
+        Box::pin(self.share_dial(endpoint.clone(), |failed, asked_at| asked_at < failed.retry_at))
+    }
+
+    /// Returns an endpoint for each IP address of a host name.
+    pub(crate) async fn endpoints_of(&self, address: &Address) -> Vec<Endpoint> {
+        let transport = self.connector.transports.get(address);
+        let Some(transport) = transport.filter(|_| !address.is_numeric()) else { return Vec::new() };
+        let attempts = self.connector.known_at.attempts(&Endpoint::any(address));
+        let mut known = attempts.sockets.lock().await;
+        if known.as_ref().is_none_or(|(found_at, _)| now() >= later(*found_at, SOCKETS_TIME)) {
+            let sockets = self.connector.resolver.sockets_of(transport, address).await;
+            *known = Some((now(), sockets.unwrap_or_default()));
+        }
+        let sockets = known.iter().flat_map(|(_, sockets)| sockets);
+        sockets.map(|socket| Endpoint { address: address.clone(), socket: Some(*socket) }).collect()
+    }
+
+    /// Returns `true` if this node itself answers at an endpoint.
+    pub(crate) fn is_at(&self, endpoint: &Endpoint) -> bool {
+        (endpoint.socket.is_none() && self.addresses.contains(&endpoint.address))
+            || self.connector.known_at.get(endpoint) == Some(self.id)
+    }
+
+    /// Checks that this node has a way to connect to an address.
+    ///
+    /// # Errors
+    /// [`SystemError::BadAddress`] if it has none.
+    pub(crate) fn can_dial(&self, address: &Address) -> Result<(), SystemError> {
+        if self.is_programs(address) { Ok(()) } else { self.connector.transports.serving(address).map(drop) }
+    }
+
+    /// Returns `true` if the address stands for a closure or a connection that the program has given to this node.
+    pub(crate) fn is_programs(&self, address: &Address) -> bool {
+        self.peer_at(address).is_some() || self.connector.closures.get(address).is_some()
+    }
+
+    async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, accepts: Accepts) -> Linked {
+        let (asked_at, address) = (now(), endpoint.address.clone());
+        let fails = |why: &str| not_connected(address.as_str(), false, why.into());
+        self.caught_up().await;
+        if let Some(node) = self.peer_at(&address) {
+            return self.peers.attached(node).ok_or_else(|| fails("the connection that the node was given has ended"));
+        }
+        if let Some(link) = self.attached_at(&endpoint) {
+            return Ok(link);
+        }
+        self.can_dial(&address)?;
+        let attempts = self.connector.known_at.attempts(&endpoint);
+        let mut failed = attempts.dial.clone().lock_owned().await;
+        if let Some(link) = self.attached_at(&endpoint) {
+            return Ok(link);
+        } else if let Some(failed) = failed.as_ref().filter(|failed| accepts(failed, asked_at)) {
+            return Err(failed.error.clone());
+        }
+        let (sender, linked) = oneshot::channel();
+        let inner = self.clone();
+        self.runtimes.serve(Box::pin(async move {
+            let begun = now();
+            let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
+            inner.connector.known_at.end_doubt(&endpoint);
+            *failed = linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take()));
+            drop(sender.send(linked));
+        }));
+        linked.await.unwrap_or_else(|_| match self.stage() {
+            NodeStage::Closed => Err(SystemError::ShuttingDown),
+            _ => Err(fails("its transport has panicked, or the runtime that the node was started on has ended")),
+        })
+    }
+
+    fn attached_at(&self, endpoint: &Endpoint) -> Option<Arc<Link>> {
+        self.peers.attached(self.connector.known_at.get(endpoint)?)
+    }
+
+    /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
+    /// dialed like any other, so that both nodes have a common rule to choose one connection.
+    async fn dial_endpoint(self: &Arc<Self>, endpoint: &Endpoint) -> Linked {
+        let address = &endpoint.address;
+        // A closure's peer would take each question for a connection that has failed.
+        let closure = self.connector.closures.get(address);
+        let expected = (closure.is_none() && self.peers.may_have_link_at(address)).then_some(NO_NODE);
+        let mut answer = connect(self, endpoint, expected, 0).await;
+        if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
+            answer = connect(self, endpoint, Some(NO_NODE), 0).await;
+        }
+        let node = match answer {
+            Ok(connection) => {
+                let node = connection.agreed.peer().node;
+                match self.adopt_at(endpoint, connection, closure.as_deref()) {
+                    Some(link) => return Ok(link),
+                    None => node,
+                }
+            }
+            Err(Failure::Replaced(node)) => node,
+            Err(failure) => return Err(failure.at(address.as_str())),
+        };
+        self.connector.known_at.set(endpoint, node);
+        if node == self.id {
+            return Err(not_connected(address.as_str(), false, "it is this node itself".into()));
+        } else if closure.is_some() {
+            return self.peers.attached(node).ok_or_else(|| Failure::Duplicate.at(address.as_str()));
+        }
+        self.peers.answered(node, address);
+        let link = self.link_by_id(node)?;
+        link.settled().await;
+        let Some(error) = link.failure() else { return Ok(link) };
+        // A load balancer may not lead to the same node again.
+        if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))
+            && let Ok(connection) = connect(self, endpoint, None, 0).await
+            && let Some(link) = self.adopt_at(endpoint, connection, None)
+        {
+            return Ok(link);
+        }
+        Err(error)
+    }
+
+    /// Begins a session with whichever node has answered at an endpoint.
+    fn adopt_at(
+        self: &Arc<Self>,
+        endpoint: &Endpoint,
+        connection: Connected,
+        closure: Option<&Closure>,
+    ) -> Option<Arc<Link>> {
+        let node = connection.agreed.peer().node;
+        self.connector.known_at.set(endpoint, node);
+        self.peers.answered(node, &endpoint.address);
+        let link = self.adopt(connection).ok()?;
+        closure.inspect(|closure| closure.has_connected(&link));
+        Some(link)
+    }
+}

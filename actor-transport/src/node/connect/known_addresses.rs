@@ -1,0 +1,157 @@
+//! Remembers which node has answered at an address, and how the latest dial has ended there.
+
+use std::{
+    collections::{HashMap, HashSet},
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use actor_core::{NodeId, Pauses, SystemError, later};
+use actor_wire::{lock, now};
+
+use crate::Address;
+
+/// Maximum number of addresses for which a node remembers who answered.
+const KNOWN_MAX: usize = 4096;
+/// For how long a failed dial answers for those that would follow. They are half of the pauses of a search, so they delay
+/// a search only if others use the same address.
+const FAILURE_PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(250));
+/// A failure that is older than this does not make the next pause longer.
+const FAILURE_AGE_MAX: Duration = Duration::from_secs(2);
+/// How long a node keeps an answer that it doubts, by how often it has got the same one. The last time repeats.
+const DOUBT_PAUSES: [Duration; 3] = [Duration::from_millis(250), Duration::from_secs(3), Duration::from_secs(15)];
+
+/// An address, or one of the IP addresses of its host.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Endpoint {
+    pub(crate) address: Address,
+    pub(crate) socket: Option<SocketAddr>,
+}
+
+impl Endpoint {
+    /// Returns the endpoint at which any server of the address may answer.
+    pub(crate) fn any(address: &Address) -> Self {
+        Self { address: address.clone(), socket: None }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct KnownAddresses(Mutex<Known>);
+
+#[derive(Default)]
+struct Known {
+    answers: HashMap<Endpoint, Answer>,
+    /// Addresses at which several nodes answer in turn, as behind a load balancer.
+    shared: HashSet<Address>,
+    attempts: HashMap<Endpoint, Arc<Attempts>>,
+}
+
+struct Answer {
+    node: NodeId,
+    at: Instant,
+    /// How often this node has dialed again, to see whether another one answers.
+    doubts: usize,
+    /// `true` if the next request has to dial.
+    is_doubted: bool,
+}
+
+/// What all who need an endpoint share. Each lock is held during the work whose result it keeps.
+#[derive(Default)]
+pub(super) struct Attempts {
+    pub(super) dial: Arc<tokio::sync::Mutex<Option<FailedDial>>>,
+    /// The IP addresses of the host, and when they were found.
+    pub(super) sockets: tokio::sync::Mutex<Option<(Instant, Vec<SocketAddr>)>>,
+}
+
+pub(super) struct FailedDial {
+    pub(super) error: SystemError,
+    pub(super) begun: Instant,
+    pub(super) retry_at: Instant,
+    pauses: Pauses,
+}
+
+impl KnownAddresses {
+    pub(crate) fn get(&self, endpoint: &Endpoint) -> Option<NodeId> {
+        lock(&self.0).answers.get(endpoint).filter(|answer| !answer.is_doubted).map(|answer| answer.node)
+    }
+
+    pub(super) fn set(&self, endpoint: &Endpoint, node: NodeId) {
+        let answers = &mut lock(&self.0).answers;
+        if answers.len() >= KNOWN_MAX {
+            answers.clear();
+        }
+        let doubts = answers.get(endpoint).filter(|answer| answer.node == node).map_or(0, |answer| answer.doubts);
+        answers.insert(endpoint.clone(), Answer { node, at: now(), doubts, is_doubted: false });
+    }
+
+    /// Has the next request at this endpoint dial, even if `node` is still connected.
+    pub(crate) fn forget(&self, endpoint: &Endpoint, node: NodeId) {
+        let answers = &mut lock(&self.0).answers;
+        if answers.get(endpoint).is_some_and(|answer| answer.node == node) {
+            answers.remove(endpoint);
+        }
+    }
+
+    /// Acts like [`forget`](Self::forget), but only now and then: the endpoint may be a load balancer's, or a mere proxy's.
+    /// `is_announced` is `true` if the node calls the address its own, which makes the former unlikely.
+    pub(crate) fn doubt(&self, endpoint: &Endpoint, node: NodeId, is_announced: bool) {
+        let Known { answers, shared, .. } = &mut *lock(&self.0);
+        let Some(answer) = answers.get_mut(endpoint).filter(|answer| answer.node == node) else { return };
+        let [shortest, .., longest] = DOUBT_PAUSES;
+        let pause = match DOUBT_PAUSES.get(answer.doubts) {
+            _ if shared.contains(&endpoint.address) => shortest,
+            Some(pause) if !is_announced => *pause,
+            _ => longest,
+        };
+        if now() >= later(answer.at, pause) {
+            *answer = Answer { node, at: now(), doubts: answer.doubts.saturating_add(1), is_doubted: true };
+        }
+    }
+
+    /// Goes back to the node that has answered before, because no other one has.
+    pub(super) fn end_doubt(&self, endpoint: &Endpoint) {
+        if let Some(answer) = lock(&self.0).answers.get_mut(endpoint) {
+            answer.is_doubted = false;
+        }
+    }
+
+    pub(crate) fn is_shared(&self, address: &Address) -> bool {
+        lock(&self.0).shared.contains(address)
+    }
+
+    pub(super) fn set_shared(&self, address: &Address) {
+        let shared = &mut lock(&self.0).shared;
+        if shared.len() >= KNOWN_MAX {
+            shared.clear();
+        }
+        shared.insert(address.clone());
+    }
+
+    pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<Attempts> {
+        let attempts = &mut lock(&self.0).attempts;
+        if attempts.len() == attempts.capacity() && !attempts.contains_key(endpoint) {
+            attempts.retain(|_, attempts| Arc::strong_count(attempts) > 1 || attempts.is_recent());
+            attempts.reserve(attempts.len());
+        }
+        attempts.entry(endpoint.clone()).or_default().clone()
+    }
+}
+
+impl Attempts {
+    /// Returns `true` if a dial is under way, or has just failed.
+    fn is_recent(&self) -> bool {
+        self.dial.try_lock().map_or(true, |failed| failed.as_ref().is_some_and(FailedDial::is_recent))
+    }
+}
+
+impl FailedDial {
+    pub(super) fn new(error: SystemError, begun: Instant, former: Option<Self>) -> Self {
+        let mut pauses = former.filter(Self::is_recent).map_or(FAILURE_PAUSES, |former| former.pauses);
+        Self { error, begun, retry_at: later(now(), pauses.take()), pauses }
+    }
+
+    fn is_recent(&self) -> bool {
+        now() < later(self.retry_at, FAILURE_AGE_MAX)
+    }
+}

@@ -1,0 +1,52 @@
+//! What the program has chosen for one connection.
+
+use std::time::Duration;
+
+use actor_core::SystemError;
+
+use super::{identity::PeerValues, tokens::MadeBy};
+use crate::{Address, Limits, node::Inner};
+
+/// More frequent pings would exceed what peers accept by default.
+const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
+
+/// The terms of a connection. The default ones are those of a transport's connections.
+#[derive(Default)]
+pub(crate) struct Terms {
+    pub(crate) made_by: MadeBy,
+    /// Replaces the node's limits on silence and stalls.
+    pub(crate) silence_max: Option<Duration>,
+    pub(crate) values: PeerValues,
+}
+
+impl Terms {
+    pub(super) fn of_program() -> Self {
+        Self { made_by: MadeBy::Program, ..Self::default() }
+    }
+
+    pub(super) fn of_closure(address: Address, silence_max: Option<Duration>) -> Self {
+        Self { made_by: MadeBy::Closure(address), silence_max, values: Vec::new() }
+    }
+
+    /// Checks that a peer has time to answer a ping.
+    pub(super) fn check_silence(inner: &Inner, silence_max: Option<Duration>) -> Result<(), SystemError> {
+        let least = inner.limits.ping_interval.min(PING_INTERVAL_MIN);
+        let Some(time) = silence_max.filter(|time| *time <= least) else { return Ok(()) };
+        let why = format!("the connection's `silence_max` is {time:?}, and must be above {least:?}");
+        Err(SystemError::BadLimits { why: why.into() })
+    }
+
+    /// Returns the time for the handshake. A peer may be as silent there as later.
+    pub(super) fn handshake_time(&self, limits: &Limits) -> Duration {
+        limits.handshake_time_max.max(self.silence_max.unwrap_or_default())
+    }
+
+    /// Returns the limits of the connection, if they differ from those of its node.
+    pub(crate) fn limits(&self, of_node: &Limits) -> Option<Limits> {
+        let (time, mut limits) = (self.silence_max?, of_node.clone());
+        (limits.silence_max, limits.write_stall_max) = (time, time);
+        limits.message_stall_max = limits.message_stall_max.max(time);
+        limits.ping_interval = limits.ping_interval.min((time / 5).max(PING_INTERVAL_MIN));
+        Some(limits)
+    }
+}
