@@ -119,11 +119,11 @@ impl Lanes {
         !self.lanes.is_empty() && self.lanes.contains_key(&key)
     }
 
-    /// Returns `true` if a cast waits, or if replies or items wait or are in flight on a stream for large messages.
+    /// Returns `true` if a [delivery](Pending::is_delivery) waits, or if replies or items wait or are in flight on a stream for large messages.
     pub(crate) fn has_deliveries(&self) -> bool {
         self.lanes.iter().any(|(key, lane)| {
             !matches!(key, LaneKey::To(_))
-                || lane.messages.iter().any(|message| matches!(message.what, What::Cast { .. }))
+                || lane.messages.iter().any(|message| matches!(&message.what, What::Call { request, .. } | What::Cast { request, .. } if request.is_delivery()))
         })
     }
 

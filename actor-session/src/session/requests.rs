@@ -100,7 +100,7 @@ impl Session {
         self.waiting_bytes = self.waiting_bytes.saturating_sub(length);
         let body = std::mem::take(&mut pending.body);
         self.needs_receipt |= pending.is_delivery();
-        let lane = LaneKey::To(pending.instance);
+        let lane = LaneKey::To(pending.behind);
         let whole = body.len() <= self.agreed.chunk_length_max as usize && !self.lanes.contains(lane);
         let id = if pending.is_cast {
             self.finish(key, Ok(ReplyBody::Value(Bytes::new())), 0);
@@ -108,7 +108,7 @@ impl Session {
         } else {
             let stage = if whole { FlightStage::Sent } else { FlightStage::Queued };
             let cost = self.requests_out.cost(length);
-            let Some(id) = self.flights.take(stage, key, pending.instance, cost) else { return };
+            let Some(id) = self.flights.take(stage, key, pending.behind, cost) else { return };
             entry.state = CallState::Begun { slot: id.slot };
             Some(id)
         };
