@@ -79,7 +79,6 @@ pub(crate) enum CallState {
 #[derive(Debug)]
 pub(crate) struct CallEntry {
     pub(crate) generation: u32,
-    is_cast: bool,
     pub(crate) deadline: Instant,
     pub(crate) timeout: Duration,
     pub(crate) waker: Option<Waker>,
@@ -95,8 +94,6 @@ pub(crate) struct Calls {
     /// The first free entry, or the number of entries if none is free.
     free: u32,
     live: usize,
-    /// Number of the live entries that are casts.
-    casts: usize,
     /// The generation of the latest call. It is different for each call of the session, until it wraps around.
     generation: u32,
 }
@@ -128,7 +125,7 @@ impl Calls {
         // Memory holds far fewer than 2^32 entries.
         let index = self.free;
         self.free = index.saturating_add(1);
-        self.entries.push(CallEntry { generation, is_cast: false, deadline, timeout, waker: None, recipient, state });
+        self.entries.push(CallEntry { generation, deadline, timeout, waker: None, recipient, state });
         CallKey { index, generation }
     }
 
@@ -136,18 +133,6 @@ impl Calls {
     pub(crate) fn get_mut(&mut self, key: CallKey) -> Option<&mut CallEntry> {
         let entry = self.entries.get_mut(key.index as usize)?;
         (entry.generation == key.generation && !matches!(entry.state, CallState::Free { .. })).then_some(entry)
-    }
-
-    /// Counts an entry as a cast, until it is removed.
-    pub(crate) fn mark_cast(&mut self, key: CallKey) {
-        if let Some(entry) = self.get_mut(key) {
-            entry.is_cast = true;
-            self.casts = self.casts.saturating_add(1);
-        }
-    }
-
-    pub(crate) fn has_casts(&self) -> bool {
-        self.casts > 0
     }
 
     /// Returns `true` if a [delivery](Pending::is_delivery) has not begun.
@@ -180,9 +165,6 @@ impl Calls {
         let entry = self.get_mut(key)?;
         (entry.waker, entry.recipient) = (None, None);
         let state = std::mem::replace(&mut entry.state, CallState::Free { next: free });
-        if std::mem::take(&mut entry.is_cast) {
-            self.casts = self.casts.saturating_sub(1);
-        }
         self.free = key.index;
         self.live = self.live.saturating_sub(1);
         if self.live == 0 && self.entries.len() > KEPT {

@@ -325,7 +325,7 @@ impl<S: ActorSystem> RemoteMessage<S> {
                 report(&sender, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
             }
         };
-        system.execute(Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
+        system.execute_delivery(Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
     }
 }
 

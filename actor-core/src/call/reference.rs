@@ -14,8 +14,8 @@ use actor_wire::now_or_never;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
-    ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, IdOf, Local,
-    Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::end_listeners::Ended,
+    ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
+    Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::end_listeners::Ended,
     system::protocol::SupertraitOf,
 };
 
@@ -123,6 +123,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             id: target.id().clone(),
             system: target.system().clone(),
             local: target.as_local().map(Local::downgrade),
+            name: if target.as_local().is_none() { target.system().hold_name(target.id()) } else { None },
             credential: target.credential().cloned(),
         }
     }
@@ -301,6 +302,8 @@ pub struct WeakRef<A: ?Sized + Callable> {
     id: IdOf<A>,
     system: A::System,
     local: Option<WeakLocal<A>>,
+    /// Keeps the id of a service or an entity known.
+    name: Option<Hold>,
     credential: Option<Credential>,
 }
 
@@ -322,8 +325,8 @@ impl<A: ?Sized + Callable> WeakRef<A> {
 
 impl<A: ?Sized + Callable> Clone for WeakRef<A> {
     fn clone(&self) -> Self {
-        let (local, credential) = (self.local.clone(), self.credential.clone());
-        Self { id: self.id.clone(), system: self.system.clone(), local, credential }
+        let (local, name, credential) = (self.local.clone(), self.name.clone(), self.credential.clone());
+        Self { id: self.id.clone(), system: self.system.clone(), local, name, credential }
     }
 }
 

@@ -1,6 +1,10 @@
 //! Actors of any type, as an actor system keeps them in its table.
 
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::Arc,
+    task::{Poll, Waker},
+};
 
 use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
@@ -101,6 +105,18 @@ impl<S: ActorSystem> AnyLocal<S> {
         if let Some(job) = call.ticket().and_then(|ticket| self.0.mailbox.withdraw(ticket)) {
             self.0.refuse(job, SystemError::Cancelled);
         }
+    }
+
+    /// Waits until the mailbox has room for the call for which [`serve`](Self::serve) has returned this token.
+    #[doc(hidden)]
+    pub fn poll_room(&self, call: &CancelToken, waker: &Waker) -> Poll<()> {
+        call.ticket().map_or(Poll::Ready(()), |ticket| self.0.mailbox.poll_admitted(ticket, waker))
+    }
+
+    /// Removes such a call from the mailbox without answering it. Returns `false` if it has begun.
+    #[doc(hidden)]
+    pub fn withdraw(&self, call: &CancelToken) -> bool {
+        call.ticket().and_then(|ticket| self.0.mailbox.withdraw(ticket)).is_some()
     }
 
     /// Asks the actor to stop as soon as its running method has ended.

@@ -122,6 +122,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
+    /// Returns `false` if jobs may begin in any order.
+    fn keeps_order(&self) -> bool {
+        true
+    }
+
     /// Returns what says whether an actor that can move runs on this system now.
     fn presence(&self) -> Option<&Arc<Presence>> {
         None

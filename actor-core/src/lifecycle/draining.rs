@@ -24,6 +24,8 @@ const QUICK_PASSES_MAX: u32 = 4096;
 const QUICK_TIME: Duration = Duration::from_secs(1);
 /// The passes of each later wait, if the first one has given up.
 const LATER_PASSES_MAX: u32 = 3;
+/// Pause between checks whether a reentrant actor has begun all that it has accepted.
+const TURN_POLL: Duration = Duration::from_millis(5);
 
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
@@ -63,7 +65,22 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.mark(move || me.upgrade().iter().for_each(Self::stop));
     }
 
-    /// Waits until the calls and messages that the actor has accepted so far have run.
+    /// Waits until a call that is made now would begin, so that another actor can take it without overtaking earlier ones.
+    #[doc(hidden)]
+    pub async fn next_turn(self) {
+        if self.0.actor_type.is_reentrant {
+            // A mark would wait for the methods that interleave, and hold up later ones.
+            while self.has_work() && !self.0.mailbox.only_interleaves() {
+                self.0.system.sleep_until(after(TURN_POLL)).await;
+            }
+        } else if self.0.owner().is_none_or(|owner| owner.keeps_order())
+            && let Some(passed) = self.passed()
+        {
+            passed.wait().await;
+        }
+    }
+
+    /// Returns what is set when the calls and messages that the actor has accepted so far have run.
     fn passed(&self) -> Option<Arc<Latch>> {
         let passed = self.has_work().then(Arc::<Latch>::default)?;
         let reached = passed.clone();

@@ -185,6 +185,12 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         }
     }
 
+    /// Runs a task that delivers a message, or reports it as a dead letter. A shutdown may wait for such tasks.
+    #[doc(hidden)]
+    fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
+        self.execute(task)
+    }
+
     /// Waits until the deadline. The default uses the clock of the current tokio runtime, and waits forever if there is
     /// none.
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
@@ -241,6 +247,12 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
     /// Called for each reference to a remote actor that is made here, and for each reference that is decoded. The
     /// reference drops the result with its last clone. The default keeps nothing alive.
     fn hold(&self, id: &Self::ActorId) -> Option<Hold> {
+        None
+    }
+
+    /// Keeps an id known that stands for a name, while a weak reference has it.
+    #[doc(hidden)]
+    fn hold_name(&self, id: &Self::ActorId) -> Option<Hold> {
         None
     }
 }

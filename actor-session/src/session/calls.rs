@@ -197,6 +197,22 @@ impl Session {
         }
     }
 
+    /// Takes a call back if it has not begun, and returns `true` then. The key is no longer valid in that case.
+    #[doc(hidden)]
+    pub fn withdraw(&mut self, now: Instant, key: CallKey) -> bool {
+        let is_waiting = self.calls.waiting(key).is_some();
+        if is_waiting {
+            self.cancel(now, key);
+        }
+        is_waiting
+    }
+
+    /// Acts like [`withdraw`](Self::withdraw), for a cast.
+    #[doc(hidden)]
+    pub fn withdraw_cast(&mut self, now: Instant, key: CastKey) -> bool {
+        key.0.is_some_and(|key| self.withdraw(now, key))
+    }
+
     #[inline]
     fn answer_taken(&mut self, cost: u64) {
         self.replies_in.consume(cost);
@@ -344,11 +360,7 @@ impl Session {
     ) -> CallKey {
         self.waiting_bytes = self.waiting_bytes.saturating_add(pending.length());
         let expires = pending.deadline.unwrap_or(call.deadline);
-        let is_cast = pending.is_cast;
         let key = self.calls.insert(expires, call.timeout, recipient, CallState::Waiting(Box::new(pending)));
-        if is_cast {
-            self.calls.mark_cast(key);
-        }
         self.waiting.push_back(key);
         self.begin_waiting(now);
         key

@@ -72,11 +72,11 @@ impl Session {
         }
     }
 
-    /// Returns `true` if casts wait for room or for a connection, or their senders have not taken the outcome.
+    /// Returns the actors for which a part of a cast has arrived.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_waiting_casts(&self) -> bool {
-        self.calls.has_casts()
+    pub fn casts_arriving(&self) -> Vec<u64> {
+        self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten().map(|cast| cast.head.instance).collect()
     }
 
     /// Returns `true` if the peer has confirmed all casts, replies and items, and none waits to be sent.

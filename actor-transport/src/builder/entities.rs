@@ -32,12 +32,12 @@ impl NodeBuilder {
     /// # When entities move
     /// - If a host joins, some entities move to it. Each first gets up to a minute to finish its pending calls.
     /// - If a host shuts down, its entities get the drain time to finish their calls. The host forwards late messages
-    ///   for up to 0.75 s, and `ctx.peer()` then returns that host, not the sender. A one-way message that takes more
-    ///   than 250 ms to reach the host is lost.
+    ///   for about 0.75 s, and `ctx.peer()` then returns that host, not the sender. A one-way message is lost if the
+    ///   network holds it up for more than 250 ms just then.
     /// - If a host cannot reach the store, other hosts run its entities. They begin 0.3 s after an error of the store,
     ///   or after 3.3 s of silence.
-    /// - While an entity moves, concurrent calls may overtake each other, and a call with a stream as an argument may
-    ///   fail.
+    /// - While an entity moves, a call that has no reply yet may be overtaken by later calls and messages. A call with a
+    ///   stream as an argument may fail.
     ///
     /// # Costs
     /// Each method with `&mut self` asks the store whether its node is still the owner, even if it changes nothing. If

@@ -167,9 +167,7 @@ pub(crate) type BeginCall = Box<dyn Fn(&Arc<Link>, NodeDecoder, NodeReply, Incom
 pub(crate) enum ShutdownStep {
     /// The node still listens. The extension limits the time itself.
     Leave,
-    /// The node has stopped listening, and is about to wait for the calls that it has accepted.
-    Drain,
-    /// Those calls have ended, or their time is over.
+    /// The calls that the node has accepted have ended, or their time is over.
     Save,
     /// Only if saving took too long. The work runs while the actors stop.
     Stop,

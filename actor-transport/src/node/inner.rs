@@ -82,6 +82,7 @@ impl Inner {
             next_call: AtomicU64::new((id.to_bits() as u64) | 1),
             once_numbers: OnceNumbers::default(),
             statistics: Statistics::default(),
+            deliveries: Arc::default(),
             dead_letters: AtomicU64::new(0),
             on_dead_letter,
             extensions,
@@ -217,7 +218,7 @@ impl Inner {
     /// Returns an error if the actor has ended. If it ended while its entry was being added, its cleanup came too early
     /// to remove the entry, so this method does.
     fn unless_ended(&self, id: &ActorId) -> Result<(), SystemError> {
-        self.local(id).map(drop).inspect_err(|_| self.kept.forget(id.instance()))
+        self.local(id).map(drop).inspect_err(|_| drop(self.kept.forget(id)))
     }
 
     /// Returns the error for a reference that is not of its actor's type.

@@ -110,6 +110,8 @@ pub(crate) struct Inner {
     next_call: AtomicU64,
     once_numbers: OnceNumbers,
     pub(crate) statistics: Statistics,
+    /// Each task that delivers or reports a message has a clone.
+    deliveries: Arc<()>,
     dead_letters: AtomicU64,
     on_dead_letter: Option<OnDeadLetter>,
     pub(crate) extensions: Extensions,
@@ -150,8 +152,12 @@ pub(crate) struct Link {
     ended: AtomicBool,
     /// `true` once the session is closed. Can be read without the session's lock.
     closed: AtomicBool,
+    /// Set before `closed`.
+    peer_has_ended: AtomicBool,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,
+    /// The same for the latest cast.
+    cast_arrived: AtomicU64,
     /// The incoming calls that are queued or running.
     running: Mutex<Running>,
     /// Number of calls in `running`. A call that was run at once is not among them, and need not take the lock to find

@@ -13,8 +13,8 @@ use actor_wire::now;
 use tokio::runtime::Handle;
 
 use super::{
-    Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, link::leaving, runtimes::before,
-    streams::remote::has_unfinished_streams, watchdog,
+    Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, forwarder::promise::await_promises,
+    link::leaving, runtimes::before, streams::remote::has_unfinished_streams, watchdog,
 };
 use crate::{
     protocol::{Goodbye, Session},
@@ -79,20 +79,18 @@ impl Inner {
         let deadline = later(now(), self.limits.drain_time_max);
         let receipts = pin!(leaving::ask_for_receipts(self));
         let deadline = before(receipts, self.finish_work(deadline)).await.unwrap_or(deadline);
-        let mut links = self.peers.links();
-        leaving::deliver(&links, deadline).await;
+        leaving::deliver(&self.peers.links(), deadline).await;
         let _parting = self.parting.lock().await;
         // Relayed links go first, because they need the others.
         let (relayed, direct): (Vec<_>, Vec<_>) = self.stop_all().into_iter().partition(|link| link.is_relayed());
         leaving::part(&relayed, deadline).await;
         leaving::part(&direct, deadline).await;
-        links.extend(relayed.into_iter().chain(direct));
-        leaving::await_reports(&links).await;
+        leaving::await_reports(self).await;
     }
 
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
     async fn finish_work(self: &Arc<Self>, deadline: Instant) -> Instant {
-        let _ = tokio::time::timeout_at(deadline.into(), self.take_step(ShutdownStep::Drain)).await;
+        let _ = tokio::time::timeout_at(deadline.into(), await_promises(self)).await;
         let mut actors = Drain::new(Node::without_guard(self.clone()));
         self.drain(deadline, &mut actors, Link::serves_calls).await;
         let end = deadline.max(later(now(), SAVE_TIME_MIN));

@@ -53,7 +53,9 @@ impl ActorSystem for Node {
     fn resign_id(&self, id: &ActorId) {
         if id.node() == self.inner.id {
             self.inner.actors.remove(id.instance());
-            self.inner.kept.forget(id.instance());
+            if let Some((actor, names)) = self.inner.kept.forget(id) {
+                self.inner.report_end(*id, &actor, names);
+            }
         } else if let Some(route) = self.inner.extensions.route(id) {
             route.resign(&self.inner, id);
         }
@@ -139,6 +141,14 @@ impl ActorSystem for Node {
         Ok(())
     }
 
+    fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
+        let counted = self.inner.deliveries.clone();
+        self.execute(Box::pin(async move {
+            task.await;
+            drop(counted);
+        }))
+    }
+
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
         self.inner.runtimes.sleep_until(deadline)
     }
@@ -191,6 +201,10 @@ impl ActorSystem for Node {
             Some(route) => route.hold(&self.inner, id),
             None => Some(self.inner.hold(id)?),
         }
+    }
+
+    fn hold_name(&self, id: &ActorId) -> Option<Hold> {
+        self.inner.extensions.route(id).filter(|route| route.description(id).is_some())?.hold(&self.inner, id)
     }
 }
 

@@ -100,6 +100,10 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
         true
     }
 
+    fn keeps_order(&self) -> bool {
+        false
+    }
+
     fn sees_jobs(&self) -> bool {
         true
     }

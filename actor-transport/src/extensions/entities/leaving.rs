@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{Postcard, ResultHandler};
 use actor_wire::{compat::is_about_entities, now};
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 use super::{search::Whereabouts, table::Entities};
 use crate::node::{
@@ -12,7 +12,7 @@ use crate::node::{
     actors::lookup::LOOK_UP,
     calls::{operation::NODE_INSTANCE, reply::NodeReply},
     extension::Extension,
-    forwarder::{Locator, PROMISE_TIME},
+    forwarder::Locator,
 };
 
 /// How long the node waits for its own messages, if their entities are not found.
@@ -28,14 +28,11 @@ pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &Nod
         let name = Postcard::take_own::<String>(body);
         return *request.method().name == *LOOK_UP.name() && name.is_ok_and(|(name, _)| is_about_entities(&name));
     }
-    request.is_one_way() && inner.actors.get(instance).is_some_and(|actor| actor.is_stored())
-}
-
-/// Waits until no peer sends messages to this node's entities any more.
-pub(crate) async fn await_last_messages(inner: &Inner) {
-    if let Some(found_at) = Entities::of(inner).moves.found_at() {
-        sleep_until((found_at + PROMISE_TIME).into()).await;
+    let is_served = request.is_one_way() && inner.actors.get(instance).is_some_and(|actor| actor.is_stored());
+    if is_served {
+        request.link.promise_end(true);
     }
+    is_served
 }
 
 /// Saves the entities of this node, and sends its messages to those of others.

@@ -50,7 +50,7 @@ pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<
     };
     let (link, id) = (link.clone(), with_current_kind(&link.inner, id));
     reply.later(async move {
-        let (found, _entity) = find_entity(&link.inner, &id).await?;
+        let (found, _entity) = find_entity(&link, &id).await?;
         link.lend_own([&found]).map(|()| found)
     });
 }
@@ -58,13 +58,14 @@ pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<
 /// Returns the id under which peers call an entity, and its handle, which keeps it alive until the peer does.
 /// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first, and the messages
 /// that have followed it arrive first.
-async fn find_entity(inner: &Arc<Inner>, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
+async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
+    let inner = &link.inner;
     let host = Entities::of(inner).host(id.kind());
     match (owner_of(inner, id).unwrap_or(inner.id), host) {
         (owner, Some(host)) if owner == inner.id => {
             let entity = host.entity(id.key()).filter(|_| inner.stage() == NodeStage::Running);
             let entity = entity.ok_or(SystemError::ShuttingDown)?;
-            Entities::of(inner).moves.note_found();
+            link.make_promise();
             Ok((number(inner, id, &entity), Some(entity)))
         }
         // The only host may be starting again, so the caller goes on looking.

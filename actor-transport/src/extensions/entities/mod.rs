@@ -27,7 +27,7 @@ use actor_core::{ActorRef, BoxFuture, DistributedActor, NodeId};
 use actor_entity::{EntityId, kind_of};
 
 use self::{
-    leaving::{await_last_messages, concerns_moving_entity, save_entities},
+    leaving::{concerns_moving_entity, save_entities},
     lookup::{hear_of_entity, look_up_entity},
     posts::{LONG_POST, POST, serve_long_posts, serve_posts},
     reminders::{REMIND, remind},
@@ -86,7 +86,6 @@ impl Extension for Entities {
         Some(Box::pin(async move {
             match step {
                 ShutdownStep::Leave => {}
-                ShutdownStep::Drain => await_last_messages(&inner).await,
                 ShutdownStep::Save => save_entities(&inner).await,
                 ShutdownStep::Stop => Self::of(&inner).stop_all().await,
             }

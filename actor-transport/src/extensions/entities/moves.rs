@@ -11,8 +11,6 @@ type HostOfKind = (NodeId, Box<str>);
 pub(crate) struct Moves {
     /// Members that have lost the store of a kind, and until when that counts. `None` for this node, which knows.
     without_store: Mutex<BTreeMap<HostOfKind, Option<Instant>>>,
-    /// When this node has last told a peer that it runs an entity.
-    found_at: Mutex<Option<Instant>>,
 }
 
 impl Moves {
@@ -31,13 +29,5 @@ impl Moves {
     /// Returns `true` if this is news.
     pub(crate) fn has_store_again(&self, node: NodeId, kind: &str) -> bool {
         lock(&self.without_store).remove(&(node, kind.into())).is_some()
-    }
-
-    pub(crate) fn note_found(&self) {
-        *lock(&self.found_at) = Some(now());
-    }
-
-    pub(crate) fn found_at(&self) -> Option<Instant> {
-        *lock(&self.found_at)
     }
 }

@@ -21,7 +21,7 @@ use crate::node::{
         here::run_here,
         passing::Passed,
         request::Request,
-        send::{Replying, failed},
+        send::{Replying, Sending, failed},
     },
     extension::{Extension, Killing, Route},
     forwarder::{Locator, forward_call_with, forward_request},
@@ -55,11 +55,11 @@ impl Route for Entities {
         let begun = request.header.rare.as_ref().and_then(|rare| rare.once).map(|_| calendar_time());
         let id = whereabouts.id.clone();
         Box::pin(forward_request(inner.clone(), whereabouts, request, move |node, request| {
-            if begun.is_some_and(|begun| calendar_distance(begun, calendar_time()) > ATTEMPT_WAIT_MAX) {
+            let replying = if begun.is_some_and(|begun| calendar_distance(begun, calendar_time()) > ATTEMPT_WAIT_MAX) {
                 let what = format!("the call has waited too long until {id} was found").into();
                 failed(SystemError::Overloaded { what })
             } else if !request.target.is_entity() {
-                node.send_owned(request)
+                return node.send_owned(request);
             } else if request.is_one_way {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
                 run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)
@@ -67,7 +67,8 @@ impl Route for Entities {
                 // The call goes on as a local one.
                 arrive(&node.inner, &id);
                 failed(moving(&id))
-            }
+            };
+            Sending::Later(replying)
         }))
     }
 

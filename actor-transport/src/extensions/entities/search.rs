@@ -100,7 +100,7 @@ impl Locator for Whereabouts {
         })
     }
 
-    fn await_refusals<'a>(&'a self, _: &'a Arc<Inner>, _: ActorId) -> BoxFuture<'a, ()> {
+    fn await_former<'a>(&'a self, _: &'a Arc<Inner>, _: ActorId) -> BoxFuture<'a, ()> {
         Box::pin(sleep(REFUSAL_TIME_MAX))
     }
 

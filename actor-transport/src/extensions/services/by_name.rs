@@ -11,14 +11,19 @@ impl Node {
     /// Returns a reference to whichever actor is registered under `name` at one of these addresses. Sends nothing.
     ///
     /// The reference connects at its first call, so the server may start later. It finds the name again after the server
-    /// was restarted, or another actor was registered. Host names are resolved for each new connection. It tries the
-    /// addresses in their order, and stays with one server until that is gone, shuts down, or loses the name.
+    /// was restarted, or another actor was registered. In place of addresses, it takes a [`Dial`](crate::Dial).
     ///
-    /// - **Calls** wait until the actor is found, and keep their order. A call that is known not to have run is sent
-    ///   again, until its deadline. It then fails with the reason, such as `Connect` or `UnknownName`. A call that may
-    ///   have run is never repeated: if the connection breaks meanwhile, it fails with `Network`.
+    /// It tries the addresses in their order, and each IP address of a host name. That goes on if the call gives up, so a
+    /// later one finds the server. It stays with one server until that is gone, shuts down, or loses the name. After a lost
+    /// connection, it dials only that server for a second and some round trips.
+    ///
+    /// - **Calls** wait until the actor is found. A call that is known not to have run is sent again, until its deadline.
+    ///   It then fails with the reason: `Connect` with the addresses, `UnknownName`, or `UnknownActor` if the registered
+    ///   actor has ended. A call that may have run is never repeated: if the connection breaks, it fails with `Network`.
     /// - **One-way messages** wait likewise, for their own timeout or that of a call. They are not repeated once they
-    ///   have left. A server that shuts down accepts them until their senders have noticed, for up to 750 ms.
+    ///   have left. A server that shuts down accepts them until their senders have noticed, which takes about 750 ms.
+    /// - **Order** holds among the references with the same addresses and name, and not with others to the same actor. If a
+    ///   server of version 0.1.4 or later shuts down, the next one gets nothing until the first has run what it accepted.
     /// - **Monitors, links, `stop` and `kill`** concern the actor that has the name at that time. A monitor reports when that
     ///   actor ends, when its connection is lost, or when none is found in the time of a call. The reference stays valid.
     /// - **Streams** end with their connection. Call again for a new one. A call with a stream among its arguments is

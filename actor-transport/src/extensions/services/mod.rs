@@ -3,17 +3,13 @@
 mod by_name;
 mod offer;
 mod role;
+mod round;
 mod search;
 
-use std::{
-    any::TypeId,
-    sync::{Arc, Mutex},
-    time::{Duration, Instant},
-};
+use std::{any::TypeId, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, SystemError};
-use actor_wire::{lock, now};
-use tokio::time::{sleep, sleep_until};
+use tokio::time::sleep;
 
 use self::role::Role;
 use crate::{
@@ -26,7 +22,7 @@ use crate::{
             passing::Passed,
             reply::NodeReply,
             request::Request,
-            send::{Replying, failed},
+            send::{Replying, Sending, failed},
         },
         extension::{Extension, Route, ShutdownStep},
         forwarder::{Locator, forward_request},
@@ -38,12 +34,10 @@ use crate::{
 /// Pause between checks whether the last messages have found their services.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
 
-/// The services that this node refers to, and what it has promised to the clients of its own.
+/// The services that this node refers to.
 #[derive(Default)]
 pub(crate) struct Services {
     roles: WeakTable<ActorId, Role>,
-    /// Until then, a peer may send messages to a service of this node without asking first.
-    promised_until: Mutex<Option<Instant>>,
 }
 
 impl Services {
@@ -54,31 +48,25 @@ impl Services {
 
 impl Extension for Services {
     fn operations(&self) -> Vec<Handler> {
-        vec![offer::LOOK_UP_SERVICE.handler(offer::serve)]
+        offer::operations()
     }
 
-    fn serves_while_leaving(&self, inner: &Inner, instance: u64, _: &NodeReply, _: &[u8]) -> bool {
-        // Calls are served, too, because a message would overtake a call that is refused.
-        lock(&self.promised_until).is_some_and(|until| now() < until) && inner.kept.is_name_number(instance)
+    fn serves_while_leaving(&self, _: &Inner, instance: u64, request: &NodeReply, _: &[u8]) -> bool {
+        offer::is_promised(instance, request)
     }
 
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
-        match step {
-            ShutdownStep::Drain => {
-                let until = lock(&self.promised_until).filter(|until| now() < *until)?;
-                Some(Box::pin(sleep_until(until.into())))
+        let ShutdownStep::Save = step else { return None };
+        let inner = inner.clone();
+        Some(Box::pin(async move {
+            let has_messages = |role: &Arc<Role>| {
+                let queue = role.forwarder.queue();
+                queue.has_waiting_messages() || queue.has_messages_in_flight()
+            };
+            while Self::of(&inner).roles.values().iter().any(has_messages) {
+                sleep(DRAIN_POLL).await;
             }
-            ShutdownStep::Save => {
-                let inner = inner.clone();
-                Some(Box::pin(async move {
-                    let has_messages = |role: &Arc<Role>| role.forwarder.queue().has_waiting_messages();
-                    while Self::of(&inner).roles.values().iter().any(has_messages) {
-                        sleep(DRAIN_POLL).await;
-                    }
-                }))
-            }
-            ShutdownStep::Leave | ShutdownStep::Stop => None,
-        }
+        }))
     }
 }
 
@@ -131,9 +119,9 @@ impl Route for Services {
     }
 }
 
-fn send_to_holder(node: Node, request: Request) -> Replying {
+fn send_to_holder(node: Node, request: Request) -> Sending<'static> {
     if request.target.node() == node.id() {
-        run_here(&node.inner, node.inner.local(&request.target), request)
+        Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {
         node.send_owned(request)
     }

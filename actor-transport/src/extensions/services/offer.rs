@@ -1,19 +1,17 @@
-//! Tells the clients of a service where to call it.
+//! The server's side: tells clients where to call a service, and when they can leave it.
 
 use std::sync::Arc;
 
-use actor_core::later;
-use actor_wire::{lock, now};
+use actor_core::{ActorId, ResultHandler, SystemError};
 
-use super::Services;
 use crate::node::{
-    Link,
+    Inner, Link, NodeStage,
     actors::lookup::{LOOK_UP, registered},
-    calls::operation::{Needs, Operation, Permission, Responder},
-    extension::Extension,
-    forwarder::PROMISE_TIME,
+    calls::{
+        operation::{Handler, NODE_INSTANCE, Needs, Operation, Permission, Responder},
+        reply::NodeReply,
+    },
 };
-
 /// A name, the hashes of methods of which its actor has to have one, and `true` if the client sends one-way messages.
 type SoughtService = (String, Vec<u64>, bool);
 
@@ -21,11 +19,45 @@ type SoughtService = (String, Vec<u64>, bool);
 pub(super) static LOOK_UP_SERVICE: Operation<SoughtService, u64> =
     Operation::new(Permission::new("distributed_actor::Node::service"), Needs::Other(&LOOK_UP.permission));
 
-pub(super) fn serve(link: &Arc<Link>, (name, methods, sends_messages): SoughtService, reply: Responder<u64>) {
+/// Tells a client when it can go on with another server. A node that shuts down answers once the actor with this number
+/// could begin another call.
+pub(super) static LEAVE_SERVICE: Operation<u64, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::leave_service"), Needs::Other(&LOOK_UP.permission));
+
+pub(super) fn operations() -> Vec<Handler> {
+    vec![LOOK_UP_SERVICE.handler(look_up), LEAVE_SERVICE.handler(leave)]
+}
+
+fn look_up(link: &Arc<Link>, (name, methods, sends_messages): SoughtService, reply: Responder<u64>) {
     let inner = &link.inner;
-    let number = registered(inner, &name, &methods).map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
+    let number = find(inner, &name, &methods).map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
     if sends_messages && number.is_ok() {
-        *lock(&Services::of(inner).promised_until) = Some(later(now(), PROMISE_TIME));
+        link.make_promise();
     }
     reply.send(number);
+}
+
+/// Returns the actor of this node that has the name. If that has ended, the error says so.
+pub(super) fn find(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId, SystemError> {
+    registered(inner, name, methods).map_err(|error| inner.kept.ended.error_for(name).unwrap_or(error))
+}
+
+fn leave(link: &Arc<Link>, number: u64, reply: Responder<()>) {
+    let actor = link.inner.kept.by_name_number(number).filter(|_| link.inner.stage() != NodeStage::Running);
+    match actor {
+        Some(actor) => reply.later(async move {
+            actor.next_turn().await;
+            Ok(())
+        }),
+        None => reply.send(Ok(())),
+    }
+}
+
+/// Returns `true` for a request that is served although the node is shutting down.
+pub(super) fn is_promised(instance: u64, request: &NodeReply) -> bool {
+    if instance == NODE_INSTANCE {
+        return *request.method().name == *LEAVE_SERVICE.name();
+    }
+    // Calls are served, too, because a message would overtake a call that is refused.
+    request.link.inner.kept.is_name_number(instance) && request.link.promise_end(request.is_one_way()).is_some()
 }

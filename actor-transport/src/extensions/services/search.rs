@@ -1,30 +1,35 @@
-//! Looks for the actor that has a service's name.
+//! Finds the actor that has a service's name, and stays with its server.
 
 use std::{
-    collections::BTreeMap,
-    pin::pin,
     sync::{
-        Arc, Mutex,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, BoxFuture, Header, Outcome, Pauses, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, Pauses, SystemError};
 use actor_wire::{compat::is_unknown_operation, lock, now};
-use tokio::{sync::watch, time::sleep};
+use tokio::time::{sleep, timeout};
 
-use super::{offer::LOOK_UP_SERVICE, role::Role};
-use crate::{
-    node::{
-        Inner, Link, Node,
-        actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type, registered},
-        connect::known_addresses::Endpoint,
-        forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
-        runtimes::before,
-    },
-    transport::sockets::{HEAD_START, first_success},
+use super::{
+    offer::{self, LEAVE_SERVICE, LOOK_UP_SERVICE},
+    role::Role,
+    round::{Round, unanswered},
 };
+use crate::node::{
+    Inner, Link, Node,
+    actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
+    connect::known_addresses::Endpoint,
+    forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
+};
+
+/// The time that a server has to itself after its connection was lost, beside some round trips.
+const RETURN_TIME: Duration = Duration::from_secs(1);
+/// Enough for a connection, TLS, a handshake with a secret, and a look-up.
+const RETURN_ROUND_TRIPS: u32 = 8;
+/// How long requests wait for a server that shuts down, while it runs earlier ones.
+const LEAVE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The actor that has the name, and where it was found.
 #[derive(Clone)]
@@ -35,7 +40,11 @@ pub(super) struct Holder {
     /// The position of the address among those of the service.
     address: usize,
     asked_at: Instant,
+    /// How long the answer has taken.
+    round_trip: Duration,
     promise: Promise,
+    /// `true` once the server was dialed again in vain.
+    is_gone: bool,
 }
 
 /// What a server has promised with its answer.
@@ -52,9 +61,6 @@ enum Promise {
 /// Set for a link to a node of version 0.1.2 or earlier.
 #[derive(Default)]
 struct KnowsNoServices(AtomicBool);
-
-/// Why the name was not found, by the positions of the addresses.
-type Causes = Mutex<BTreeMap<usize, SystemError>>;
 
 impl Locator for Role {
     fn forwarder(&self) -> &Forwarder {
@@ -87,94 +93,94 @@ impl Locator for Role {
         })
     }
 
-    fn await_refusals<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()> {
+    fn await_former<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let Some(link) = inner.peers.attached(former.node()) else { return };
-            // Any answer follows those refusals. No actor has to have the empty name.
-            let (nothing, header) = (Sought(String::new(), None), Header::new(inner.settings.call_timeout));
-            if let Ok(id) = LOOK_UP.ask_behind(&link, Some(former.instance()), &nothing, &header).await {
-                drop(inner.hold_from(link.peer(), &id));
-            }
+            // An earlier release refuses this at once. Even that answer follows its other refusals.
+            let (number, header) = (former.instance(), Header::new(LEAVE_TIME_MAX));
+            let _ = LEAVE_SERVICE.ask_behind(&link, Some(number), &number, &header).await;
         })
     }
 }
 
 impl Role {
-    /// Asks the former holder's node, and then all addresses. Returns `None` if no request waits any more.
+    /// Asks the former holder's node, and then all addresses. Returns `None` if the actor was not found this time.
     async fn find(&self) -> Result<Option<Holder>, SystemError> {
-        let Some(former) = lock(&self.holder).clone() else { return self.try_addresses(0).await };
-        let is_worth_asking = {
+        let Some(former) = lock(&self.holder).clone() else { return Round::new(self).run(0).await };
+        let (is_lost, misses, cause) = {
             let queue = self.forwarder.queue();
-            !queue.is_lost || queue.misses <= 1
+            (queue.is_lost, queue.misses, queue.cause.clone())
         };
-        if is_worth_asking && let Ok(found) = self.ask(former.link.as_ref(), former.address).await {
+        if is_lost {
+            self.forwarder.take_back(&cause.unwrap_or(SystemError::ShuttingDown));
+        }
+        // A server that has the name may refuse its calls all the same.
+        if !is_lost || misses <= 1 {
+            match self.ask(former.link.as_ref(), former.address).await {
+                Ok(found) => return Ok(Some(found)),
+                Err(SystemError::Deadline { .. } | SystemError::Overloaded { .. })
+                    if self.forwarder.queue().has_messages_in_flight() =>
+                {
+                    // The look-up has found no room beside the messages, so the server is still there.
+                    self.forwarder.queue().reached_at = Some(now());
+                    sleep(Pauses::OF_CALLS.peek()).await;
+                    return Ok(None);
+                }
+                Err(error) => self.forwarder.take_back(&error),
+            }
+        }
+        if let Some(found) = self.reconnect(&former).await {
             return Ok(Some(found));
         }
-        self.forwarder.queue().is_lost = true;
-        // A load balancer or a host name may lead to another server by now.
-        self.addresses
-            .get(former.address)
-            .inspect(|address| self.inner.connector.known_at.forget(&Endpoint::any(address), former.to.actor.node()));
-        self.try_addresses(former.address + 1).await
+        Round::new(self).run(former.address + 1).await
     }
 
-    /// Tries all addresses until one has the service. Each begins when the one before it has failed, or is slow.
-    ///
-    /// # Errors
-    /// Fails if all of them have failed in ways that do not pass.
-    async fn try_addresses(&self, first: usize) -> Result<Option<Holder>, SystemError> {
-        let (count, failed) = (self.addresses.len(), &watch::Sender::new(0_u32));
-        let causes = &Causes::default();
-        let attempts = (0_u32..).zip(first..first + count).map(|(turn, position)| async move {
-            let mut failures = failed.subscribe();
-            before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() })
-                .await;
-            let missed = |error| {
-                failed.send_modify(|count| *count = (*count).max(turn + 1));
-                let mut causes = lock(causes);
-                causes.insert(position % count, error);
-                self.forwarder.queue().cause = main_cause(&causes);
-            };
-            self.try_address(position % count, missed).await
-        });
-        let attempts = attempts.collect();
-        first_success(attempts, Duration::ZERO)
-            .await
-            .map_err(|mut errors| errors.pop().unwrap_or(SystemError::Cancelled))
-    }
-
-    async fn try_address(&self, position: usize, missed: impl Fn(SystemError)) -> Result<Option<Holder>, SystemError> {
-        let (inner, mut pauses) = (&self.inner, Pauses::OF_CALLS);
-        let Some(address) = self.addresses.get(position) else { return Ok(None) };
-        while self.forwarder.queue().has_waiting() {
-            let link =
-                if inner.is_at(&Endpoint::any(address)) { Ok(None) } else { inner.link_at(address).await.map(Some) };
-            let found = match link {
-                Ok(link) => self.ask(link.as_ref(), position).await,
-                Err(_) if inner.is_at(&Endpoint::any(address)) => self.ask(None, position).await,
-                Err(error) => Err(error),
-            };
-            let error = match found {
-                Ok(holder) => return Ok(Some(holder)),
-                // It is the look-up that may have run, and not the requests.
-                Err(error) if error.outcome() != Outcome::NotExecuted => {
-                    SystemError::Connect { address: address.as_str().into(), why: error.to_string().into() }
-                }
-                Err(error) => error,
-            };
-            missed(error.clone());
-            let (known, endpoint) = (&inner.connector.known_at, Endpoint::any(address));
-            known.get(&endpoint).inspect(|node| known.forget(&endpoint, *node));
-            if !may_pass(&error) {
-                return Err(error);
-            }
-            sleep(pauses.take()).await;
+    /// Dials a server again whose connection was lost. Earlier requests may still wait in its mailbox, so no other server
+    /// is tried meanwhile.
+    async fn reconnect(&self, former: &Holder) -> Option<Holder> {
+        let (inner, address) = (&self.inner, self.addresses.get(former.address)?);
+        let lost = former.link.as_ref().filter(|link| link.is_closed() && !link.has_peer_ended())?;
+        if former.is_gone || inner.is_programs(address) {
+            return None;
         }
-        Ok(None)
+        self.forwarder.queue().cause = Some(unanswered(address));
+        let attempts = async {
+            // Otherwise all other servers of a host would be asked several times for one that has crashed.
+            let endpoints = inner.endpoints_of(address).await;
+            let own = endpoints.iter().find(|endpoint| inner.connector.known_at.get(endpoint) == Some(lost.peer()));
+            if let Some(own) = own.filter(|_| endpoints.len() > 1) {
+                inner.link_at_shared_pace(own).await.ok()?;
+            }
+            let mut pauses = Pauses::OF_CALLS;
+            loop {
+                // By its id, because the address may lead to other servers, too.
+                let link = inner.link_by_id(lost.peer()).ok()?;
+                link.settled().await;
+                match self.ask(Some(&link), former.address).await {
+                    Err(SystemError::Network(_)) => sleep(pauses.take()).await,
+                    asked => return asked.ok(),
+                }
+            }
+        };
+        let time = former.round_trip.saturating_mul(RETURN_ROUND_TRIPS).min(inner.limits.dial_time_max);
+        let found = timeout(RETURN_TIME.saturating_add(time), attempts).await.ok().flatten();
+        lock(&self.holder).iter_mut().for_each(|holder| holder.is_gone = found.is_none());
+        found
+    }
+
+    /// Dials an endpoint if necessary, and returns the link. Returns `None` for this node itself.
+    pub(super) async fn link_at(&self, endpoint: &Endpoint) -> Result<Option<Arc<Link>>, SystemError> {
+        if self.inner.is_at(endpoint) {
+            return Ok(None);
+        }
+        match self.inner.link_at_shared_pace(endpoint).await {
+            Err(_) if self.inner.is_at(endpoint) => Ok(None),
+            linked => linked.map(Some),
+        }
     }
 
     /// Looks the name up at the other end of a link, or else on this node.
-    async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
+    pub(super) async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
         let (Role { inner, name, .. }, expected, asked_at) = (self, self.expected(), now());
         let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
         let node = Node::without_guard(inner.clone());
@@ -183,45 +189,31 @@ impl Role {
                 node.remember_link(link);
                 self.ask_peer(link, methods).await
             }
-            None => registered(inner, name, &methods).map(|id| (id, Promise::Nothing)),
+            None => offer::find(inner, name, &methods).map(|id| (id, Promise::Nothing)),
         };
         let (actor, promise) =
             found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
-        Ok(Holder { to: Destination { actor, node }, link: link.cloned(), address, asked_at, promise })
+        let (to, round_trip) = (Destination { actor, node }, now().saturating_duration_since(asked_at));
+        Ok(Holder { to, link: link.cloned(), address, asked_at, round_trip, promise, is_gone: false })
     }
 
     async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
         let (name, is_former) = (&self.name, link.state::<KnowsNoServices>());
+        // A short timeout for calls does not mean that a slow answer is useless.
+        let time = self.inner.settings.call_timeout.max(self.inner.limits.dial_time_max);
         if !is_former.0.load(Ordering::Relaxed) {
             let sends_messages = self.forwarder.queue().has_unrepeatable;
             let promise = if sends_messages { Promise::NameAndTime } else { Promise::Name };
-            match LOOK_UP_SERVICE.ask(link, &(name.clone(), methods.clone(), sends_messages)).await {
+            match LOOK_UP_SERVICE.ask_within(link, &(name.clone(), methods.clone(), sends_messages), time).await {
                 Err(error) if is_unknown_operation(&error) || matches!(error, SystemError::UnknownMethod { .. }) => {
                     is_former.0.store(true, Ordering::Relaxed);
                 }
                 found => return found.map(|number| (ActorId::new(link.peer(), number), promise)),
             }
         }
-        let id = LOOK_UP.ask(link, &Sought(name.clone(), Some(methods))).await?;
+        let id = LOOK_UP.ask_within(link, &Sought(name.clone(), Some(methods)), time).await?;
         // Released, so that an actor which loses the name can end.
         drop(link.inner.hold_from(link.peer(), &id));
         Ok((id, Promise::Nothing))
     }
-}
-
-/// Returns the answer of a server, or else why none could be reached.
-fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
-    let (mut addresses, mut reason) = (Vec::new(), None);
-    for cause in causes.values() {
-        let SystemError::Connect { address, why } = cause else { return Some(cause.clone()) };
-        addresses.push(&**address);
-        reason = Some(why);
-    }
-    Some(SystemError::Connect { why: reason?.clone(), address: addresses.join(", ").into() })
-}
-
-/// Returns `true` if a later look-up at the same address may succeed.
-fn may_pass(error: &SystemError) -> bool {
-    use SystemError::{Deadline, Overloaded, UnknownName};
-    error.may_have_moved() || matches!(error, UnknownName { .. } | Overloaded { .. } | Deadline { .. })
 }

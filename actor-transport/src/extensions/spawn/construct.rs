@@ -109,13 +109,13 @@ fn prepare(
         lock(&Spawning::of(inner).places).occupy(link.peer(), id.instance(), owner);
         permit.instance = Some(id.instance());
         if inner.retain(id, Some(Box::new(permit))) != Ok(true) {
-            inner.kept.forget(id.instance());
+            inner.kept.forget(id);
             return Err(SystemError::ShuttingDown);
         }
         // Without the link, the peer would never learn of the actor. If the link closes after this check, its cleanup
         // finds the actor.
         if link.is_closed() {
-            inner.kept.forget(id.instance());
+            inner.kept.forget(id);
             return Err(SystemError::Cancelled);
         }
         Ok(())

@@ -12,7 +12,7 @@ use std::{
 use actor_core::{ActorId, AnyLocal, Permit, SystemError};
 use actor_wire::lock;
 
-use super::table::InstanceHasher;
+use super::{ended_names::EndedNames, table::InstanceHasher};
 use crate::node::Node;
 
 /// How many names keep their numbers although no actor has them, at least.
@@ -23,6 +23,8 @@ pub(crate) struct KeptActors {
     table: Mutex<KeptTable>,
     /// Number of kept actors. Most nodes keep few, and an actor that ends takes no lock if there are none.
     count: AtomicUsize,
+    /// Changed under the lock of `table`.
+    pub(crate) ended: EndedNames,
 }
 
 #[derive(Default)]
@@ -72,6 +74,7 @@ impl KeptActors {
             if table.names.get(name) != Some(&Some(id)) {
                 table.reserve(name)?;
                 table.name(name, id, actor);
+                self.ended.remove(name);
             }
             Ok(())
         })
@@ -84,7 +87,12 @@ impl KeptActors {
 
     /// Registers the actor for which a name was reserved. Fails if the node was closed in the meantime.
     pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
-        let redeemed = self.change(|table| (table.names.get(name) == Some(&None)).then(|| table.name(name, id, actor)));
+        let redeemed = self.change(|table| {
+            (table.names.get(name) == Some(&None)).then(|| {
+                table.name(name, id, actor);
+                self.ended.remove(name);
+            })
+        });
         redeemed.ok_or(SystemError::ShuttingDown)
     }
 
@@ -99,6 +107,7 @@ impl KeptActors {
     /// Removes a name. One that is reserved for an actor that is being spawned stays.
     pub(crate) fn unregister(&self, name: &str) -> bool {
         let removed = self.change(|table| {
+            self.ended.remove(name);
             let instance = (*table.names.get(name)?)?.instance();
             table.names.remove(name);
             table.actors.get_mut(&instance)?.names.retain(|known| known != name);
@@ -162,18 +171,20 @@ impl KeptActors {
         }
     }
 
-    /// Removes an actor that has ended, and its names.
-    pub(crate) fn forget(&self, instance: u64) {
+    /// Removes an actor that has ended. Returns it with its names, if it had any.
+    pub(crate) fn forget(&self, id: &ActorId) -> Option<(AnyLocal<Node>, Vec<String>)> {
         if self.count.load(Ordering::Acquire) == 0 {
-            return;
+            return None;
         }
-        drop(self.change(|table| {
-            let kept = table.actors.remove(&instance)?;
+        let Kept { actor, names, .. } = self.change(|table| {
+            let kept = table.actors.remove(&id.instance())?;
             for name in &kept.names {
                 table.names.remove(name);
+                self.ended.add(name, *id);
             }
             Some(kept)
-        }));
+        })?;
+        (!names.is_empty()).then_some((actor, names))
     }
 
     /// Removes all entries, because the node ends.

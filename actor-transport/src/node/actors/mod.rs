@@ -1,5 +1,6 @@
 //! The table of actors, and the names, references and watches that refer to them.
 
+pub(crate) mod ended_names;
 pub(crate) mod held;
 pub(crate) mod kept;
 pub(crate) mod lent;
@@ -14,7 +15,14 @@ use self::{
     lookup::LOOK_UP,
     signals::{KILL, LINK, STOP, STOP_AFTER_QUEUE},
 };
-use super::{Link, calls::operation::Handler, extension::Extension};
+use super::{
+    Inner, Link,
+    calls::{
+        operation::{Handler, NODE_INSTANCE},
+        reply::NodeReply,
+    },
+    extension::Extension,
+};
 use crate::protocol::CloseReason;
 
 /// What peers can do with the actors of any node, besides calling them.
@@ -30,6 +38,11 @@ impl Extension for SharedActors {
             LINK.handler(signals::link_signal),
         ];
         own.into_iter().chain(references::operations()).collect()
+    }
+
+    /// A refused release would be a dead letter, although no user has sent it.
+    fn serves_while_leaving(&self, _: &Inner, instance: u64, request: &NodeReply, _: &[u8]) -> bool {
+        instance == NODE_INSTANCE && *request.method().name == *references::RELEASE.name()
     }
 
     fn peer_lost(&self, link: &Link, why: &CloseReason) {

@@ -50,7 +50,7 @@ static HOLD: Operation<Vec<ActorId>, ()> = Operation::new(Permission::new("distr
 static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
     Operation::new(Permission::new("distributed_actor::Node::holds"), Needs::Nothing);
 /// Records that the peer has dropped references.
-static RELEASE: Operation<ReferenceCounts, ()> =
+pub(super) static RELEASE: Operation<ReferenceCounts, ()> =
     Operation::new(Permission::new("distributed_actor::Node::release"), Needs::Nothing);
 
 impl Inner {

@@ -2,13 +2,14 @@
 
 use std::{
     fmt,
+    future::poll_fn,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
 };
 
 use actor_core::{AnyLocal, BoxFuture, CallError, CancelToken, Header, Incoming, MethodInfo, Outcome, SystemError};
-use actor_wire::{compat::Refusal, now};
+use actor_wire::{OnDrop, compat::Refusal, now, now_or_never};
 use tokio::sync::oneshot;
 
 use super::{
@@ -33,15 +34,36 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
         let Encoded { body, streams, actors: _alive, .. } = Encoded::departing(arguments.body, arguments.references);
         let decoder = NodeDecoder::new(body, streams, inner.decode_context());
         let incoming = Incoming { header, inline: false, once: None };
-        let execute = move |handler| actor.serve(method, decoder, NodeHandler::Encoded(handler), incoming);
+        let execute = |handler| actor.serve(method, decoder, NodeHandler::Encoded(handler), incoming);
         if is_one_way {
-            execute(EncodedReply::new(&inner, method, ReplyTo::Nowhere(target)));
+            if let Some(message) = execute(EncodedReply::new(&inner, method, ReplyTo::Nowhere(target))) {
+                await_room(&inner, &times, &actor, &message).await?;
+            }
             return Ok(Reply::None);
         }
         let (mut call, handler) = EncodedCall::new(&inner, method);
         call.running = execute(handler).map(RunningCall::Here);
+        drop(actor);
         await_result(&inner, &times, call).await
     })
+}
+
+/// Waits until a message has room in the mailbox. Takes it back at its deadline, or if the future is dropped.
+async fn await_room(
+    inner: &Inner,
+    header: &Header,
+    actor: &AnyLocal<Node>,
+    message: &CancelToken,
+) -> Result<(), SystemError> {
+    let mut room = poll_fn(|cx| actor.poll_room(message, cx.waker()));
+    if now_or_never(Pin::new(&mut room)).is_some() {
+        return Ok(());
+    }
+    let withdraw = OnDrop(|| _ = actor.withdraw(message));
+    let has_room = before(inner.runtimes.sleep_until(header.end()), room).await.is_some();
+    // It owns nothing.
+    std::mem::forget(withdraw);
+    if has_room || !actor.withdraw(message) { Ok(()) } else { Err(header.deadline_passed(Outcome::NotExecuted)) }
 }
 
 /// Waits until the deadline of a call for a result that is encoded on this node.

@@ -38,6 +38,13 @@ impl Deref for ToLink<'_> {
     }
 }
 
+impl ToLink<'_> {
+    /// Returns `None` only while the link is being dropped.
+    pub(crate) fn to_owned_link(&self) -> Option<ToLink<'static>> {
+        self.this().map(ToLink::Found)
+    }
+}
+
 /// Waits for the reply to a call. If dropped early, cancels the call.
 pub(crate) struct PendingReply<'a> {
     pub(crate) link: ToLink<'a>,
@@ -69,6 +76,16 @@ impl<'a> PendingReply<'a> {
             }
         })?;
         Ok(Self { link, structure: call.method.structure, key: Some(key), cell })
+    }
+
+    pub(crate) fn into_owned(mut self) -> Option<PendingReply<'static>> {
+        let (link, structure, cell) = (self.link.to_owned_link()?, self.structure, self.cell.clone());
+        Some(PendingReply { link, structure, key: self.key.take(), cell })
+    }
+
+    /// Takes the call back if it has not begun, and returns `true` then.
+    pub(crate) fn withdraw(&mut self) -> bool {
+        self.key.take_if(|key| self.link.with(|session| session.withdraw(now(), *key))).is_some()
     }
 
     fn cancel(&self, key: CallKey) {
@@ -111,7 +128,7 @@ impl Drop for PendingReply<'_> {
 pub(crate) struct PendingCast<'a> {
     link: ToLink<'a>,
     key: Option<CastKey>,
-    _held: Option<Arc<HeldActor>>,
+    held: Option<Arc<HeldActor>>,
 }
 
 impl<'a> PendingCast<'a> {
@@ -123,8 +140,17 @@ impl<'a> PendingCast<'a> {
             session.cast(now(), &call, body)
         })?;
         // Otherwise the release of the last reference could overtake a cast that waits for its actor.
-        let _held = key.is_waiting().then(|| link.inner.held.get(&request.target)).flatten();
-        Ok(Self { link, key: Some(key), _held })
+        let held = key.is_waiting().then(|| link.inner.held.get(&request.target)).flatten();
+        Ok(Self { link, key: Some(key), held })
+    }
+
+    pub(crate) fn into_owned(mut self) -> Option<PendingCast<'static>> {
+        Some(PendingCast { link: self.link.to_owned_link()?, key: self.key.take(), held: self.held.take() })
+    }
+
+    /// Takes the cast back if it has not begun, and returns `true` then.
+    pub(crate) fn withdraw(&mut self) -> bool {
+        self.key.take_if(|key| self.link.with(|session| session.withdraw_cast(now(), *key))).is_some()
     }
 }
 

@@ -52,9 +52,16 @@ impl Node {
         self.send_to_peer(&mut request, waker)
     }
 
-    /// Sends a request at the first poll, for a caller that needs a future of its own.
-    pub(crate) fn send_owned(self, request: Request) -> Replying {
-        Box::pin(async move { self.send(request, Waker::noop()).await?.into_owned() })
+    /// Sends a request like [`send`](Self::send), for a caller that does not keep this handle.
+    pub(crate) fn send_owned(&self, request: Request) -> Sending<'static> {
+        let owned = match self.send(request, Waker::noop()) {
+            Sending::Call { pending, method, header } => {
+                pending.into_owned().map(|pending| Sending::Call { pending, method, header })
+            }
+            Sending::Cast(pending) => pending.into_owned().map(Sending::Cast),
+            Sending::Later(replying) => Some(Sending::Later(replying)),
+        };
+        owned.unwrap_or_else(|| Sending::Later(failed(SystemError::Cancelled)))
     }
 
     /// Sends a call, for a caller that knows the type of its result.
@@ -157,6 +164,17 @@ pub(crate) fn failed(error: SystemError) -> Replying {
     Box::pin(std::future::ready(Err(error)))
 }
 
+impl Sending<'_> {
+    /// Takes the request back if it waits for room on its connection, and returns `true` then.
+    pub(crate) fn withdraw(&mut self) -> bool {
+        match self {
+            Self::Call { pending, .. } => pending.withdraw(),
+            Self::Cast(pending) => pending.withdraw(),
+            Self::Later(_) => false,
+        }
+    }
+}
+
 impl<'a> Future for Sending<'a> {
     type Output = Result<Reply<'a>, SystemError>;
 
@@ -191,7 +209,7 @@ impl Reply<'_> {
     fn into_owned(self) -> Result<Reply<'static>, SystemError> {
         Ok(match self {
             Self::OfPeer { link, body, structure, elapsed } => {
-                let link = ToLink::Found(link.this().ok_or(SystemError::Cancelled)?);
+                let link = link.to_owned_link().ok_or(SystemError::Cancelled)?;
                 Reply::OfPeer { link, body, structure, elapsed }
             }
             Self::OfThisNode { result, elapsed } => Reply::OfThisNode { result, elapsed },

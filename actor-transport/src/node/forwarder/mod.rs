@@ -4,6 +4,7 @@
 //! (`queue.rs`), and one task searches for the actor and sends the requests (`search.rs`). A request that was refused
 //! without running waits again, ahead of later ones.
 
+pub(crate) mod promise;
 mod queue;
 mod search;
 
@@ -21,7 +22,7 @@ use super::{
     Inner, Node,
     calls::{
         request::Request,
-        send::{Reply, Replying},
+        send::{Reply, Sending},
     },
 };
 
@@ -32,8 +33,6 @@ use super::{
 pub(crate) const TRUST_TIME: Duration = Duration::from_millis(500);
 /// The age at which that result is renewed, so that a steady flow of messages need not wait for a look-up.
 const RENEWAL_TIME: Duration = Duration::from_millis(250);
-/// For how long after its answer a node has to expect messages. They may have spent 250 ms in the network.
-pub(crate) const PROMISE_TIME: Duration = Duration::from_millis(750);
 
 /// Knows or finds where the actor of a reference is.
 pub(crate) trait Locator: Send + Sync {
@@ -53,8 +52,8 @@ pub(crate) trait Locator: Send + Sync {
     /// If searching on is useless. The waiting requests fail with that error.
     fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>>;
 
-    /// Waits until the refusals of the actor that the requests went to before should have arrived.
-    fn await_refusals<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()>;
+    /// Waits until later requests can overtake none that went to the former actor: its refusals should have arrived.
+    fn await_former<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()>;
 
     /// Called when a search has ended. The locator is kept alive until the returned future has completed.
     fn after_search(&self, _: &Inner) -> Option<BoxFuture<'static, ()>> {
@@ -103,6 +102,22 @@ impl Forwarder {
     pub(crate) fn queue(&self) -> MutexGuard<'_, Queue> {
         lock(&self.queue)
     }
+
+    /// Records that the actor is lost, and lets the requests wait again that have not left their connection's queue. Those
+    /// that cannot be repeated fail with `error`.
+    pub(crate) fn take_back(&self, error: &SystemError) {
+        let in_flight: Vec<_> = {
+            let mut queue = self.queue();
+            queue.is_lost = true;
+            queue.in_flight.values().cloned().collect()
+        };
+        // The latest comes first, so that none leaves in the place of an earlier one.
+        for entry in in_flight.iter().rev() {
+            if !entry.change(|state| entry.take_back(self, state, error)) {
+                break;
+            }
+        }
+    }
 }
 
 /// Forwards a call or a message. `send` gets a copy of it for each attempt.
@@ -110,7 +125,7 @@ pub(crate) async fn forward_request(
     inner: Arc<Inner>,
     locator: Arc<dyn Locator>,
     request: Request,
-    send: impl Fn(Node, Request) -> Replying + Send + Sync + 'static,
+    send: impl Fn(Node, Request) -> Sending<'static> + Send + Sync + 'static,
 ) -> Result<Reply<'static>, SystemError> {
     request.arguments.check(request.method.name())?;
     let request = request.keep();
@@ -157,13 +172,13 @@ async fn forward_other<T: Send + 'static>(
 ) -> Result<T, SystemError> {
     let result = Arc::new(Mutex::new(None));
     let place = result.clone();
-    let send = Box::new(move |to| -> Replying {
+    let send = Box::new(move |to| {
         let (sending, place) = (send(to), place.clone());
-        Box::pin(async move {
+        Sending::Later(Box::pin(async move {
             let value = sending.await?;
             *lock(&place) = Some(value);
             Ok(Reply::None)
-        })
+        }))
     });
     forward(inner, locator, Queued { kind, header, bytes: 0, has_streams: false, send }).await?;
     lock(&result).take().ok_or(SystemError::Cancelled)

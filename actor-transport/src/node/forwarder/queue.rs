@@ -9,17 +9,19 @@ use std::{
     collections::BTreeMap,
     future::poll_fn,
     mem,
+    pin::Pin,
     sync::{Arc, Mutex},
     task::{Context, Poll, Waker},
+    time::{Duration, Instant},
 };
 
 use actor_core::{ActorId, Header, Outcome, Pauses, SystemError};
-use actor_wire::{after, lock, now, now_or_never};
+use actor_wire::{after, later, lock, now, now_or_never};
 
 use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, search::Search};
 use crate::node::{
-    Inner,
-    calls::send::{Reply, Replying},
+    Inner, NodeStage,
+    calls::send::{Reply, Sending},
 };
 
 #[derive(Default)]
@@ -37,6 +39,10 @@ pub(crate) struct Queue {
     /// The actor of the latest message, until its node has [confirmed](Forwarder::confirms_messages) that. The number
     /// changes with each message.
     pub(crate) unconfirmed: Option<(ActorId, u64)>,
+    /// When the actor, or a server that is about to make way for it, was last known to be there.
+    pub(crate) reached_at: Option<Instant>,
+    /// `true` if a message has gone to the actor's node since it was found there.
+    pub(super) has_messaged: bool,
     /// `true` once there was a request that cannot be repeated.
     pub(crate) has_unrepeatable: bool,
     /// `true` while the task of the search runs.
@@ -58,7 +64,7 @@ pub(super) struct Queued {
     pub(super) bytes: u64,
     /// Streams can be sent only once.
     pub(super) has_streams: bool,
-    pub(super) send: Box<dyn Fn(Destination) -> Replying + Send + Sync>,
+    pub(super) send: Box<dyn Fn(Destination) -> Sending<'static> + Send + Sync>,
 }
 
 /// A request with its place in the queue, and its progress.
@@ -76,7 +82,7 @@ pub(super) struct EntryState {
 
 pub(super) enum Stage {
     Waiting,
-    InFlight(ActorId, Replying),
+    InFlight(ActorId, Sending<'static>),
     /// `None` once the caller has taken the result, or has given up.
     Ended(Option<Result<Reply<'static>, SystemError>>),
 }
@@ -120,10 +126,10 @@ pub(super) async fn forward(
                 Search::start(inner, locator);
                 return Poll::Pending;
             }
-            expiry = None;
-            // Such a message goes on waiting if the actor was found, and its node is busy with earlier messages.
-            if header.deadline.is_some() || forwarder.queue().unconfirmed.is_none() {
-                entry.expire(forwarder, &mut state);
+            let extension = header.deadline.is_none().then(|| forwarder.queue().extension(header.timeout));
+            match extension.flatten() {
+                Some(end) => expiry = Some(inner.runtimes.sleep_until(end)),
+                None => entry.expire(forwarder, &mut state),
             }
         }
     })
@@ -133,6 +139,9 @@ pub(super) async fn forward(
 impl Entry {
     /// Sends a request at once, or lets it wait.
     fn begin(inner: &Arc<Inner>, locator: &Arc<dyn Locator>, request: Queued) -> Result<Arc<Self>, SystemError> {
+        if inner.stage() == NodeStage::Closed {
+            return Err(SystemError::ShuttingDown);
+        }
         let forwarder = locator.forwarder();
         let state = Mutex::new(EntryState { stage: Stage::Waiting, waker: Waker::noop().clone() });
         let number = forwarder.queue().next_number();
@@ -164,27 +173,30 @@ impl Entry {
         Ok(entry)
     }
 
-    /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started that confirms it.
+    /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started: it confirms a
+    /// message, and asks again for as long as one waits for room.
     pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) -> bool {
-        let (actor, mut replying, mut needs_search) = (to.actor, (self.request.send)(to), false);
-        if forwarder.confirms_messages && self.request.kind == RequestKind::Message && actor != forwarder.id {
+        let (actor, mut sending, mut is_unconfirmed) = (to.actor, (self.request.send)(to), false);
+        let is_message = self.request.kind == RequestKind::Message && actor != forwarder.id;
+        if forwarder.confirms_messages && is_message {
             // The message leaves first, because a look-up that is ahead of it does not confirm it. It is marked before it
             // stops being in flight, so that no later request slips through in between.
-            if let Some(sent) = now_or_never(replying.as_mut()) {
-                replying = Box::pin(std::future::ready(sent));
+            if let Some(sent) = now_or_never(Pin::new(&mut sending)) {
+                sending = Sending::Later(Box::pin(std::future::ready(sent)));
             }
             let mut queue = forwarder.queue();
-            (queue.unconfirmed, needs_search) = (Some((actor, queue.next_number())), !queue.is_searching);
+            (queue.unconfirmed, is_unconfirmed) = (Some((actor, queue.next_number())), true);
         }
-        state.stage = Stage::InFlight(actor, replying);
+        state.stage = Stage::InFlight(actor, sending);
         self.check(forwarder, state);
-        needs_search
+        (is_unconfirmed || (is_message && matches!(state.stage, Stage::InFlight(..))))
+            && !forwarder.queue().is_searching
     }
 
     /// Polls a request that is in flight. If it was refused, it waits again.
     pub(super) fn check(self: &Arc<Self>, forwarder: &Forwarder, state: &mut EntryState) {
-        let Stage::InFlight(actor, replying) = &mut state.stage else { return };
-        let Poll::Ready(result) = replying.as_mut().poll(&mut Context::from_waker(&state.waker)) else { return };
+        let Stage::InFlight(actor, sending) = &mut state.stage else { return };
+        let Poll::Ready(result) = Pin::new(sending).poll(&mut Context::from_waker(&state.waker)) else { return };
         let mut queue = forwarder.queue();
         queue.remove(forwarder, self);
         let refusal = result.as_ref().err().filter(|error| error.may_have_moved() && *actor != forwarder.id);
@@ -202,6 +214,30 @@ impl Entry {
         }
         drop(queue);
         state.stage = if is_repeated { Stage::Waiting } else { Stage::Ended(Some(result)) };
+    }
+
+    /// Lets a request wait again if it has not left its connection's queue. Returns `false` if it is out of reach, and may
+    /// still leave.
+    pub(super) fn take_back(
+        self: &Arc<Self>,
+        forwarder: &Forwarder,
+        state: &mut EntryState,
+        error: &SystemError,
+    ) -> bool {
+        let Stage::InFlight(_, sending) = &mut state.stage else { return true };
+        if !sending.withdraw() {
+            return !matches!(sending, Sending::Later(_));
+        }
+        if self.request.has_streams {
+            let is_unexecuted = error.outcome() == Outcome::NotExecuted;
+            self.end(forwarder, state, Some(if is_unexecuted { error.clone() } else { SystemError::ShuttingDown }));
+        } else {
+            state.stage = Stage::Waiting;
+            let mut queue = forwarder.queue();
+            queue.remove(forwarder, self);
+            queue.wait(self);
+        }
+        true
     }
 
     pub(super) fn is_overdue(&self) -> bool {
@@ -226,12 +262,13 @@ impl Entry {
     }
 
     /// Changes the request on the search's task, and wakes its caller unless it is in flight afterwards.
-    pub(super) fn change(&self, change: impl FnOnce(&mut EntryState)) {
+    pub(super) fn change<R>(&self, change: impl FnOnce(&mut EntryState) -> R) -> R {
         let mut state = lock(&self.state);
-        change(&mut state);
+        let result = change(&mut state);
         if !matches!(state.stage, Stage::InFlight(..)) {
             state.waker.wake_by_ref();
         }
+        result
     }
 }
 
@@ -242,6 +279,23 @@ impl Queue {
 
     pub(crate) fn has_waiting_messages(&self) -> bool {
         self.waiting.values().any(|entry| entry.request.kind == RequestKind::Message)
+    }
+
+    /// Returns `true` if messages wait for room on the actor's connection, or in its mailbox on this node.
+    pub(crate) fn has_messages_in_flight(&self) -> bool {
+        self.first_message_in_flight().is_some()
+    }
+
+    pub(super) fn first_message_in_flight(&self) -> Option<&Arc<Entry>> {
+        self.in_flight.values().find(|entry| entry.request.kind == RequestKind::Message)
+    }
+
+    /// Returns until when a message without a deadline goes on waiting, after it has waited for `time`. It does so if the
+    /// actor is there, and its node is only busy with earlier messages.
+    fn extension(&self, time: Duration) -> Option<Instant> {
+        let is_busy = self.is_sending || self.unconfirmed.is_some() || self.has_messages_in_flight();
+        let reached_at = if is_busy { now() } else { self.reached_at? };
+        Some(later(reached_at, time)).filter(|end| now() < *end)
     }
 
     /// Records that the actor was not where it was expected.
@@ -277,6 +331,7 @@ impl Queue {
     /// Counts a request as in flight.
     pub(super) fn depart(&mut self, forwarder: &Forwarder, entry: &Arc<Entry>) {
         self.remove(forwarder, entry);
+        self.has_messaged |= entry.request.kind == RequestKind::Message;
         self.in_flight.insert(entry.number, entry.clone());
     }
 

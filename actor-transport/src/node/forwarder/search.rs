@@ -53,13 +53,16 @@ impl Search {
     /// Waits until the actor has to be looked for. Returns `false` if there is no need any more.
     async fn has_work(&mut self) -> bool {
         let (forwarder, confirms_at) = (self.locator.forwarder(), now() + RENEWAL_TIME);
+        // Its caller may not poll it any more.
+        let oldest = forwarder.queue().first_message_in_flight().cloned();
+        oldest.inspect(|entry| entry.change(|state| entry.check(forwarder, state)));
         loop {
             let changed = forwarder.changed.notified();
             {
                 let mut queue = forwarder.queue();
                 if mem::take(&mut queue.is_outdated) || queue.has_waiting() {
                     return true;
-                } else if queue.unconfirmed.is_none() {
+                } else if queue.unconfirmed.is_none() && !queue.has_messages_in_flight() {
                     // The next request need not pay for the misses of those that have given up.
                     queue.pauses = queue.pauses.take().filter(|_| !queue.is_lost);
                     (queue.is_searching, self.is_over) = (false, true);
@@ -76,22 +79,25 @@ impl Search {
     /// ask again.
     async fn send_waiting(&self, to: Destination) {
         let (forwarder, end) = (self.locator.forwarder(), now() + RENEWAL_TIME);
-        let former = {
+        let (former, leaves_messages) = {
             let mut queue = forwarder.queue();
             if !queue.is_confirmed_for(to.actor) {
                 return;
             }
             queue.is_sending = true;
-            queue.actor.filter(|former| *former != to.actor || queue.is_lost)
+            let has_moved = queue.actor.is_some_and(|former| former.node() != to.actor.node());
+            let leaves_messages = has_moved && mem::take(&mut queue.has_messaged) && !forwarder.confirms_messages;
+            (queue.actor.filter(|former| *former != to.actor || queue.is_lost), leaves_messages)
         };
-        // Later requests must not overtake those that the former actor is about to refuse.
-        if let Some(former) = former.filter(|_| self.collect_refusals()) {
-            let has_none = wait_for(&forwarder.changed, || forwarder.queue().in_flight.is_empty().then_some(()));
-            before(pin!(has_none), self.locator.await_refusals(&self.inner, former)).await;
+        // Later requests must not overtake those that the former actor is about to refuse, or has still to run.
+        if let Some(former) = former.filter(|_| self.collect_refusals() || leaves_messages) {
+            let is_settled = || !leaves_messages && forwarder.queue().in_flight.is_empty();
+            let settled = wait_for(&forwarder.changed, || is_settled().then_some(()));
+            before(pin!(settled), self.locator.await_former(&self.inner, former)).await;
             self.collect_refusals();
         }
         let mut queue = forwarder.queue();
-        (queue.actor, queue.is_lost, queue.cause) = (Some(to.actor), false, None);
+        (queue.actor, queue.is_lost, queue.cause, queue.reached_at) = (Some(to.actor), false, None, Some(now()));
         // A call can be repeated if the answer is outdated. Other requests need one that is recent, and that covers them.
         let may_go = |kind| {
             kind == RequestKind::Call

@@ -69,6 +69,7 @@ impl Link {
         let lost_casts = self.with(|session| {
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
+            self.peer_has_ended.fetch_or(why.has_peer_ended(), Ordering::Relaxed);
             self.closed.store(true, Ordering::Release);
             lost_casts
         });

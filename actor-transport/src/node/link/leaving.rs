@@ -22,7 +22,7 @@ const GOODBYE_POLL: Duration = Duration::from_millis(1);
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 /// After the goodbye, the node stops waiting for peers that send nothing for this long.
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
-/// Time for the senders of messages that never left to report them.
+/// Time for the tasks of messages that never left to report the next one.
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// Keeps asking the peers to confirm what they have received, so that a slow call leaves nothing in doubt.
@@ -94,12 +94,16 @@ pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
     }
 }
 
-/// Waits until the messages that were still queued for these closed links are dead letters. The process may end next.
-pub(crate) async fn await_reports(links: &[Arc<Link>]) {
-    let deadline = later(now(), REPORT_TIME_MAX);
-    for link in links {
-        while link.session.peek(Session::has_waiting_casts) && now() < deadline {
-            sleep(GOODBYE_POLL).await;
+/// Waits until the messages that have not left a closed node are dead letters. The process may end next.
+pub(crate) async fn await_reports(inner: &Inner) {
+    let left = || Arc::strong_count(&inner.deliveries) - 1;
+    let (mut least, mut deadline) = (usize::MAX, now());
+    while let count @ 1.. = left() {
+        if count < least {
+            (least, deadline) = (count, later(now(), REPORT_TIME_MAX));
+        } else if now() >= deadline {
+            break;
         }
+        sleep(GOODBYE_POLL).await;
     }
 }

@@ -1,0 +1,204 @@
+//! Tries all addresses of a service, and all servers of their hosts, until one has the name.
+
+use std::{
+    collections::BTreeMap,
+    pin::pin,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use actor_core::{Outcome, Pauses, SystemError};
+use actor_wire::{lock, now};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
+
+use super::{role::Role, search::Holder};
+use crate::{
+    Address,
+    node::{
+        Link,
+        connect::{known_addresses::Endpoint, peers::Ownership},
+        runtimes::before,
+    },
+    transport::sockets::{HEAD_START, first_success},
+};
+
+/// One search through the addresses.
+///
+/// It tries each address once even if no request waits any more, so that the next one finds the actor. After that, it goes
+/// on for as long as requests wait.
+pub(super) struct Round<'a> {
+    role: &'a Role,
+    /// How many addresses, in their order, need no head start any more.
+    failed: watch::Sender<u32>,
+    /// Number of addresses whose first attempt has not ended.
+    untried: AtomicUsize,
+    /// Why the name was not found, by the positions of the addresses.
+    causes: Mutex<BTreeMap<usize, SystemError>>,
+}
+
+/// Why the name was not found at an address.
+struct Miss {
+    error: SystemError,
+    /// `true` if a later attempt may succeed.
+    may_pass: bool,
+    /// `true` if a server of the host is still being dialed.
+    is_pending: bool,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(role: &'a Role) -> Self {
+        let untried = AtomicUsize::new(role.addresses.len());
+        Self { role, failed: watch::Sender::new(0), untried, causes: Mutex::default() }
+    }
+
+    /// Begins with the address at position `first`. Each further one begins when the one before it has failed, or is slow.
+    /// Returns `None` if no request waits any more.
+    ///
+    /// # Errors
+    /// Fails if all addresses have failed in ways that do not pass.
+    pub(super) async fn run(&self, first: usize) -> Result<Option<Holder>, SystemError> {
+        let addresses = &self.role.addresses;
+        let in_order = addresses.iter().enumerate().cycle().skip(first).take(addresses.len());
+        let attempts = (0..).zip(in_order).map(|(turn, (position, address))| self.try_address(turn, position, address));
+        first_success(attempts.collect(), Duration::ZERO)
+            .await
+            .map_err(|mut errors| errors.pop().unwrap_or(SystemError::Cancelled))
+    }
+
+    async fn try_address(&self, turn: u32, position: usize, address: &Address) -> Result<Option<Holder>, SystemError> {
+        let mut failures = self.failed.subscribe();
+        before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() }).await;
+        self.note(position, unanswered(address));
+        let (mut pauses, mut is_tried) = (Pauses::OF_CALLS, false);
+        loop {
+            let missed = |error: &SystemError| {
+                self.failed.send_modify(|count| *count = (*count).max(turn + 1));
+                self.note(position, error.clone());
+            };
+            let miss = match self.try_servers(position, address, missed).await {
+                Ok(holder) => return Ok(Some(holder)),
+                Err(miss) => miss,
+            };
+            if !miss.is_pending && !std::mem::replace(&mut is_tried, true) {
+                self.untried.fetch_sub(1, Ordering::Relaxed);
+            }
+            if !miss.may_pass {
+                return Err(miss.error);
+            }
+            sleep(pauses.take()).await;
+            if self.untried.load(Ordering::Relaxed) == 0 && !self.role.forwarder.queue().has_waiting() {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Asks the server that answers at an address. If that lacks the name, asks the other servers of its host.
+    async fn try_servers(
+        &self,
+        position: usize,
+        address: &Address,
+        missed: impl Fn(&SystemError),
+    ) -> Result<Holder, Miss> {
+        let any = Endpoint::any(address);
+        let link = self.role.link_at(&any).await.inspect_err(&missed).map_err(Miss::of)?;
+        let first = match self.ask(&any, link.as_ref(), position).await {
+            Ok(holder) => return Ok(holder),
+            Err(error) => Miss::of(error),
+        };
+        missed(&first.error);
+        // Neither a slow name server nor a silent server holds up the next attempt. Their work goes on meanwhile.
+        let pending = || Miss { error: unanswered(address), may_pass: true, is_pending: true };
+        let Ok(endpoints) = timeout(HEAD_START, self.role.inner.endpoints_of(address)).await else {
+            return Err(first.and(&pending()));
+        };
+        let asked = link.map(|link| link.peer());
+        let attempts = endpoints.iter().map(|endpoint| async move {
+            match timeout(HEAD_START, self.role.link_at(endpoint)).await {
+                Ok(Ok(link)) if link.as_ref().map(|link| link.peer()) != asked => {
+                    self.ask(endpoint, link.as_ref(), position).await.map_err(|error| Some(Miss::of(error)))
+                }
+                // Many hosts have an IP address at which nothing listens.
+                Ok(_) => Err(None),
+                Err(_) => Err(Some(pending())),
+            }
+        });
+        let found = first_success(attempts.collect(), Duration::ZERO).await;
+        found.map_err(|misses| misses.iter().flatten().fold(first, Miss::and))
+    }
+
+    /// Asks the server at an endpoint. If it lacks the name, decides whether to dial there again.
+    async fn ask(&self, endpoint: &Endpoint, link: Option<&Arc<Link>>, position: usize) -> Result<Holder, SystemError> {
+        let error = match self.role.ask(link, position).await {
+            Ok(holder) => return Ok(holder),
+            Err(error) => error,
+        };
+        let (inner, address) = (&self.role.inner, &endpoint.address);
+        let node = link.map_or(inner.id, |link| link.peer());
+        match (error == SystemError::ShuttingDown, inner.is_programs(address)) {
+            // The line is free for the next server once this one has ended.
+            (true, true) => self.role.forwarder.queue().reached_at = Some(now()),
+            (true, false) => inner.connector.known_at.forget(endpoint, node),
+            (false, true) => {}
+            (false, false) => {
+                let is_own = matches!(inner.peers.ownership(node, address), Ownership::Announced | Ownership::OfMember);
+                inner.connector.known_at.doubt(endpoint, node, is_own);
+            }
+        }
+        Err(match error {
+            // It is the look-up that may have run, and not the requests.
+            SystemError::Deadline { .. } => not_reached(address, &error.to_string()),
+            error if error.outcome() != Outcome::NotExecuted => not_reached(address, &error.to_string()),
+            error => error,
+        })
+    }
+
+    /// Records what is known of an address, for the requests that wait until their deadlines.
+    fn note(&self, position: usize, error: SystemError) {
+        let mut causes = lock(&self.causes);
+        causes.insert(position, error);
+        self.role.forwarder.queue().cause = main_cause(&causes);
+    }
+}
+
+impl Miss {
+    fn of(error: SystemError) -> Self {
+        let is_temporary = matches!(error, SystemError::UnknownName { .. } | SystemError::Overloaded { .. });
+        Self { may_pass: is_temporary || error.may_have_moved(), is_pending: false, error }
+    }
+
+    /// Adds the miss at another server of the same host.
+    fn and(self, other: &Self) -> Self {
+        Self { may_pass: self.may_pass || other.may_pass, is_pending: self.is_pending || other.is_pending, ..self }
+    }
+}
+
+/// Returns the error for an address that is being dialed.
+pub(super) fn unanswered(address: &Address) -> SystemError {
+    not_reached(address, "no answer has come yet")
+}
+
+fn not_reached(address: &Address, why: &str) -> SystemError {
+    SystemError::Connect { address: address.as_str().into(), why: why.into() }
+}
+
+/// Returns the answer of a server, or else why none could be reached.
+fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
+    let (mut addresses, mut reasons) = (Vec::new(), Vec::new());
+    for cause in causes.values() {
+        let SystemError::Connect { address, why } = cause else { return Some(cause.clone()) };
+        addresses.push(&**address);
+        reasons.push(&**why);
+    }
+    // Otherwise there is one reason for each address.
+    if reasons.iter().all(|reason| reasons.first() == Some(reason)) {
+        reasons.truncate(1);
+    }
+    (!causes.is_empty())
+        .then(|| SystemError::Connect { address: addresses.join(", ").into(), why: reasons.join("; ").into() })
+}
