@@ -8,6 +8,8 @@ mod isolated;
 mod other_process;
 #[path = "../support/mod.rs"]
 mod support;
+#[path = "../support/switch.rs"]
+mod switch;
 
 mod actor_hooks;
 mod admission;

@@ -13,7 +13,10 @@ mod isolated;
 mod other_process;
 #[path = "../support/mod.rs"]
 mod support;
+#[path = "../support/switch.rs"]
+mod switch;
 
+mod client_simulation;
 mod contract_protobuf;
 mod frozen_owner;
 mod handshakes;

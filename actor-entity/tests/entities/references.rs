@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use crate::bank::Account;
+use crate::{bank::Account, journal::Journal};
 
 type Accounts = Vec<ActorRef<Account>>;
 
@@ -262,4 +262,16 @@ async fn references_in_a_message_work_after_it_has_followed_its_entity() {
     }
     let entities = second.unwrap().snapshot(&SnapshotRequest::new()).entities;
     assert!(entities.iter().all(|kind| kind.loaded > 0), "some books have moved");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_weak_reference_to_an_entity_of_another_node_outlives_the_strong_ones() {
+    let network = Network::seeded(1);
+    let _host = network.node_with(|node| node.entities::<Journal>(MemoryStore::new())).await;
+    let client = network.node().await;
+    let weak = client.entity::<Journal>("a").downgrade();
+    for version in [1, 2] {
+        sleep(Duration::from_secs(600)).await;
+        assert_eq!(weak.upgrade().unwrap().count().await.unwrap().version, version);
+    }
 }

@@ -70,6 +70,7 @@ fn the_documentation_lists_every_operation_that_needs_permission() {
     assert!(in_code.remove("diagnose") && security.contains("`diagnose` needs the permission of `snapshot`"));
     assert!(in_code.remove("gateway_report") && security.contains("`snapshot`, and so does `gateway_report`"));
     assert!(in_code.remove("service") && security.contains("`service` needs that of `lookup`"));
+    assert!(in_code.remove("leave_service") && security.contains("`lookup`, and so does `leave_service`"));
     assert!(in_code.remove("stop_after_queue") && security.contains("stop any actor, also with `stop_after_queue`"));
     assert!(in_code.remove("kill") && in_code.remove("kill_entity") && security.contains("`kill` and `kill_entity`"));
     for of_posts in ["long_post", "post_senders", "open_posts", "retry_posts", "drop_posts"] {

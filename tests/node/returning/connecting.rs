@@ -9,8 +9,8 @@ use distributed_actor::{
 };
 use tokio::{sync::Semaphore, time::sleep};
 
-use super::switch::Switch;
 use crate::support::{Worker, sessions, system, until_in_time};
+use crate::switch::Switch;
 
 /// A resolver with four threads, whose look-ups cannot be cancelled. It takes 30 s to give up on a `silent` name.
 struct FewThreads(Switch, Arc<Semaphore>);

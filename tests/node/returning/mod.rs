@@ -1,7 +1,11 @@
 //! Clients that outlive their servers and their connections.
 
+mod closures;
 mod connecting;
+mod finding;
+mod given;
+mod ledger;
 mod reconnecting;
 mod service_references;
 mod services;
-mod switch;
+mod staying;

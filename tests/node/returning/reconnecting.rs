@@ -7,11 +7,9 @@ use distributed_actor::{ActorRef, Group, Limits, Node, SystemError, distributed_
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
-use super::switch::Switch;
+use super::ledger::{MS, SECOND};
 use crate::support::{Worker, sessions, system, until_in_time};
-
-const MS: Duration = Duration::from_millis(1);
-const SECOND: Duration = Duration::from_secs(1);
+use crate::switch::Switch;
 
 /// Calls a peer that is down for 20 s, and is then restarted. Checks how long calls take, and how soon they notice.
 async fn down_and_up(switch: &Switch, address: &str, call_time_max: Duration, late_max: Duration) {

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use distributed_actor::{ActorRef, CallError, Context, SystemError, Terminated, distributed_actor};
 use tokio::time::sleep;
 
-use super::switch::Switch;
 use crate::support::{Refused, Worker};
+use crate::switch::Switch;
 
 #[distributed_actor]
 trait Till {
@@ -123,4 +123,15 @@ async fn a_service_of_the_node_itself_returns_errors_and_references() {
     let other = worker.same(server.spawn(Worker::default())).await.unwrap();
     assert_eq!(other.halve(2).await, Ok(1));
     assert!(matches!(worker.hang().await, Err(CallError::System(SystemError::Deadline { .. }))));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_weak_reference_to_a_service_outlives_the_strong_ones() {
+    let switch = Switch::default();
+    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
+    let weak = client.service::<Worker>("switch://a", "worker").unwrap().downgrade();
+    for weak in [weak.clone(), weak] {
+        sleep(Duration::from_secs(60)).await;
+        assert_eq!(weak.upgrade().unwrap().halve(2).await, Ok(1));
+    }
 }

@@ -1,41 +1,16 @@
 //! Calls and messages to a service, while its servers come and go.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::time::Duration;
 
 use actor_testkit::Network;
 use bytes::Bytes;
-use distributed_actor::{ActorRef, Limits, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, Limits, Node, Outcome, SystemError};
 use futures::{future::join_all, poll};
 use tokio::time::{Instant, sleep};
 
-use super::switch::{BALANCER, Switch};
+use super::ledger::{Ledger, MS, Numbers, SERVERS, ledger_at};
 use crate::support::{Worker, system, until_in_time};
-
-const MS: Duration = Duration::from_millis(1);
-const SERVERS: [&str; 3] = ["switch://a", "switch://b", "switch://c"];
-
-type Numbers = Arc<Mutex<Vec<u32>>>;
-
-/// Writes to a list that all servers of a test share.
-struct Ledger(Numbers);
-
-#[distributed_actor(reentrant)]
-impl Ledger {
-    #[distributed]
-    async fn add(&self, number: u32, time: Duration) {
-        self.0.lock().unwrap().push(number);
-        sleep(time).await;
-    }
-}
-
-async fn ledger_at(switch: &Switch, address: &str, numbers: &Numbers) -> Node {
-    let node = switch.builder().listen(address).start().await.unwrap();
-    node.register("ledger", &node.spawn(Ledger(numbers.clone()))).unwrap();
-    node
-}
+use crate::switch::{BALANCER, Switch};
 
 /// Sends a request each 5 ms, without waiting for replies, while three servers are restarted twice, one after another.
 async fn roll(switch: Switch, addresses: &[&str], is_message: fn(u32) -> bool) {
@@ -164,8 +139,7 @@ async fn a_call_that_finds_no_service_names_the_cause_at_its_deadline_and_the_se
     assert_eq!(system(unnamed.seen().await), SystemError::UnknownName { name: "other".into() });
     assert_eq!(unnamed.seen().cast().await, Err(SystemError::UnknownName { name: "other".into() }));
     let silent: ActorRef<Worker> = client.service("switch://silent", "worker").unwrap();
-    let passed = SystemError::Deadline { after: 100 * MS, outcome: Outcome::NotExecuted };
-    assert_eq!(system(silent.seen().timeout(100 * MS).await), passed);
+    assert!(matches!(system(silent.seen().timeout(100 * MS).await), SystemError::Connect { .. }));
 
     sleep(10_000 * MS).await;
     let attempts = switch.wiring().attempts;

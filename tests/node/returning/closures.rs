@@ -1,0 +1,164 @@
+//! Services whose connections a closure makes.
+
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use distributed_actor::{ActorRef, Dial, Node, SystemError};
+use tokio::{io::DuplexStream, sync::mpsc, time::sleep};
+
+use super::ledger::{MS, SECOND};
+use crate::{
+    support::{Worker, system},
+    switch::Switch,
+};
+
+/// Returns a closure for lines to `address`.
+fn dial(switch: &Switch, address: &'static str) -> Dial {
+    let switch = switch.clone();
+    Dial::with(move || switch.clone().open(address))
+}
+
+/// Starts a node that does not listen, with a worker.
+async fn agent() -> Node {
+    let node = Node::builder().start().await.unwrap();
+    node.register("worker", &node.spawn(Worker::default())).unwrap();
+    node
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_connection_of_a_closure_begins_a_session_also_after_a_restart() {
+    let (switch, (sender, mut ends)) = (Switch::default(), mpsc::unbounded_channel::<DuplexStream>());
+    let lines = switch.clone();
+    let line = Dial::with(move || {
+        let [near, far] = lines.line("agent");
+        std::future::ready(sender.send(far).map(|()| near))
+    });
+    let client = Node::builder().start().await.unwrap();
+    let worker: ActorRef<Worker> = client.service(line, "worker").unwrap();
+    // The client dials by itself for an actor that it has lent.
+    let lent = client.spawn(Worker::default());
+    for _restart in 0..3 {
+        let agent = agent().await;
+        for _reset in 0..2 {
+            let accept = async { agent.accept(ends.recv().await.unwrap()).await };
+            let (same, accepted) = tokio::join!(worker.same(lent.clone()).into_future(), accept);
+            assert_eq!((same.as_ref(), accepted.unwrap().node()), (Ok(&lent), client.id()));
+            assert!(ends.is_empty());
+            switch.reset();
+            sleep(MS).await;
+        }
+        agent.shutdown().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn services_and_their_references_share_the_one_connection_of_a_closure() {
+    let switch = Switch::default();
+    let ((server, local), client) = (switch.server("switch://a").await, Node::builder().start().await.unwrap());
+    server.register("twin", &local).unwrap();
+    let line = dial(&switch, "switch://a");
+    let [worker, twin, unknown] =
+        ["worker", "twin", "none"].map(|name| client.service::<Worker>(line.clone(), name).unwrap());
+    let (child, half, missing) = tokio::join!(worker.child(), twin.halve(2), unknown.seen().timeout(30 * SECOND));
+    assert_eq!((half, system(missing)), (Ok(1), SystemError::UnknownName { name: "none".into() }));
+    assert_eq!(switch.wiring().attempts, 1);
+
+    switch.reset();
+    sleep(MS).await;
+    assert_eq!(tokio::join!(child.as_ref().unwrap().halve(4), twin.halve(6)), (Ok(2), Ok(3)));
+    assert_eq!(switch.wiring().attempts, 2);
+
+    // Another closure that leads to the same node finds the connection in use.
+    let other: ActorRef<Worker> = client.service(dial(&switch, "switch://a"), "worker").unwrap();
+    assert_eq!(other.halve(2).await, Ok(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closure_is_not_called_while_its_server_shuts_down() {
+    let switch = Switch::default();
+    let (server, local) = switch.server("switch://a").await;
+    let worker: ActorRef<Worker> = switch.client().await.service(dial(&switch, "switch://a"), "worker").unwrap();
+    worker.seen().await.unwrap();
+    local.sleep(9900 * MS).send().unwrap();
+    let (sent, _server) = tokio::join!(
+        async {
+            sleep(10 * MS).await;
+            worker.halve(2).cast().await
+        },
+        async {
+            server.shutdown().await;
+            assert!(switch.wiring().attempts <= 2);
+            sleep(SECOND).await;
+            switch.server("switch://a").await
+        }
+    );
+    assert_eq!(sent, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closure_that_fails_panics_or_hangs_is_called_again_and_its_error_is_reported() {
+    let (switch, calls) = (Switch::default(), Arc::new(AtomicUsize::new(0)));
+    let (_server, mode) = (switch.server("switch://a").await, calls.clone());
+    let line = Dial::with(move || {
+        let (switch, mode) = (switch.clone(), mode.load(Ordering::Relaxed));
+        assert_ne!(mode, 1, "on purpose");
+        async move {
+            match mode {
+                0 => Err(io::Error::other("the port is busy")),
+                2 => std::future::pending().await,
+                _ => switch.open("switch://a").await,
+            }
+        }
+    });
+    let client = Node::builder().start().await.unwrap();
+    let worker: ActorRef<Worker> = client.service(line, "worker").unwrap();
+    for why in ["the port is busy", "the closure has panicked", "no reply within 5000 ms"] {
+        let error = system(worker.seen().await);
+        assert!(matches!(&error, SystemError::Connect { why: said, .. } if &**said == why), "{error}");
+        calls.fetch_add(1, Ordering::Relaxed);
+    }
+    assert_eq!(worker.halve(2).await, Ok(1));
+    drop(worker);
+    sleep(SECOND).await;
+    assert_eq!(Arc::strong_count(&calls), 1, "the closure ends with its service");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_of_such_a_service_works_only_on_its_own_node() {
+    let switch = Switch::default();
+    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
+    let worker: ActorRef<Worker> = client.service(dial(&switch, "switch://a"), "worker").unwrap();
+    assert_eq!(worker.same(worker.clone()).await.unwrap().halve(2).await, Ok(1));
+    let error = worker.ask(worker.clone()).await.unwrap_err().to_string();
+    assert!(error.contains("it stands for a `Dial`"), "{error}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patient_closure_keeps_its_connection_through_a_long_stall() {
+    let (switch, server) = (Switch::default(), agent().await);
+    let (lines, agent) = (switch.clone(), server.clone());
+    let line = Dial::with(move || {
+        let [near, far] = lines.line("agent");
+        tokio::spawn(agent.accept(far).silence_max(Duration::MAX));
+        std::future::ready(io::Result::Ok(near))
+    });
+    let client = switch.client().await;
+    assert!(matches!(
+        client.service::<Worker>(line.clone().silence_max(MS), "worker"),
+        Err(SystemError::BadLimits { .. })
+    ));
+    let worker: ActorRef<Worker> = client.service(line.silence_max(Duration::MAX), "worker").unwrap();
+    worker.seen().await.unwrap();
+    switch.wiring().stalled.insert("agent".into());
+    let (half, ()) = tokio::join!(worker.halve(2).timeout(300 * SECOND).into_future(), async {
+        sleep(200 * SECOND).await;
+        switch.wiring().stalled.clear();
+    });
+    assert_eq!(half, Ok(1));
+}

@@ -1,0 +1,22 @@
+//! A seeded simulation of one client, whose references, connections, traffic and troubles are all drawn at random.
+//!
+//! `plan.rs` draws a run, `world.rs` has its servers, `traffic.rs` its client, and `rules.rs` what must hold.
+
+mod plan;
+mod rules;
+mod traffic;
+mod world;
+
+use self::{plan::Plan, world::World};
+
+#[test]
+fn messages_run_once_and_in_order_and_calls_succeed_again() {
+    let broken = actor_testkit::seeds(2000).filter_map(|seed| {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        let plan = Plan::draw(seed);
+        let history = runtime.block_on(async { traffic::run(&World::start(&plan).await).await });
+        rules::check(&plan, &history).err().map(|rule| format!("seed {seed}: {rule}\n  {plan:?}"))
+    });
+    let broken: Vec<_> = broken.collect();
+    assert!(broken.is_empty(), "{} runs broke a rule:\n{}", broken.len(), broken.join("\n"));
+}

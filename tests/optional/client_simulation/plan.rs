@@ -1,0 +1,131 @@
+//! What happens in one run.
+
+use std::time::Duration;
+
+use crate::random::Random;
+
+pub(super) const MS: Duration = Duration::from_millis(1);
+
+#[derive(Debug, Clone)]
+pub(super) struct Plan {
+    pub(super) seed: u64,
+    pub(super) reference: Reference,
+    pub(super) way: Way,
+    pub(super) has_credential: bool,
+    /// The time in one direction, for each of the two servers.
+    pub(super) latencies: [Duration; 2],
+    pub(super) is_slow_line: bool,
+    pub(super) traffic: Traffic,
+    /// Each event comes after its pause. It concerns the server that has run the latest request.
+    pub(super) events: Vec<(Duration, Event)>,
+    /// `true` if the client shuts down while its last requests are pending.
+    pub(super) leaves_early: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Reference {
+    Plain,
+    Service,
+    Entity,
+}
+
+/// How the client connects.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Way {
+    /// To a list of both servers.
+    Listed,
+    BehindDead,
+    BehindSilent,
+    /// To a host name with both servers.
+    Host,
+    /// The same, but only the second server has the name.
+    HostWithOneName,
+    /// The program gives it a connection to the first server, and a new one when that has ended.
+    Given,
+    Closure,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Traffic {
+    /// Calls that have little more time than a round trip.
+    HastyCalls,
+    /// All kinds of requests.
+    Mixed,
+    /// The same, and at one time more messages than a connection takes.
+    Flood,
+    /// The same, and at one time more bytes than that.
+    LargeFlood,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Event {
+    Reset,
+    Stall(Duration),
+    Crash,
+    Restart,
+    NewRegistration,
+}
+
+impl Plan {
+    pub(super) fn draw(seed: u64) -> Self {
+        use {Event::*, Reference::*, Traffic::*, Way::*};
+        let random = &mut Random::seeded(seed);
+        let reference = one_of(random, &[Service, Service, Service, Plain, Entity]);
+        let way = match reference {
+            Entity => one_of(random, &[Listed, Given]),
+            Plain => one_of(random, &[Listed, Host, Given, Closure]),
+            Service => {
+                one_of(random, &[Listed, Listed, BehindDead, BehindSilent, Host, HostWithOneName, Given, Closure])
+            }
+        };
+        // Most rules need runs with one kind of event.
+        let (short_stall, long_stall) = (Stall(3000 * MS), Stall(8000 * MS));
+        let kinds: &[Event] = match random.below(6) {
+            0 | 1 => &[Restart],
+            2 => &[Reset],
+            3 => &[Reset, short_stall, Restart],
+            _ => &[Reset, short_stall, long_stall, Crash, Restart, NewRegistration],
+        };
+        let events = (0..random.below(4)).map(|_| (MS * (1500 + random.below(1500) as u32), one_of(random, kinds)));
+        Self {
+            events: events.collect(),
+            seed,
+            reference,
+            way,
+            has_credential: random.below(2) == 0,
+            latencies: [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150]) * MS),
+            is_slow_line: random.below(4) == 0,
+            traffic: one_of(random, &[HastyCalls, Mixed, Mixed, Mixed, Flood, LargeFlood]),
+            leaves_early: random.below(5) == 0,
+        }
+    }
+
+    /// Returns a timeout that is enough for one round trip to either server, and not for a dial.
+    pub(super) fn short_timeout(&self) -> Duration {
+        self.latencies[0].max(self.latencies[1]) * 2 + 60 * MS
+    }
+
+    pub(super) fn has(&self, is_meant: impl Fn(Event) -> bool) -> bool {
+        self.events.iter().any(|(_, event)| is_meant(*event))
+    }
+}
+
+impl Event {
+    /// Returns `true` if the event ends connections without a goodbye.
+    pub(super) fn breaks_connections(self) -> bool {
+        self == Self::Reset || self.loses_server()
+    }
+
+    /// Returns `true` if the client has to give the server up without a word from it.
+    pub(super) fn loses_server(self) -> bool {
+        matches!(self, Self::Stall(time) if time > 4000 * MS) || self == Self::Crash
+    }
+
+    pub(super) fn ends_node(self) -> bool {
+        matches!(self, Self::Crash | Self::Restart)
+    }
+}
+
+pub(super) fn one_of<T: Copy>(random: &mut Random, all: &[T]) -> T {
+    all[random.below(all.len())]
+}

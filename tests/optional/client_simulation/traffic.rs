@@ -1,0 +1,227 @@
+//! The client of a run.
+
+use std::{cell::Cell, mem, time::Duration};
+
+use distributed_actor::{ActorRef, Bytes, CallError, Dial, Node, Streaming, SystemError};
+use futures::{FutureExt, StreamExt, TryStreamExt, future::join_all};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    plan::{MS, Reference, Traffic, Way, one_of},
+    world::{CREDENTIAL, Clerk, Records, SERVERS, World},
+};
+use crate::{
+    random::Random,
+    support::sessions,
+    switch::{HOST, SILENT},
+};
+
+/// Longer than any backlog of a run takes.
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time after the last event within which calls have to succeed again.
+const RECOVERY_TIME: Duration = Duration::from_secs(20);
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(super) enum Kind {
+    Call,
+    HastyCall,
+    CallForStream,
+    CallWithStream,
+    Cast,
+    Send,
+}
+
+/// A request and its result. Its number is its position among all requests.
+#[derive(Debug)]
+pub(super) struct Request {
+    pub(super) kind: Kind,
+    pub(super) at: Instant,
+    pub(super) result: Result<(), SystemError>,
+}
+
+pub(super) struct History {
+    pub(super) requests: Vec<Request>,
+    /// As they were when all nodes had come to rest.
+    pub(super) records: Records,
+    /// The dead letters of the client: when its shutdown returned, and in the end.
+    pub(super) client_letters: [u64; 2],
+    /// When the last event that breaks connections was over.
+    pub(super) broken_until: Option<Instant>,
+    /// `true` if a hasty call has succeeded after the last event. `None` if the client did not stay for that.
+    pub(super) has_recovered: Option<bool>,
+    pub(super) attempts: usize,
+    pub(super) time: Duration,
+    /// The open connections: before the client's shutdown, and in the end.
+    pub(super) connections: [usize; 2],
+}
+
+pub(super) async fn run(world: &World) -> History {
+    let (plan, begun) = (&world.plan, Instant::now());
+    let client = world.builder().start().await.unwrap();
+    let mut clerk = reference(world, &client).await;
+    if plan.has_credential {
+        clerk = ActorRef::with_credential(&clerk, CREDENTIAL);
+    }
+    let (is_over, broken_until) = (Cell::new(false), Cell::new(None));
+    let events = async {
+        for (pause, event) in &plan.events {
+            sleep(*pause).await;
+            world.cause(*event).await;
+            if event.breaks_connections() {
+                broken_until.set(Some(Instant::now()));
+            }
+        }
+        sleep(2000 * MS).await;
+        is_over.set(true);
+    };
+    let (pending, ()) = tokio::join!(make_requests(world, &clerk, &is_over), events);
+    let pending = join_all(pending.into_iter().map(|request| request.map(Result::unwrap))).shared();
+    let mut has_recovered = None;
+    if !plan.leaves_early {
+        let count = pending.clone().await.len();
+        has_recovered = Some(recovers(world, &clerk, count).await);
+    }
+    let attempts = world.switch.wiring().attempts;
+    let (time, open) = (begun.elapsed(), world.switch.connections());
+    client.shutdown().await;
+    let letters = client.dead_letters();
+    let requests = pending.await.into_iter().map(|(kind, at, result)| Request { kind, at, result }).collect();
+    sleep(LONG_TIMEOUT).await;
+    History {
+        requests,
+        records: mem::take(&mut *world.records.lock().unwrap()),
+        client_letters: [letters, client.dead_letters()],
+        broken_until: broken_until.get(),
+        has_recovered,
+        attempts,
+        time,
+        connections: [open, world.switch.connections()],
+    }
+}
+
+async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
+    let (switch, [a, b]) = (world.switch.clone(), SERVERS);
+    let service = match world.plan.way {
+        Way::Listed => client.service(SERVERS, "clerk"),
+        Way::BehindDead => client.service(["switch://dead", a, b], "clerk"),
+        Way::BehindSilent => client.service([SILENT, a, b], "clerk"),
+        Way::Host | Way::HostWithOneName => client.service(HOST, "clerk"),
+        Way::Closure => client.service(Dial::with(move || switch.clone().open(a)), "clerk"),
+        Way::Given => {
+            let mut peer = client.connect_over(switch.clone().open(a).await.unwrap()).await.unwrap();
+            let (service, client) = (client.service(&peer, "clerk"), client.clone());
+            tokio::spawn(async move {
+                while client.is_running() {
+                    peer.closed().await;
+                    sleep(200 * MS).await;
+                    // References dial the address that a server has announced.
+                    if sessions(&client) == 0
+                        && let Ok(stream) = switch.clone().open(a).await
+                    {
+                        peer = client.connect_over(stream).await.unwrap_or(peer);
+                    }
+                }
+            });
+            service
+        }
+    };
+    match world.plan.reference {
+        Reference::Service => service.unwrap(),
+        Reference::Plain => {
+            let service = service.unwrap();
+            // Only a reference that is in use keeps a closure.
+            tokio::spawn(sleep(LONG_TIMEOUT * 10).map({
+                let service = service.clone();
+                move |()| drop(service)
+            }));
+            let service = ActorRef::with_credential(&service, CREDENTIAL);
+            service.work(0, Duration::ZERO, Bytes::new()).await.unwrap();
+            let server = world.records.lock().unwrap().runs.pop().unwrap().server;
+            client.resolve(world.clerk(server).id()).unwrap()
+        }
+        Reference::Entity => {
+            if world.plan.way != Way::Given {
+                client.connect(a).await.unwrap();
+            }
+            client.entity("clerk")
+        }
+    }
+}
+
+type Pending = tokio::task::JoinHandle<(Kind, Instant, Result<(), SystemError>)>;
+
+/// Begins requests in the order of their numbers, and waits for none of them.
+async fn make_requests(world: &World, clerk: &ActorRef<Clerk>, is_over: &Cell<bool>) -> Vec<Pending> {
+    use Kind::*;
+    let (plan, mut pending) = (&world.plan, Vec::new());
+    let (random, begun) = (&mut Random::seeded(!plan.seed), Instant::now());
+    let large = Bytes::from(vec![7; 300_000]);
+    let mut flood = match plan.traffic {
+        Traffic::Flood => Some((3000, 2 * MS, Bytes::new())),
+        Traffic::LargeFlood => Some((40, 20 * MS, large.clone())),
+        Traffic::HastyCalls | Traffic::Mixed => None,
+    };
+    let mut begin = |kind, time, load| {
+        let (at, timeout) = (Instant::now(), if kind == HastyCall { plan.short_timeout() } else { LONG_TIMEOUT });
+        let request = request(clerk.clone(), kind, pending.len(), time, load, timeout);
+        let mut request = tokio::task::unconstrained(request).boxed();
+        let ended = (&mut request).now_or_never();
+        pending.push(tokio::spawn(
+            async move { (kind, at, if let Some(result) = ended { result } else { request.await }) },
+        ));
+    };
+    while !is_over.get() {
+        if plan.traffic == Traffic::HastyCalls {
+            begin(HastyCall, Duration::ZERO, Bytes::new());
+            sleep(plan.short_timeout() + 100 * MS).await;
+            continue;
+        }
+        if let Some((count, time, load)) = flood.take_if(|_| begun.elapsed() > 1000 * MS) {
+            for _ in 0..count {
+                begin(Send, time, load.clone());
+            }
+        }
+        for _ in 0..one_of(random, &[1, 1, 1, 10]) {
+            let kind = one_of(random, &[Call, Call, HastyCall, CallForStream, CallWithStream, Cast, Send, Send]);
+            let load = if random.below(40) == 0 { large.clone() } else { Bytes::new() };
+            begin(kind, one_of(random, &[0, 0, 0, 2, 2, 30, 100]) * MS, load);
+        }
+        sleep(one_of(random, &[5, 50, 200, 700]) * MS).await;
+    }
+    pending
+}
+
+async fn request(
+    clerk: ActorRef<Clerk>,
+    kind: Kind,
+    number: usize,
+    time: Duration,
+    load: Bytes,
+    timeout: Duration,
+) -> Result<(), SystemError> {
+    let items = match kind {
+        Kind::Call | Kind::HastyCall => return Ok(clerk.work(number, time, load).timeout(timeout).await?),
+        Kind::Cast => return clerk.work(number, time, load).cast().await,
+        Kind::Send => return clerk.work(number, time, load).send(),
+        Kind::CallForStream => clerk.count(number).timeout(timeout).await,
+        Kind::CallWithStream => clerk.echo(number, Streaming::from_iter(0..20)).timeout(timeout).await,
+    };
+    let items = items.map_err(|CallError::System(error)| error)?;
+    // A stream may end early, with an error.
+    if let Ok(items) = items.boxed().try_collect::<Vec<_>>().await {
+        assert_eq!(items, Vec::from_iter(0..20));
+    }
+    Ok(())
+}
+
+/// Returns `true` if one of some hasty calls succeeds, each of which comes after the one before has ended.
+async fn recovers(world: &World, clerk: &ActorRef<Clerk>, first_number: usize) -> bool {
+    let (begun, timeout) = (Instant::now(), world.plan.short_timeout());
+    for number in (first_number..).take_while(|_| begun.elapsed() < RECOVERY_TIME) {
+        if clerk.work(number, Duration::ZERO, Bytes::new()).timeout(timeout).await.is_ok() {
+            return true;
+        }
+        sleep(100 * MS).await;
+    }
+    false
+}
