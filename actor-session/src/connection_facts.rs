@@ -7,16 +7,19 @@ use crate::{
 
 const EXTENSION_LOOPBACK: u64 = 5;
 const EXTENSION_CHECKSUM: u64 = 6;
-const EXTENSION_TOKENS: u64 = 7;
+const EXTENSION_TOKEN: u64 = 7;
 
-/// Random bits by which one side of a session can later prove that it was that side.
-pub type SessionToken = [u8; 16];
-
-/// Maximum number of lost sessions that a hello names.
-pub const LOST_TOKENS_MAX: usize = 16;
+/// Random bits by which one side of a session can later prove that it has lost that session.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SessionToken {
+    /// Names the session.
+    pub tag: u64,
+    /// Shown again only once the session is lost.
+    pub secret: u128,
+}
 
 /// What a hello says about its connection.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ConnectionFacts {
     /// Set for a TCP connection between two loopback addresses.
     pub loopback: Option<LoopbackPorts>,
@@ -24,8 +27,6 @@ pub struct ConnectionFacts {
     pub needs_checksum: bool,
     /// The sender's token for the session that begins.
     pub token: Option<SessionToken>,
-    /// The sender's tokens for sessions that it has lost. Sent only together with `token`.
-    pub lost_tokens: Vec<SessionToken>,
 }
 
 impl ConnectionFacts {
@@ -34,13 +35,8 @@ impl ConnectionFacts {
         match tag {
             EXTENSION_LOOPBACK if self.loopback.is_none() => self.loopback = Some(LoopbackPorts::read(value)?),
             EXTENSION_CHECKSUM if !self.needs_checksum => self.needs_checksum = true,
-            EXTENSION_TOKENS if self.token.is_none() => {
-                self.token = Some(value.array("token")?);
-                while value.end().is_err() && self.lost_tokens.len() < LOST_TOKENS_MAX {
-                    self.lost_tokens.push(value.array("token")?);
-                }
-            }
-            EXTENSION_LOOPBACK | EXTENSION_CHECKSUM | EXTENSION_TOKENS => return Err(Malformed("repeated extension")),
+            EXTENSION_TOKEN if self.token.is_none() => self.token = Some(SessionToken::read(value)?),
+            EXTENSION_LOOPBACK | EXTENSION_CHECKSUM | EXTENSION_TOKEN => return Err(Malformed("repeated extension")),
             _ => _ = value.rest(),
         }
         Ok(())
@@ -56,9 +52,18 @@ impl ConnectionFacts {
             out.put_bytes(&[]);
         }
         if let Some(token) = self.token {
-            let lost = self.lost_tokens.get(..LOST_TOKENS_MAX).unwrap_or(&self.lost_tokens);
-            out.put_varint(EXTENSION_TOKENS);
-            out.put_bytes(&[&token, lost.as_flattened()].concat());
+            out.put_varint(EXTENSION_TOKEN);
+            out.put_bytes(&token.to_bytes());
         }
+    }
+}
+
+impl SessionToken {
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self { tag: reader.u64("token")?, secret: u128::from_le_bytes(reader.array("token")?) })
+    }
+
+    pub(crate) fn to_bytes(self) -> Vec<u8> {
+        [&self.tag.to_le_bytes()[..], &self.secret.to_le_bytes()].concat()
     }
 }

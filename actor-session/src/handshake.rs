@@ -7,7 +7,7 @@ use super::{
     connection_facts::{ConnectionFacts, SessionToken},
     hello::{
         Announced, Greeting, HELLO_LENGTH_MAX, HelloConfig, MAGIC, PeerHello, Reject, VERSIONS, VersionRange, in_words,
-        write_challenge, write_hello, write_proof, write_reject,
+        write_challenge, write_hello, write_proof, write_reject, write_token_answer, write_token_question,
     },
     secret::{PROOF_LENGTH, Role},
     wire::{Malformed, Reader},
@@ -46,6 +46,12 @@ enum HandshakeState {
     },
     /// The acceptor has received the hello and waits for its owner's decision.
     Deciding(Box<PeerHello>),
+    /// The acceptor has asked whether the dialer has lost an earlier session.
+    Asking(Box<PeerHello>),
+    /// The dialer was asked about the session with this tag, and waits for its owner's answer.
+    Asked(u64),
+    /// The dialer has answered, and waits for the acceptor's decision.
+    Answered,
     Over,
 }
 
@@ -222,10 +228,14 @@ impl Handshake {
     /// wrong byte. Send what [`transmit`](Self::transmit) returns, then close the connection.
     pub fn receive(&mut self, input: &mut BytesMut) -> Result<Option<Progress>, HandshakeError> {
         match self.state {
-            HandshakeState::Dialing { .. } | HandshakeState::Listening | HandshakeState::Proving { .. } => {}
+            HandshakeState::Dialing { .. }
+            | HandshakeState::Listening
+            | HandshakeState::Proving { .. }
+            | HandshakeState::Asking(_)
+            | HandshakeState::Answered => {}
             HandshakeState::Deciding(_) if input.is_empty() => return Ok(None),
             HandshakeState::Deciding(_) => return self.fail(HandshakeError::Early),
-            HandshakeState::Over => return Err(HandshakeError::OutOfOrder),
+            HandshakeState::Asked(_) | HandshakeState::Over => return Err(HandshakeError::OutOfOrder),
         }
         match self.read(input) {
             Ok(progress) => Ok(progress),
@@ -249,10 +259,25 @@ impl Handshake {
         Ok(agreed)
     }
 
-    /// Adds the tokens of lost sessions to an acceptor's hello, once it knows the dialer.
+    /// Asks a dialer that was offered whether it has lost the session with this tag. It is offered again with its answer.
+    /// Returns `false` if it cannot be asked, because it is of an earlier release.
     #[doc(hidden)]
-    pub fn show_lost_tokens(&mut self, tokens: Vec<SessionToken>) {
-        self.connection.lost_tokens = tokens;
+    pub fn ask_for_token(&mut self, tag: u64) -> bool {
+        match std::mem::replace(&mut self.state, HandshakeState::Over) {
+            HandshakeState::Deciding(peer) if peer.connection.token.is_some() => {
+                (self.state, self.transmit) = (HandshakeState::Asking(peer), Some(write_token_question(tag).into()));
+            }
+            state => self.state = state,
+        }
+        matches!(self.state, HandshakeState::Asking(_))
+    }
+
+    /// Answers the acceptor's question, if it has asked one. `lost` returns the token with a tag, if its session is lost.
+    #[doc(hidden)]
+    pub fn show_token(&mut self, lost: impl FnOnce(u64) -> Option<SessionToken>) {
+        if let HandshakeState::Asked(tag) = self.state {
+            (self.state, self.transmit) = (HandshakeState::Answered, Some(write_token_answer(lost(tag)).into()));
+        }
     }
 
     /// Rejects the connection. An acceptor can do this at any time before it accepts. Send what
@@ -279,7 +304,21 @@ impl Handshake {
             HandshakeState::Dialing { hello, proved } => self.answered(greeting, hello, proved),
             HandshakeState::Listening => self.greeted(greeting, body, input),
             HandshakeState::Proving { peer, hello } => self.proved(greeting, peer, &hello, input),
-            HandshakeState::Deciding(_) | HandshakeState::Over => Err(HandshakeError::OutOfOrder),
+            HandshakeState::Asking(mut peer) => {
+                self.state = HandshakeState::Listening;
+                let Greeting::TokenAnswer(token) = greeting else {
+                    return Err(HandshakeError::Malformed { field: "kind" });
+                };
+                peer.lost_token = token;
+                self.offer(peer, input)
+            }
+            HandshakeState::Answered if !matches!(greeting, Greeting::TokenQuestion(_)) => {
+                self.answered(greeting, Bytes::new(), true)
+            }
+            HandshakeState::Answered => Err(HandshakeError::Malformed { field: "kind" }),
+            HandshakeState::Deciding(_) | HandshakeState::Asked(_) | HandshakeState::Over => {
+                Err(HandshakeError::OutOfOrder)
+            }
         }
     }
 
@@ -313,7 +352,13 @@ impl Handshake {
                 Ok(Some(Progress::Accepted(Agreed::new(&self.own, &self.connection, hello, version))))
             }
             Greeting::Unknown(peer) => Err(HandshakeError::VersionUnsupported { peer }),
-            Greeting::Challenge { .. } | Greeting::Proof(_) => Err(HandshakeError::Malformed { field: "kind" }),
+            Greeting::TokenQuestion(tag) if !needs_proof && self.connection.token.is_some() => {
+                self.state = HandshakeState::Asked(tag);
+                Ok(None)
+            }
+            Greeting::Challenge { .. } | Greeting::Proof(_) | Greeting::TokenQuestion(_) | Greeting::TokenAnswer(_) => {
+                Err(HandshakeError::Malformed { field: "kind" })
+            }
         }
     }
 

@@ -4,7 +4,7 @@ use actor_wire::NodeId;
 
 use crate::{
     close::clip,
-    connection_facts::ConnectionFacts,
+    connection_facts::{ConnectionFacts, SessionToken},
     frame::{clip_addresses, put_addresses, put_node, read_addresses, read_node},
     limits::Limits,
     secret::{PROOF_LENGTH, Secret},
@@ -26,6 +26,8 @@ const HELLO: u8 = 1;
 const REJECT: u8 = 2;
 const CHALLENGE: u8 = 3;
 const PROOF: u8 = 4;
+const TOKEN_QUESTION: u8 = 5;
+const TOKEN_ANSWER: u8 = 6;
 /// Tags of extensions. `connection_facts.rs` has the others.
 const EXTENSION_CLUSTER: u64 = 1;
 const EXTENSION_EXPECTED: u64 = 2;
@@ -155,6 +157,9 @@ pub struct PeerHello {
     pub announced: Announced,
     #[doc(hidden)]
     pub connection: ConnectionFacts,
+    /// The token that a dialer has shown, when it was asked whether it has lost an earlier session.
+    #[doc(hidden)]
+    pub lost_token: Option<SessionToken>,
 }
 
 /// The limits that a node announces to its peer.
@@ -396,6 +401,10 @@ pub(crate) enum Greeting {
     },
     /// The dialer proves its secret.
     Proof([u8; PROOF_LENGTH]),
+    /// The acceptor asks whether the dialer has lost the session with this tag.
+    TokenQuestion(u64),
+    /// The dialer shows its token for that session, if it has lost it.
+    TokenAnswer(Option<SessionToken>),
 }
 
 impl Greeting {
@@ -406,6 +415,8 @@ impl Greeting {
             REJECT => Self::Reject(Reject::read(reader)?),
             CHALLENGE => Self::Challenge { nonce: reader.array("nonce")?, proof: reader.array("proof")? },
             PROOF => Self::Proof(reader.array("proof")?),
+            TOKEN_QUESTION => Self::TokenQuestion(reader.u64("tag")?),
+            TOKEN_ANSWER => Self::TokenAnswer(reader.end().is_err().then(|| SessionToken::read(reader)).transpose()?),
             _ => return Err(Malformed("kind")),
         };
         reader.end().map(|()| greeting)
@@ -432,6 +443,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         nonce: None,
         announced: Announced::read(reader)?,
         connection: ConnectionFacts::default(),
+        lost_token: None,
     };
     if hello.addresses.iter().map(String::len).sum::<usize>() > ADDRESSES_LENGTH_MAX {
         return Err(Malformed("length of addresses"));
@@ -503,6 +515,16 @@ pub(crate) fn write_challenge(nonce: &[u8; 32], proof: &[u8; PROOF_LENGTH]) -> V
 /// Encodes a dialer's proof.
 pub(crate) fn write_proof(proof: &[u8; PROOF_LENGTH]) -> Vec<u8> {
     enclose(&[&[PROOF][..], proof].concat())
+}
+
+/// Encodes an acceptor's question about an earlier session.
+pub(crate) fn write_token_question(tag: u64) -> Vec<u8> {
+    enclose(&[&[TOKEN_QUESTION][..], &tag.to_le_bytes()].concat())
+}
+
+/// Encodes the dialer's answer to that.
+pub(crate) fn write_token_answer(token: Option<SessionToken>) -> Vec<u8> {
+    enclose(&[vec![TOKEN_ANSWER], token.map(SessionToken::to_bytes).unwrap_or_default()].concat())
 }
 
 /// Encodes a rejection, ready to be sent.

@@ -13,9 +13,9 @@ use crate::{
 const QUIET_READS: u32 = 5;
 /// How many times as long as usual a connection that rests waits before a ping.
 const REST_FACTOR: u32 = 3;
-/// Maximum number of pings during one silence. A peer that was frozen reads them all at once, and must not take them for
-/// a flood.
-const SILENT_PINGS_MAX: u32 = 8;
+/// After this many intervals of silence, each pause between pings is three times the silence so far. A peer that was frozen
+/// reads all pings at once, and must not take them for a flood.
+const STEADY_PINGS: u32 = 4;
 
 /// Pings a silent peer, and reports one that stays silent.
 #[derive(Debug)]
@@ -24,8 +24,6 @@ pub(crate) struct Keepalive {
     pinged: Instant,
     /// Number of unanswered pings.
     unanswered: u32,
-    /// Number of pings in the silence during which the latest one was sent.
-    silent_pings: u32,
     /// When the ping was sent whose answer is timed.
     timed: Option<Instant>,
     round_trip: Option<Duration>,
@@ -76,7 +74,6 @@ impl Keepalive {
             heard: now,
             pinged: now,
             unanswered: 0,
-            silent_pings: 0,
             timed: None,
             round_trip: None,
             pong_due: false,
@@ -206,7 +203,6 @@ impl Keepalive {
         if now < self.ping_at(limits) {
             return Ok(false);
         }
-        self.silent_pings = if self.pinged > self.heard { self.silent_pings.saturating_add(1) } else { 1 };
         self.pinged = now;
         self.timed.get_or_insert(now);
         self.unanswered = self.unanswered.saturating_add(1);
@@ -225,9 +221,8 @@ impl Keepalive {
             let pause = usual.saturating_mul(REST_FACTOR).min(longest).saturating_add(self.stagger);
             return later(self.heard, if longest > usual { pause } else { usual });
         }
-        if self.pinged > self.heard && self.silent_pings >= SILENT_PINGS_MAX {
-            return later(self.heard, limits.silence_max);
-        }
-        later(self.heard.max(self.pinged), usual)
+        let silence = self.pinged.saturating_duration_since(self.heard);
+        let pause = if silence < usual.saturating_mul(STEADY_PINGS) { usual } else { silence.saturating_mul(3) };
+        later(self.heard.max(self.pinged), pause)
     }
 }

@@ -58,7 +58,7 @@ mod wire;
 #[doc(hidden)]
 pub use self::{
     byte_stream::ByteStreamId,
-    connection_facts::{ConnectionFacts, LOST_TOKENS_MAX, SessionToken},
+    connection_facts::{ConnectionFacts, SessionToken},
     loopback::LoopbackPorts,
 };
 pub use self::{

@@ -136,8 +136,8 @@ pub struct Limits {
     /// Additional heap memory that a decoded value may take for each byte of its message, in bytes. Default: 64.
     pub decode_heap_per_message_byte: usize,
 
-    /// Time of silence after which a peer is sent a ping. Each time it passes again, another ping follows, up to
-    /// eight in one silence. Default: 1 s.
+    /// Time of silence after which a peer is sent a ping. Each time it passes again, another ping follows. From
+    /// the fifth one on, they become much rarer. Default: 1 s.
     ///
     /// On a connection that has been idle for five pings, and on which nothing depends, the first ping waits about three
     /// times as long. Calls, streams, watches, owned actors and membership in a cluster all depend on their connection.

@@ -40,13 +40,17 @@ use self::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
         peers::Peers,
-        tokens::{MadeBy, SessionTokens},
+        terms::MadeBy,
+        tokens::OwnToken,
     },
     extension::Extensions,
     link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
     runtimes::Runtimes,
 };
-use crate::{Address, Limits, protocol::message_buffer::KeepsBuffers};
+use crate::{
+    Address, Limits,
+    protocol::{SessionToken, message_buffer::KeepsBuffers},
+};
 
 /// A node, which runs local actors and calls actors on other nodes.
 ///
@@ -138,8 +142,10 @@ pub(crate) struct Link {
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
     pub(crate) identity: OnceLock<PeerIdentity>,
-    /// Who has made the connection, and the tokens of its session.
-    origin: OnceLock<(MadeBy, SessionTokens)>,
+    /// Who has made the connection, and the peer's token for its session.
+    origin: OnceLock<(MadeBy, Option<SessionToken>)>,
+    /// This node's token, until the link is closed.
+    token: Mutex<Option<OwnToken>>,
     /// The caller scope of calls that come from outside any actor of the peer.
     caller: OnceLock<CallScope>,
     /// The context for references in the peer's replies.

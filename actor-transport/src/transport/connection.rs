@@ -75,8 +75,8 @@ impl Carries {
     }
 
     /// Returns what a hello says about such a connection.
-    pub(crate) fn facts(self, token: Option<SessionToken>) -> ConnectionFacts {
-        ConnectionFacts { loopback: self.loopback, needs_checksum: self.checksum, token, lost_tokens: Vec::new() }
+    pub(crate) fn facts(self, token: SessionToken) -> ConnectionFacts {
+        ConnectionFacts { loopback: self.loopback, needs_checksum: self.checksum, token: Some(token) }
     }
 
     /// Returns a connection that needs no further setup.

@@ -2,15 +2,22 @@
 
 use std::{
     io,
+    pin::Pin,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
     },
+    task::{Context, Poll},
     time::Duration,
 };
 
+use bytes::Bytes;
 use distributed_actor::{ActorRef, Dial, Node, SystemError};
-use tokio::{io::DuplexStream, sync::mpsc, time::sleep};
+use tokio::{
+    io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf},
+    sync::mpsc,
+    time::sleep,
+};
 
 use super::ledger::{MS, SECOND};
 use crate::{
@@ -125,7 +132,7 @@ async fn a_closure_that_fails_panics_or_hangs_is_called_again_and_its_error_is_r
     }
     assert_eq!(worker.halve(2).await, Ok(1));
     drop(worker);
-    sleep(SECOND).await;
+    sleep(2 * SECOND).await;
     assert_eq!(Arc::strong_count(&calls), 1, "the closure ends with its service");
 }
 
@@ -153,12 +160,94 @@ async fn a_patient_closure_keeps_its_connection_through_a_long_stall() {
         client.service::<Worker>(line.clone().silence_max(MS), "worker"),
         Err(SystemError::BadLimits { .. })
     ));
-    let worker: ActorRef<Worker> = client.service(line.silence_max(Duration::MAX), "worker").unwrap();
+    let worker: ActorRef<Worker> = client.service(line.clone().silence_max(Duration::MAX), "worker").unwrap();
+    assert!(matches!(client.service::<Worker>(line.silence_max(SECOND), "worker"), Err(SystemError::BadLimits { .. })));
     worker.seen().await.unwrap();
     switch.wiring().stalled.insert("agent".into());
+    worker.note(7, Bytes::new()).send().unwrap();
     let (half, ()) = tokio::join!(worker.halve(2).timeout(300 * SECOND).into_future(), async {
         sleep(200 * SECOND).await;
         switch.wiring().stalled.clear();
     });
-    assert_eq!(half, Ok(1));
+    assert_eq!((half, worker.seen().await), (Ok(1), Ok(vec![7])));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closure_and_its_connection_last_as_long_as_something_needs_them() {
+    let switch = Switch::default();
+    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
+    let (lines, is_open) = (switch.clone(), Arc::new(AtomicUsize::new(1)));
+    let gate = is_open.clone();
+    let line = Dial::with(move || lines.clone().open(["switch://dead", "switch://a"][gate.load(Ordering::Relaxed)]));
+    let child = client.service::<Worker>(line, "worker").unwrap().child().await.unwrap();
+    sleep(60 * SECOND).await;
+
+    // The address that the server has announced would work, but goes around the closure.
+    is_open.store(0, Ordering::Relaxed);
+    switch.reset();
+    sleep(MS).await;
+    assert!(matches!(system(child.halve(2).await), SystemError::Connect { .. }));
+    is_open.store(1, Ordering::Relaxed);
+    assert_eq!(child.halve(2).await, Ok(1));
+
+    drop(child);
+    sleep(2 * SECOND).await;
+    assert_eq!((switch.connections(), Arc::strong_count(&is_open)), (0, 1));
+}
+
+/// One end of a line that is used for each connection, and never reports an end. Its clones count its users.
+#[derive(Clone)]
+struct Port(Arc<Mutex<DuplexStream>>);
+
+impl AsyncRead for Port {
+    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.0.lock().unwrap()).poll_read(cx, into)
+    }
+}
+
+impl AsyncWrite for Port {
+    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut *self.0.lock().unwrap()).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patient_client_finds_an_agent_that_has_rebooted_on_a_serial_line() {
+    let switch = Switch::default();
+    switch.wiring().latency = 2 * MS;
+    let [near, mut far] = switch.line("tty").map(|end| Port(Arc::new(Mutex::new(end))));
+    let line = Dial::with(move || {
+        let is_free = Arc::strong_count(&near.0) == 1;
+        std::future::ready(if is_free { Ok(near.clone()) } else { Err("the port is busy") })
+    });
+    let worker: ActorRef<Worker> = switch.client().await.service(line.silence_max(Duration::MAX), "worker").unwrap();
+    for _boot in 0..3 {
+        let (agent, port) = (agent().await, far.clone());
+        let running = agent.clone();
+        let serving = tokio::spawn(async move {
+            loop {
+                if let Ok(peer) = running.accept(port.clone()).silence_max(Duration::MAX).await {
+                    peer.closed().await;
+                }
+            }
+        });
+        // This call may be written to the former session.
+        let _ = worker.seen().await;
+        assert_eq!(worker.halve(2).timeout(SECOND).await, Ok(1));
+        serving.abort();
+        // The goodbye of a crashing agent never arrives.
+        let real = std::mem::replace(&mut *far.0.lock().unwrap(), tokio::io::duplex(4096).0);
+        agent.close();
+        sleep(SECOND).await;
+        *far.0.lock().unwrap() = real;
+        assert!(tokio::time::timeout(30 * SECOND, tokio::io::copy(&mut far, &mut tokio::io::sink())).await.is_err());
+    }
 }

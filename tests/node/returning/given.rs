@@ -13,7 +13,7 @@ use distributed_actor::{
 };
 use futures::FutureExt;
 use tokio::{
-    io::{duplex, join, simplex, split},
+    io::{AsyncWriteExt, duplex, join, simplex, split},
     net::TcpStream,
     time::{Instant, sleep},
 };
@@ -130,20 +130,47 @@ async fn a_quiet_given_connection_survives_an_outage_of_almost_four_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_new_connection_takes_over_from_one_that_either_end_has_closed() {
-    for closes_server in [false, true] {
-        let (switch, [server, client]) = (Switch::default(), nodes().await);
-        let mut connections = connect(&switch, "0", [&server, &client], Duration::MAX).await.unwrap();
-        for line in 1..4 {
-            switch.wiring().stalled.insert((line - 1).to_string());
-            let (of_server, of_client) = connections;
-            let (closed, other) = if closes_server { (of_server, of_client) } else { (of_client, of_server) };
-            closed.close();
-            connections = connect(&switch, &line.to_string(), [&server, &client], Duration::MAX).await.unwrap();
-            assert!(other.closed().await.to_string().contains("another connection is used instead"));
-            assert!(works(&client, &connections.1).await);
+async fn a_new_connection_takes_over_from_one_that_the_client_has_closed() {
+    let (switch, client) = (Switch::default(), Node::builder().start().await.unwrap());
+    let mut pairs = Vec::new();
+    for _ in 0..40 {
+        let [server, _] = nodes().await;
+        // The first connection has the opposite direction.
+        let (of_client, of_server) = connect(&switch, "0", [&client, &server], Duration::MAX).await.unwrap();
+        pairs.push((server, of_server, of_client));
+    }
+    for line in 1..4 {
+        switch.wiring().stalled.insert((line - 1).to_string());
+        pairs.iter().for_each(|(_, _, of_client)| of_client.close());
+        for (server, of_server, of_client) in &mut pairs {
+            let former = of_server.clone();
+            (*of_server, *of_client) =
+                connect(&switch, &line.to_string(), [server, &client], Duration::MAX).await.unwrap();
+            assert!(former.closed().await.to_string().contains("another connection is used instead"));
+            assert!(works(&client, of_client).await);
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_whose_hello_got_no_answer_is_not_locked_out() {
+    let (switch, [server, client]) = (Switch::default(), nodes().await);
+    switch.wiring().latency = 10 * MS;
+    let [near, far] = switch.line(LINE);
+    let accept = async {
+        server.accept(far).silence_max(Duration::MAX).await.unwrap();
+        switch.wiring().stalled.insert(LINE.into());
+    };
+    assert!(tokio::join!(client.connect_over(near), accept).0.is_err());
+    assert!(works(&client, &connect(&switch, "other", [&server, &client], Duration::MAX).await.unwrap().1).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_patient_accept_reports_a_refusal_although_the_line_stays_open() {
+    let (server, (mut near, far)) = (Node::builder().start().await.unwrap(), duplex(4096));
+    near.write_all(b"login: ").await.unwrap();
+    let refused = server.accept(far).silence_max(Duration::MAX).now_or_never().unwrap().unwrap_err();
+    assert!(refused.to_string().contains("it began with `logi`"), "{refused}");
 }
 
 #[tokio::test(start_paused = true)]

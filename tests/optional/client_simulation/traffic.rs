@@ -129,7 +129,7 @@ async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
         Reference::Service => service.unwrap(),
         Reference::Plain => {
             let service = service.unwrap();
-            // Only a reference that is in use keeps a closure.
+            // A reference that is made from an id does not keep a closure.
             tokio::spawn(sleep(LONG_TIMEOUT * 10).map({
                 let service = service.clone();
                 move |()| drop(service)

@@ -38,7 +38,8 @@ impl Node {
     /// The reference keeps no actor alive. Its id belongs to no node, and is the same for the same addresses and name.
     ///
     /// # Errors
-    /// [`SystemError::BadAddress`] if an address is invalid or no transport serves it, or unless there are 1 to 64.
+    /// - [`SystemError::BadAddress`] if an address is invalid or no transport serves it, or unless there are 1 to 64.
+    /// - [`SystemError::BadLimits`] if the `silence_max` of a `Dial` is too short, or differs from that of a clone in use.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/service.md"))]
     pub fn service<A: Callable<System = Node> + ?Sized + 'static>(

@@ -25,7 +25,7 @@ pub(super) struct Role {
     pub(super) inner: Arc<Inner>,
     pub(super) addresses: Vec<Address>,
     /// Keeps the closure for which an address stands.
-    _closure: Option<Arc<Closure>>,
+    closure: Option<Arc<Closure>>,
     pub(super) name: String,
     /// `None` if the references have several types, or have come in messages.
     expected: Mutex<Option<ExpectedType>>,
@@ -72,7 +72,7 @@ impl Role {
         Services::of(inner).roles.get_or_add(id, || Self {
             id,
             inner: inner.clone(),
-            _closure: addresses.first().and_then(|address| inner.connector.closures.get(address)),
+            closure: addresses.first().and_then(|address| inner.connector.closures.get(address)),
             addresses,
             name: name.into(),
             expected: Mutex::new(expected),
@@ -98,6 +98,9 @@ impl Role {
 impl Drop for Role {
     fn drop(&mut self) {
         Services::of(&self.inner).roles.forget(&self.id);
+        if let Some(closure) = self.closure.take() {
+            closure.linger(&self.inner);
+        }
     }
 }
 

@@ -20,7 +20,7 @@ use super::{
 use crate::node::{
     Inner, Link, Node,
     actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
-    connect::known_addresses::Endpoint,
+    connect::{known_addresses::Endpoint, terms::MadeBy},
     forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
 };
 
@@ -118,11 +118,7 @@ impl Role {
         if !is_lost || misses <= 1 {
             match self.ask(former.link.as_ref(), former.address).await {
                 Ok(found) => return Ok(Some(found)),
-                Err(SystemError::Deadline { .. } | SystemError::Overloaded { .. })
-                    if self.forwarder.queue().has_messages_in_flight() =>
-                {
-                    // The look-up has found no room beside the messages, so the server is still there.
-                    self.forwarder.queue().reached_at = Some(now());
+                Err(SystemError::Deadline { .. } | SystemError::Overloaded { .. }) if self.is_only_slow(&former) => {
                     sleep(Pauses::OF_CALLS.peek()).await;
                     return Ok(None);
                 }
@@ -133,6 +129,13 @@ impl Role {
             return Ok(Some(found));
         }
         Round::new(self).run(former.address + 1).await
+    }
+
+    /// Returns `true` if a look-up that has got no answer is no reason to leave a server. It may have found no room beside
+    /// the messages, or the program has chosen to wait for this connection.
+    fn is_only_slow(&self, former: &Holder) -> bool {
+        let is_programs = former.link.as_ref().is_some_and(|link| link.made_by() != MadeBy::Node);
+        is_programs || self.forwarder.queue().has_messages_in_flight()
     }
 
     /// Dials a server again whose connection was lost. Earlier requests may still wait in its mailbox, so no other server

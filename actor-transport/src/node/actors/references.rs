@@ -127,6 +127,8 @@ impl Inner {
         }
         if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
             self.clone().run_until_closed(move |inner| async move {
+                let addresses = inner.peers.addresses(peer);
+                let _closures: Vec<_> = addresses.iter().filter_map(|at| inner.connector.closures.get(at)).collect();
                 let is_back = inner.comes_back(peer).await;
                 let lent = if is_back { Vec::new() } else { inner.lent.forget(peer) };
                 inner.lent.await_no_more(peer);

@@ -23,8 +23,7 @@ use super::{
     identity::check,
     network::{network_of, site_of},
     refused::RefusedReason,
-    terms::Terms,
-    tokens::mint_token,
+    terms::{MadeBy, Terms},
     turns::{Turn, Turns},
 };
 use crate::{
@@ -37,7 +36,7 @@ use crate::{
         },
         runtimes::before,
     },
-    protocol::{CloseReason, Goodbye, Handshake, HelloConfig, PeerHello, Progress, Reject, survives},
+    protocol::{CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, survives},
     transport::{
         Connection, Listener, Receiver, Sender,
         connection::Carries,
@@ -190,20 +189,35 @@ async fn shake_hands(
     let (mut receiver, mut sender) = connection.split();
     let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
     retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
-    let token = mint_token();
-    let mut handshake = Handshake::listen_over(own, carries.facts(token));
-    let mut input = BytesMut::new();
+    let token = inner.connector.tokens.mint();
+    let mut handshake = Handshake::listen_over(own, carries.facts(token.token));
+    let (mut input, mut has_asked) = (BytesMut::new(), false);
+    let is_given = lock(&inbound.terms).made_by == MadeBy::Program;
     let mut hello = loop {
         match handshake.receive(&mut input) {
-            Ok(Some(Progress::Offered(hello))) => break hello,
+            Ok(Some(Progress::Offered(hello))) => {
+                // The dialer may have lost the session that this node has with it.
+                let former = inner.peers.attached(hello.node).and_then(|link| link.token_of_peer());
+                let former = former.filter(|_| !has_asked && admitted && check(&proof, &hello).is_ok());
+                has_asked = former.is_some_and(|token| handshake.ask_for_token(token.tag));
+                if !has_asked {
+                    break hello;
+                }
+                send(&mut handshake, &mut *sender).await.ok()?;
+            }
             Ok(Some(Progress::Rejected(reject))) => {
                 inbound.refused(RefusedReason::RejectedByPeer(reject));
                 return None;
             }
             Ok(_) => send(&mut handshake, &mut *sender).await.ok()?,
             Err(error) => {
+                // A line may outlast its nodes. These bytes end a session that the other end still has on it.
+                if is_given && matches!(error, HandshakeError::WrongMagic { .. }) {
+                    handshake = Handshake::listen(inner.hello(None, 0));
+                    handshake.reject(&Reject::Malformed(error.to_string()));
+                }
                 inbound.refused(RefusedReason::Handshake(error));
-                part(handshake, receiver, sender).await;
+                part(handshake, receiver, sender, is_given).await;
                 return None;
             }
         }
@@ -224,13 +238,12 @@ async fn shake_hands(
         Err(reject) => {
             handshake.reject(&reject);
             inbound.refused(RefusedReason::Rejected(reject));
-            part(handshake, receiver, sender).await;
+            part(handshake, receiver, sender, is_given).await;
             return None;
         }
     };
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
     let terms = std::mem::take(&mut *lock(&inbound.terms));
-    handshake.show_lost_tokens(inner.peers.lost_tokens(Some(hello.node), &terms.made_by));
     let agreed = handshake.accept().ok()?;
     if !link.attach(agreed, proof, inbound.remote.clone(), carries, terms, token) {
         return None;
@@ -248,11 +261,15 @@ async fn shake_hands(
 
 /// Sends the refusal, and gives the peer time to read it. Closing the connection with unread input would discard the
 /// refusal.
-async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sender: Box<dyn Sender>) {
+async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sender: Box<dyn Sender>, is_given: bool) {
     if send(&mut handshake, &mut *sender).await.is_err() {
         return;
     }
     let _ = poll_fn(|cx| sender.poll_close(cx)).await;
+    // On a line that is used again, the next bytes are the next hello.
+    if is_given {
+        return;
+    }
     let mut ignored = BytesMut::new();
     // Bounded by the handshake's time limit, and by the length that a hello may have.
     for _ in 0..8 {

@@ -122,7 +122,7 @@ impl Inner {
     /// dialed like any other, so that both nodes have a common rule to choose one connection.
     async fn dial_endpoint(self: &Arc<Self>, endpoint: &Endpoint) -> Linked {
         let address = &endpoint.address;
-        // A closure's peer would take each question for a connection that has failed.
+        // A closure's peer would take the question for a connection that has failed, so it is asked only after a refusal.
         let closure = self.connector.closures.get(address);
         let expected = (closure.is_none() && self.peers.may_have_link_at(address)).then_some(NO_NODE);
         let mut answer = connect(self, endpoint, expected, 0).await;

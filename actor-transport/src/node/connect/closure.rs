@@ -3,18 +3,27 @@
 use std::{
     fmt,
     hash::{BuildHasher, RandomState},
-    sync::{Arc, Mutex, Weak},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
-use actor_core::{BoxFuture, SystemError};
+use actor_core::{BoxFuture, NodeId, SystemError};
 use actor_wire::{OnDrop, lock};
+use tokio::{sync::oneshot, time::sleep};
 
 use super::terms::Terms;
 use crate::{
     Address, Connection, IntoAddresses,
-    node::{Inner, Link},
+    node::{Inner, Link, NodeStage},
 };
+
+/// Pause between checks whether the connection of a closure without services is still needed.
+const LINGER_TIME: Duration = Duration::from_secs(1);
+/// Pause between checks whether the former connection was dropped.
+const READER_POLL: Duration = Duration::from_millis(1);
 
 type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
 
@@ -27,8 +36,13 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
 /// while requests wait. It never calls the closure while an earlier connection from it is in use. The closure and the
 /// handshake together have 5 s, or `Limits::dial_time_max`.
 ///
-/// Services that are given clones of one `Dial` share its connection, which stays open when they are dropped. A copy of
-/// such a service on another node cannot connect, and its calls fail with `BadAddress`.
+/// Services that are given clones of one `Dial` share its connection. The node closes that a second after the last of
+/// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
+/// connect, and its calls fail with `BadAddress`.
+///
+/// **Two nodes have one connection.** If the closure leads to a node that is connected already, calls use the existing
+/// connection, and so its login. For several users, start several nodes, or use
+/// [credentials](actor_core::ActorRef::with_credential).
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
 #[derive(Clone)]
@@ -39,11 +53,13 @@ pub struct Dial {
     silence_max: Option<Duration>,
 }
 
-/// A closure that a node may call, for as long as a service has it.
+/// A closure that a node may call. Its connection ends with it.
 pub(crate) struct Closure {
     dial: Dial,
-    /// The link that has got the latest connection.
-    latest: Mutex<Weak<Link>>,
+    /// The link that has got the latest connection, and its peer.
+    latest: Mutex<Option<(NodeId, Weak<Link>)>>,
+    /// `true` while a task keeps the closure for what is left of its services.
+    lingers: AtomicBool,
 }
 
 impl Dial {
@@ -77,8 +93,14 @@ impl Dial {
     /// Lets a node call the closure until the result is dropped.
     pub(crate) fn lend_to(self, inner: &Inner) -> Result<Arc<Closure>, SystemError> {
         Terms::check_silence(inner, self.silence_max)?;
-        let address = self.address.clone();
-        Ok(inner.connector.closures.get_or_add(address, || Closure { dial: self, latest: Mutex::default() }))
+        let (address, silence_max) = (self.address.clone(), self.silence_max);
+        let new = || Closure { dial: self, latest: Mutex::default(), lingers: AtomicBool::new(false) };
+        let closure = inner.connector.closures.get_or_add(address, new);
+        if silence_max.is_some() && silence_max != closure.dial.silence_max {
+            let why = "clones of a `Dial` share their connection, and one with another `silence_max` is in use";
+            return Err(SystemError::BadLimits { why: why.into() });
+        }
+        Ok(closure)
     }
 }
 
@@ -102,9 +124,13 @@ impl Closure {
     /// Calls the closure on a task of the actors' runtime, because it is the user's code.
     pub(super) async fn call(&self, inner: &Inner) -> Result<Box<dyn Connection>, String> {
         // The closure may open a device that the former connection still holds.
-        let former = lock(&self.latest).upgrade();
-        former.filter(|link| link.is_closed()).inspect(|link| link.abort());
-        let (make, (sender, made)) = (self.dial.make.clone(), tokio::sync::oneshot::channel());
+        if let Some(former) = self.link().filter(|link| link.is_closed()) {
+            former.abort();
+            while former.has_reader() {
+                sleep(READER_POLL).await;
+            }
+        }
+        let (make, (sender, made)) = (self.dial.make.clone(), oneshot::channel());
         let task = inner.runtimes.run(Box::pin(async move {
             let making = lock(&make)();
             drop(sender.send(making.await));
@@ -114,10 +140,45 @@ impl Closure {
     }
 
     pub(super) fn terms(&self) -> Terms {
-        Terms::of_closure(self.dial.address.clone(), self.dial.silence_max)
+        Terms::of_closure(self.dial.silence_max)
     }
 
     pub(super) fn has_connected(&self, link: &Arc<Link>) {
-        *lock(&self.latest) = Arc::downgrade(link);
+        *lock(&self.latest) = Some((link.peer(), Arc::downgrade(link)));
+    }
+
+    /// Keeps the closure of a service that was dropped, for as long as something else depends on its peer.
+    pub(crate) fn linger(self: Arc<Self>, inner: &Arc<Inner>) {
+        if lock(&self.latest).is_none() || self.lingers.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        inner.clone().run_until_closed(|inner| async move {
+            loop {
+                sleep(LINGER_TIME).await;
+                // A service that is dropped from now on starts another task.
+                self.lingers.store(false, Ordering::Release);
+                if !self.is_needed(&inner) || self.lingers.swap(true, Ordering::AcqRel) {
+                    return;
+                }
+            }
+        });
+    }
+
+    fn is_needed(&self, inner: &Inner) -> bool {
+        let Some(peer) = lock(&self.latest).as_ref().map(|(peer, _)| *peer) else { return false };
+        inner.lent.has(peer) || !inner.held.from(peer).is_empty() || self.link().is_some_and(|link| link.is_in_use())
+    }
+
+    fn link(&self) -> Option<Arc<Link>> {
+        lock(&self.latest).as_ref()?.1.upgrade()
+    }
+}
+
+impl Drop for Closure {
+    fn drop(&mut self) {
+        // The connection may hold a device that the program has no other way to free.
+        if let Some(link) = self.link().filter(|link| link.is_attached() && link.inner.stage() == NodeStage::Running) {
+            link.dismiss();
+        }
     }
 }

@@ -12,6 +12,7 @@ use super::{
     listening::Listening,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
+    tokens::Tokens,
     transports::Transports,
 };
 use crate::{Address, TransportError, protocol::Secret, transport::Connection, weak_table::WeakTable};
@@ -23,6 +24,7 @@ pub(crate) struct Connector {
     pub(crate) known_at: KnownAddresses,
     /// The closures that services dial with, by the addresses that stand for them.
     pub(crate) closures: WeakTable<Address, Closure>,
+    pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,
     pub(super) catching_up: CatchingUp,

@@ -14,8 +14,8 @@ use super::{
     known_addresses::Endpoint,
     peers::{DialStage, Ownership},
     refused::RefusedReason,
-    terms::Terms,
-    tokens::{MadeBy, mint_token},
+    terms::{MadeBy, Terms},
+    tokens::OwnToken,
 };
 use crate::{
     Address, Proof,
@@ -28,8 +28,7 @@ use crate::{
         runtimes::before,
     },
     protocol::{
-        Agreed, CloseReason, ConnectionFacts, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress,
-        Reject, Session, SessionToken,
+        Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
     },
     sort::sort_by_key,
     transport::{
@@ -205,7 +204,7 @@ pub(crate) struct Connected {
     sender: Box<dyn Sender>,
     rest: BytesMut,
     terms: Terms,
-    token: Option<SessionToken>,
+    token: OwnToken,
     /// Kept until the link has the connection.
     open_hello: Option<OpenHello>,
 }
@@ -215,6 +214,8 @@ impl Connected {
     fn hello(&self) -> PeerHello {
         let mut hello = self.agreed.peer().clone();
         retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
+        // A dial to one of them would go around the closure's proxy or login.
+        hello.addresses.retain(|_| self.terms.made_by != MadeBy::Closure);
         hello
     }
 
@@ -319,7 +320,6 @@ impl Inner {
         let (hello, _open) = (connection.hello(), connection.open_hello.take());
         // The peer has accepted this connection, and so rejects any other dial of this node.
         let accepted = self.peers.take_connection(self, &hello, true)?;
-        accepted.superseded.inspect(|link| link.say_goodbye(Goodbye::Duplicate));
         connection.begin(&accepted.link);
         Ok(accepted.link)
     }
@@ -474,8 +474,8 @@ async fn shake_hands(
     let expected = expected.or((open_hello.is_none() && terms.made_by == MadeBy::Node).then_some(NO_NODE));
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
-    let (token, lost_tokens) = (mint_token(), inner.peers.lost_tokens(expected, &terms.made_by));
-    let mut handshake = Handshake::dial_over(own, ConnectionFacts { lost_tokens, ..carries.facts(token) });
+    let token = inner.connector.tokens.mint();
+    let mut handshake = Handshake::dial_over(own, carries.facts(token.token));
     let mut rest = BytesMut::new();
     loop {
         // Look for an answer even if sending failed: an acceptor that refuses this node may say why without reading.
@@ -504,7 +504,7 @@ async fn shake_hands(
                 });
             }
             Ok(Some(Progress::Rejected(reject))) => return Err(RefusedReason::RejectedByPeer(reject).into()),
-            Ok(Some(Progress::Offered(_)) | None) => {}
+            Ok(Some(Progress::Offered(_)) | None) => handshake.show_token(|tag| inner.connector.tokens.lost(tag)),
             Err(error) => {
                 // Tell the acceptor, if it still reads.
                 let _ = send(&mut handshake, &mut *sender).await;

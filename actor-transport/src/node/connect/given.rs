@@ -14,7 +14,6 @@ use super::{accept::welcome_unlisted, dial::greet_over, terms::Terms};
 use crate::{
     Address, Connection, IntoAddress,
     node::{Inner, Link, Node, calls::operation::NODE_INSTANCE},
-    protocol::{CloseReason, Goodbye},
 };
 
 /// The scheme of the address that stands for the session with a node.
@@ -60,11 +59,15 @@ impl Node {
     /// The node cannot make this connection again. To have it reconnect, give [`service`](Self::service) a
     /// [`Dial`](crate::Dial) instead.
     ///
-    /// Once this node has closed or lost a connection, a new one replaces it, even if the peer has not noticed the loss.
-    /// A peer of version 0.1.3 refuses the new one until it has.
+    /// If this node has closed or lost its former connection to the peer, the new one replaces that even if the peer has
+    /// not noticed the loss. A peer of version 0.1.3 has to notice it first.
+    ///
+    /// Frames on a plain stream have checksums. A peer of version 0.1.3 has them only if it listens on TCP, or passes
+    /// `false` to [`stream_connection`](crate::stream_connection). For any other, use that function with `true`, too.
     ///
     /// # Errors
-    /// - [`SystemError::Connect`] if the handshake fails or takes longer than 5 s, or if the nodes are connected already.
+    /// - [`SystemError::Connect`] if the handshake fails, or if the nodes are connected already. It has 5 s, or the time
+    ///   for [silence](ConnectOver::silence_max) if that is longer.
     /// - [`SystemError::Unauthorized`] if they differ in their shared secrets or the names of their clusters.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
@@ -182,9 +185,7 @@ impl PeerConnection {
 
     /// Ends the session, and closes the connection. Calls in flight are lost.
     pub fn close(&self) {
-        let goodbye = Goodbye::Protocol("its program has ended the session".into());
-        self.0.say_goodbye(goodbye.clone());
-        self.0.end(&CloseReason::OwnGoodbye(goodbye));
+        self.0.dismiss();
     }
 }
 

@@ -9,7 +9,7 @@ use std::{
 use actor_core::{NodeId, SystemError, later};
 use actor_wire::{lock, now};
 
-use super::tokens::{LostSessions, MadeBy, has_lost};
+use super::tokens::has_lost;
 use crate::{
     Address,
     node::{
@@ -19,7 +19,7 @@ use crate::{
             writer,
         },
     },
-    protocol::{PeerHello, Reject, Session, SessionStats, SessionToken},
+    protocol::{PeerHello, Reject, Session, SessionStats},
 };
 
 /// Maximum number of known nodes. When it is reached, those without a link are forgotten.
@@ -45,7 +45,6 @@ pub(crate) struct Peers {
 struct PeerTable {
     peers: BTreeMap<NodeId, KnownNode>,
     orders: SessionOrders,
-    lost: LostSessions,
     /// Number of peers known only by hearsay.
     hearsay: usize,
     /// No node is forgotten before this time.
@@ -74,8 +73,6 @@ struct KnownNode {
     /// Number of sessions with the peer so far. Tells a dial that crossed this node's own from one after a lost
     /// connection.
     sessions: u64,
-    /// This node's token for the latest session that it has lost.
-    lost_token: Option<SessionToken>,
     failures: u32,
     /// The peer is not dialed before this time.
     retry_at: Option<Instant>,
@@ -195,7 +192,7 @@ impl Peers {
         let known = match peer.link.take() {
             // Another thread may be about to attach an accepted connection.
             Some(link) if link.is_attached() || (peer.dial == DialStage::Accepted && !link.is_closed()) => {
-                if !has_lost(hello, link.tokens(), peer.sessions) {
+                if !has_lost(hello, link.token_of_peer(), peer.sessions) {
                     peer.link = Some(link);
                     return Err(Reject::Duplicate);
                 }
@@ -272,30 +269,17 @@ impl Peers {
 
     /// Removes a link that has failed or was lost.
     pub(crate) fn lost(&self, link: &Arc<Link>) {
-        let table = &mut *lock(&self.table);
+        let mut table = lock(&self.table);
         let Some(peer) = table.peers.get_mut(&link.peer()) else { return };
         if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
             return;
         }
         peer.link = None;
-        if let Some(token) = link.tokens().and_then(|tokens| tokens.own) {
-            peer.lost_token = Some(token);
-            table.lost.add(link.peer(), link.made_by(), token);
-        }
         // A client that cannot be dialed is unknown until it connects again, whether or not there are references to it.
         if peer.addresses.is_empty() && !peer.is_member && peer.replaced_by.is_none() {
             table.hearsay -= usize::from(!peer.is_wanted);
             table.peers.remove(&link.peer());
         }
-    }
-
-    /// Returns the tokens of the lost sessions that a new one may replace: with `peer` or, if that is not known yet, on
-    /// connections that were made in the same way.
-    pub(super) fn lost_tokens(&self, peer: Option<NodeId>, made_by: &MadeBy) -> Vec<SessionToken> {
-        let table = lock(&self.table);
-        let Some(node) = peer else { return table.lost.tokens_of(made_by) };
-        let token = table.peers.get(&node).and_then(|peer| peer.lost_token);
-        token.or_else(|| table.lost.token_for(node)).into_iter().collect()
     }
 
     /// Records that a peer `has_ended`, or else that its connection was lost and that it has `time` to come back.

@@ -4,11 +4,23 @@ use std::time::Duration;
 
 use actor_core::SystemError;
 
-use super::{identity::PeerValues, tokens::MadeBy};
-use crate::{Address, Limits, node::Inner};
+use super::identity::PeerValues;
+use crate::{Limits, node::Inner};
 
 /// More frequent pings would exceed what peers accept by default.
 const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
+
+/// Who has made a connection.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum MadeBy {
+    /// A transport or a relay.
+    #[default]
+    Node,
+    /// The program, which has given it to the node.
+    Program,
+    /// A closure of the program.
+    Closure,
+}
 
 /// The terms of a connection. The default ones are those of a transport's connections.
 #[derive(Default)]
@@ -24,8 +36,8 @@ impl Terms {
         Self { made_by: MadeBy::Program, ..Self::default() }
     }
 
-    pub(super) fn of_closure(address: Address, silence_max: Option<Duration>) -> Self {
-        Self { made_by: MadeBy::Closure(address), silence_max, values: Vec::new() }
+    pub(super) fn of_closure(silence_max: Option<Duration>) -> Self {
+        Self { made_by: MadeBy::Closure, silence_max, values: Vec::new() }
     }
 
     /// Checks that a peer has time to answer a ping.

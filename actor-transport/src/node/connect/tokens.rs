@@ -1,77 +1,66 @@
 //! Lets a node that has lost a session replace it, although its peer has not noticed the loss yet.
 //!
-//! Each side puts a random token into its hello. A node that has lost the session shows that token in a later hello.
-//! Other nodes have not seen it, so they cannot end the session by claiming the node's id.
+//! Each side puts a token into its hello: a tag and a secret. An acceptor that has a session with the dialer's id already
+//! names the tag of that session. The dialer shows the secret only if it has lost the session. Other nodes do not know the
+//! secret, so they cannot end a session by claiming an id.
 
-use std::collections::VecDeque;
-
-use actor_core::NodeId;
-
-use crate::{
-    Address,
-    protocol::{LOST_TOKENS_MAX, PeerHello, SessionToken},
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher, RandomState},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
-/// Who has made a connection.
-#[derive(Clone, Default, PartialEq)]
-pub(crate) enum MadeBy {
-    /// A transport or a relay.
-    #[default]
-    Node,
-    /// The program, which has given it to the node.
-    Program,
-    /// The closure for which this address stands.
-    Closure(Address),
+use actor_wire::lock;
+
+use crate::protocol::{PeerHello, SessionToken};
+
+/// The tokens of a node. They are hashes with a random key, so nothing has to be kept of a session that was lost.
+#[derive(Default)]
+pub(crate) struct Tokens {
+    key: RandomState,
+    minted: AtomicU64,
+    in_use: Arc<Mutex<BTreeSet<u64>>>,
 }
 
-/// The tokens of a session. An earlier release has none.
-#[derive(Clone, Copy)]
-pub(crate) struct SessionTokens {
-    pub(crate) own: Option<SessionToken>,
-    pub(crate) of_peer: Option<SessionToken>,
+/// The token of a handshake or a session. Once this is dropped, the session counts as lost.
+pub(crate) struct OwnToken {
+    pub(super) token: SessionToken,
+    in_use: Arc<Mutex<BTreeSet<u64>>>,
 }
 
-/// Returns a token for a new session, unless the system has no random bits.
-pub(super) fn mint_token() -> Option<SessionToken> {
-    let mut token = SessionToken::default();
-    getrandom::fill(&mut token).ok().map(|()| token)
+impl Tokens {
+    pub(super) fn mint(&self) -> OwnToken {
+        let tag = self.key.hash_one(("tag", self.minted.fetch_add(1, Ordering::Relaxed)));
+        lock(&self.in_use).insert(tag);
+        OwnToken { token: self.token_of(tag), in_use: self.in_use.clone() }
+    }
+
+    /// Returns the token with this tag, unless its session goes on.
+    pub(super) fn lost(&self, tag: u64) -> Option<SessionToken> {
+        (!lock(&self.in_use).contains(&tag)).then(|| self.token_of(tag))
+    }
+
+    fn token_of(&self, tag: u64) -> SessionToken {
+        let half = |name: &str| u128::from(self.key.hash_one((name, tag)));
+        SessionToken { tag, secret: half("high") << 64 | half("low") }
+    }
 }
 
-/// Returns `true` if the sender of a hello has lost the session that this node still has with it. `sessions` counts the
-/// sessions of the two nodes.
-pub(super) fn has_lost(hello: &PeerHello, tokens: Option<SessionTokens>, sessions: u64) -> bool {
-    match tokens.and_then(|tokens| tokens.of_peer) {
-        Some(token) => hello.connection.lost_tokens.contains(&token),
+impl Drop for OwnToken {
+    fn drop(&mut self) {
+        lock(&self.in_use).remove(&self.token.tag);
+    }
+}
+
+/// Returns `true` if the sender of a hello has lost the session that this node still has with it. `token` is the sender's
+/// for that session, unless it is of an earlier release. `sessions` counts the sessions of the two nodes.
+pub(super) fn has_lost(hello: &PeerHello, token: Option<SessionToken>, sessions: u64) -> bool {
+    match token {
+        Some(_) => hello.lost_token == token,
         // A dialer that knows of this session must have lost it. Any other dial crossed it on the way.
         None => hello.expected.is_some() && hello.sessions >= sessions,
-    }
-}
-
-/// The latest lost sessions on connections that the program has made. On such a connection, a node has to send its hello
-/// before it knows the peer.
-#[derive(Default)]
-pub(super) struct LostSessions(VecDeque<LostSession>);
-
-struct LostSession {
-    peer: NodeId,
-    made_by: MadeBy,
-    token: SessionToken,
-}
-
-impl LostSessions {
-    pub(super) fn add(&mut self, peer: NodeId, made_by: &MadeBy, token: SessionToken) {
-        if *made_by != MadeBy::Node {
-            self.0.retain(|lost| lost.peer != peer);
-            self.0.truncate(LOST_TOKENS_MAX - 1);
-            self.0.push_front(LostSession { peer, made_by: made_by.clone(), token });
-        }
-    }
-
-    pub(super) fn token_for(&self, peer: NodeId) -> Option<SessionToken> {
-        self.0.iter().find(|lost| lost.peer == peer).map(|lost| lost.token)
-    }
-
-    pub(super) fn tokens_of(&self, made_by: &MadeBy) -> Vec<SessionToken> {
-        self.0.iter().filter(|lost| lost.made_by == *made_by).map(|lost| lost.token).collect()
     }
 }

@@ -126,7 +126,8 @@ pub(super) async fn forward(
                 Search::start(inner, locator);
                 return Poll::Pending;
             }
-            let extension = header.deadline.is_none().then(|| forwarder.queue().extension(header.timeout));
+            let extension =
+                header.deadline.is_none().then(|| forwarder.queue().extension(inner, &**locator, header.timeout));
             match extension.flatten() {
                 Some(end) => expiry = Some(inner.runtimes.sleep_until(end)),
                 None => entry.expire(forwarder, &mut state),
@@ -291,9 +292,10 @@ impl Queue {
     }
 
     /// Returns until when a message without a deadline goes on waiting, after it has waited for `time`. It does so if the
-    /// actor is there, and its node is only busy with earlier messages.
-    fn extension(&self, time: Duration) -> Option<Instant> {
-        let is_busy = self.is_sending || self.unconfirmed.is_some() || self.has_messages_in_flight();
+    /// actor is there, and its node is only slow to answer, or busy with earlier messages.
+    fn extension(&self, inner: &Arc<Inner>, locator: &dyn Locator, time: Duration) -> Option<Instant> {
+        let is_there = !self.is_lost && self.actor.is_some() && locator.known(inner, RequestKind::Call).is_some();
+        let is_busy = is_there || self.is_sending || self.unconfirmed.is_some();
         let reached_at = if is_busy { now() } else { self.reached_at? };
         Some(later(reached_at, time)).filter(|end| now() < *end)
     }

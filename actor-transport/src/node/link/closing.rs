@@ -36,6 +36,13 @@ impl Link {
         self.close(&CloseReason::OwnGoodbye(goodbye));
     }
 
+    /// Ends the session, because the program no longer wants it.
+    pub(crate) fn dismiss(self: &Arc<Self>) {
+        let goodbye = Goodbye::Protocol("its program has ended the session".into());
+        self.say_goodbye(goodbye.clone());
+        self.end(&CloseReason::OwnGoodbye(goodbye));
+    }
+
     /// Says goodbye for a shutdown, and reads on. Returns `false` if it waits for a moment at which all calls of the
     /// peer are answered. The peer then knows that the later ones were not executed.
     pub(crate) fn leave(&self, only_if_idle: bool) -> bool {
@@ -69,6 +76,7 @@ impl Link {
         let lost_casts = self.with(|session| {
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
+            lock(&self.token).take();
             self.peer_has_ended.fetch_or(why.has_peer_ended(), Ordering::Relaxed);
             self.closed.store(true, Ordering::Release);
             lost_casts
@@ -83,7 +91,7 @@ impl Link {
         self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
         self.changed.notify_waiters();
         self.session.writer.notify_one();
-        if let Some(reader) = lock(&self.reader).take() {
+        if let Some(reader) = &*lock(&self.reader) {
             reader.abort();
         }
     }
@@ -100,6 +108,11 @@ impl Link {
 
     pub(crate) async fn gone(&self) {
         self.until(|link| link.ended.load(Ordering::Acquire)).await;
+    }
+
+    /// Returns `true` until the task has ended that holds the receiving half of the connection.
+    pub(crate) fn has_reader(&self) -> bool {
+        lock(&self.reader).as_ref().is_some_and(|reader| !reader.is_finished())
     }
 
     /// Cuts the connection, even if there is data left to send.

@@ -37,8 +37,8 @@ use super::{
     calls::callee_versions::CalleeVersions,
     connect::{
         identity::PeerIdentity,
-        terms::Terms,
-        tokens::{MadeBy, SessionTokens},
+        terms::{MadeBy, Terms},
+        tokens::OwnToken,
     },
 };
 use crate::{
@@ -58,6 +58,7 @@ impl Link {
             inner: inner.clone(),
             identity: OnceLock::new(),
             origin: OnceLock::new(),
+            token: Mutex::default(),
             caller: OnceLock::new(),
             context: inner.decode_context(),
             context_of_arguments: inner.decode_context().with_memory(inbound.clone()),
@@ -119,13 +120,13 @@ impl Link {
         self.identity.get().is_some_and(PeerIdentity::is_relayed)
     }
 
-    pub(crate) fn made_by(&self) -> &MadeBy {
-        self.origin.get().map_or(&MadeBy::Node, |(made_by, _)| made_by)
+    pub(crate) fn made_by(&self) -> MadeBy {
+        self.origin.get().map_or(MadeBy::Node, |(made_by, _)| *made_by)
     }
 
-    /// Returns the tokens of the session, once there is a connection.
-    pub(crate) fn tokens(&self) -> Option<SessionTokens> {
-        self.origin.get().map(|(_, tokens)| *tokens)
+    /// Returns the peer's token for the session. An earlier release has none.
+    pub(crate) fn token_of_peer(&self) -> Option<SessionToken> {
+        self.origin.get()?.1
     }
 
     pub(crate) fn caller(&self) -> Option<&CallScope> {
@@ -184,6 +185,12 @@ impl Link {
         self.casts.load(Ordering::Acquire) > 0 || self.session.peek(Session::stats).calls_in > 0
     }
 
+    /// Returns `true` if requests, streams or watches are under way.
+    pub(crate) fn is_in_use(&self) -> bool {
+        let is_busy = self.session.peek(|session| !session.is_idle() || session.stats().streams > 0);
+        !self.is_closed() && (is_busy || self.serves_calls() || self.watches.waiting() > 0)
+    }
+
     /// Gives the session its connection. Returns `false` if it already has one, or is closed.
     pub(crate) fn attach(
         &self,
@@ -192,7 +199,7 @@ impl Link {
         remote: String,
         carries: Carries,
         terms: Terms,
-        token: Option<SessionToken>,
+        token: OwnToken,
     ) -> bool {
         let identity = PeerIdentity::new(&agreed, proof, remote, carries.process);
         let attached = self.with(|session| {
@@ -201,8 +208,8 @@ impl Link {
                 if let Some(limits) = terms.limits(&self.inner.limits) {
                     session.set_limits(limits);
                 }
-                let tokens = SessionTokens { own: token, of_peer: agreed.peer().connection.token };
-                let _ = self.origin.set((terms.made_by, tokens));
+                let _ = self.origin.set((terms.made_by, agreed.peer().connection.token));
+                *lock(&self.token) = Some(token);
                 let peer =
                     Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
                         .with_values(terms.values);
@@ -289,7 +296,7 @@ impl Link {
     pub(crate) fn set_reader(&self, reader: AbortHandle) {
         *lock(&self.reader) = Some(reader);
         if self.is_closed()
-            && let Some(reader) = lock(&self.reader).take()
+            && let Some(reader) = &*lock(&self.reader)
         {
             reader.abort();
         }

@@ -18,7 +18,7 @@ use super::{
     shared_session::{Flushed, SentBy},
 };
 use crate::{
-    node::{Link, actors::watch::tell_ends, connect::tokens::MadeBy},
+    node::{Link, actors::watch::tell_ends, connect::terms::MadeBy},
     protocol::{CloseReason, Session, message_buffer},
 };
 
@@ -153,7 +153,7 @@ fn is_depended_on(link: &Link) -> bool {
     let is_called_back = inner.addresses.is_empty() && inner.lent.has(link.peer());
     // A connection that the program has made is costly to replace, or cannot be replaced at all.
     is_called_back
-        || *link.made_by() != MadeBy::Node
+        || link.made_by() != MadeBy::Node
         || link.watches.waiting() > 0
         || inner.extensions.iter().any(|extension| extension.depends_on(link))
 }
