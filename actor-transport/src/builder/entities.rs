@@ -32,8 +32,7 @@ impl NodeBuilder {
     /// # When entities move
     /// - If a host joins, some entities move to it. Each first gets up to a minute to finish its pending calls.
     /// - If a host shuts down, its entities get the drain time to finish their calls. The host forwards late messages
-    ///   for about 0.75 s, and `ctx.peer()` then returns that host, not the sender. A one-way message is lost if the
-    ///   network holds it up for more than 250 ms just then.
+    ///   for about 0.75 s, and `ctx.peer()` then returns that host, not the sender.
     /// - If a host cannot reach the store, other hosts run its entities. They begin 0.3 s after an error of the store,
     ///   or after 3.3 s of silence.
     /// - While an entity moves, a call that has no reply yet may be overtaken by later calls and messages. A call with a

@@ -65,6 +65,19 @@ async fn each_server_of_a_host_name_is_asked() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_search_ends_although_a_server_of_its_host_stays_silent() {
+    let switch = Switch::default();
+    switch.wiring().host = vec!["switch://a", SILENT];
+    let _without_name = switch.server("switch://a").await;
+    let ledger: ActorRef<Ledger> = switch.client().await.service(HOST, "ledger").unwrap();
+    assert!(ledger.add(1, MS).timeout(200 * MS).await.is_err());
+    sleep(10 * SECOND).await;
+    let attempts = switch.wiring().attempts;
+    sleep(600 * SECOND).await;
+    assert_eq!(switch.wiring().attempts, attempts);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_host_whose_only_server_has_another_type_fails_at_once() {
     let switch = Switch::default();
     switch.wiring().host = vec!["switch://dead", "switch://a"];
@@ -139,6 +152,10 @@ async fn the_error_names_each_address_that_is_silent_or_dead() {
     switch.wiring().stalled.insert("switch://a".into());
     let stalled = client.service("switch://a", "worker").unwrap();
     assert_eq!(error_of(&stalled).await, "cannot connect to switch://a: no answer has come yet");
+
+    let hasty = switch.builder().call_timeout(SECOND).start().await.unwrap();
+    let error = hasty.lookup::<Worker>(SILENT, "worker").await.unwrap_err();
+    assert_eq!(error.to_string(), "cannot connect to switch://silent: no reply within 1000 ms");
 }
 
 #[test]
@@ -150,8 +167,11 @@ fn the_error_and_the_log_say_that_a_registered_actor_has_ended() {
 async fn reports_the_end() {
     let (log, switch) = (CapturedLog::start(), Switch::default());
     let (server, local) = switch.server("switch://a").await;
-    let service = |node: &Node| node.service::<Worker>("switch://a", "worker").unwrap();
-    let workers = [service(&switch.client().await), service(&server)];
+    let without_name = switch.builder().listen("switch://b").start().await.unwrap();
+    switch.wiring().host = vec!["switch://b", "switch://a"];
+    let service = |node: &Node, addresses: &[&str]| node.service::<Worker>(addresses, "worker").unwrap();
+    let (client, both) = (switch.client().await, [without_name.address().as_str(), "switch://a"]);
+    let workers = [service(&client, &both), service(&client, &[HOST]), service(&server, &["switch://a"])];
     let says = async |text: &str| {
         for worker in &workers {
             let error = system(worker.seen().timeout(Duration::from_secs(1)).await);

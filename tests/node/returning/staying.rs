@@ -98,9 +98,85 @@ async fn a_backlog_moves_to_the_next_server_once_and_in_order() {
     backlog(switch(0, None), 4000, 2 * MS, 0, |_| false).await;
     backlog(switch(50, None), 4000, 2 * MS, 0, |number| number % 7 == 0).await;
     backlog(switch(1, None), 2000, 2 * MS, 0, |_| true).await;
+    backlog(switch(400, None), 4000, 2 * MS, 0, |_| false).await;
     // These wait for the line, and not for the actor.
     backlog(switch(100, None), 12_000, Duration::ZERO, 0, |_| false).await;
     backlog(switch(5, Some(2_000_000)), 6, MS, 2_000_000, |_| false).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_outlast_a_stall_during_a_shutdown_and_a_late_successor() {
+    for stalls_after in (0..1000).step_by(125) {
+        let (switch, numbers) = (Switch::default(), Numbers::default());
+        switch.wiring().latency = 5 * MS;
+        let (server, client) = (ledger_at(&switch, SERVERS[0], &numbers).await, switch.client().await);
+        let ledger: ActorRef<Ledger> = client.service(SERVERS[0], "ledger").unwrap();
+        let send = async {
+            for number in 0..300 {
+                ledger.work(number, 60 * MS, Bytes::new()).send().unwrap();
+                sleep(10 * MS).await;
+            }
+        };
+        let stall = async {
+            sleep((500 + stalls_after) * MS).await;
+            switch.wiring().stalled.insert(SERVERS[0].into());
+            sleep(2 * SECOND).await;
+            switch.wiring().stalled.clear();
+        };
+        let restart = async {
+            sleep(SECOND).await;
+            server.shutdown().await;
+            sleep(8 * SECOND).await;
+            ledger_at(&switch, SERVERS[0], &numbers).await
+        };
+        let _successor = tokio::join!(send, stall, restart);
+        ledger.work(300, MS, Bytes::new()).timeout(60 * SECOND).await.unwrap();
+        assert_eq!(*numbers.lock().unwrap(), Vec::from_iter(0..=300), "a stall after {stalls_after} ms");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_whose_connection_has_no_room_for_a_look_up_is_not_left() {
+    let (switch, mut limits) = (Switch::default(), Limits::default());
+    limits.calls_in_flight_max = 2;
+    let (_servers, numbers) = two_servers(&switch).await;
+    let client = switch.builder().limits(limits).start().await.unwrap();
+    let ledger: ActorRef<Ledger> = client.service(&SERVERS[..2], "ledger").unwrap();
+    let calls = join_all((0..4).map(|number| ledger.add(number, 25 * SECOND).timeout(100 * SECOND).into_future()));
+    let (_, sent) = tokio::join!(calls, async {
+        sleep(SECOND).await;
+        ledger.add(4, MS).cast().await
+    });
+    ledger.add(5, MS).await.unwrap();
+    assert_eq!((sent, numbers[0].lock().unwrap().clone()), (Ok(()), Vec::from_iter(0..6)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_client_with_earlier_requests_waits_for_a_server_that_shuts_down() {
+    let switch = Switch::default();
+    let ([first, _second], _) = two_servers(&switch).await;
+    let service = async || switch.client().await.service::<Ledger>(&SERVERS[..2], "ledger").unwrap();
+    let (done, busy) = (service().await, service().await);
+    done.add(0, MS).send().unwrap();
+    done.add(1, MS).await.unwrap();
+    busy.work(2, 8 * SECOND, Bytes::new()).cast().await.unwrap();
+    let ((), results) = tokio::join!(first.shutdown(), async {
+        sleep(2 * SECOND).await;
+        tokio::join!(done.add(3, MS).timeout(SECOND), busy.add(4, MS).timeout(SECOND))
+    });
+    assert_eq!(results, (Ok(()), Err(SystemError::ShuttingDown.into())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn messages_to_a_service_of_the_own_node_are_limited() {
+    let (switch, mut limits) = (Switch::default(), Limits::default());
+    (limits.calls_waiting_max, limits.mailbox_length_max) = (100, 10);
+    let server = switch.builder().limits(limits).listen(SERVERS[0]).start().await.unwrap();
+    server.register("worker", &server.spawn(Worker::default())).unwrap();
+    let worker: ActorRef<Worker> = server.service(SERVERS[0], "worker").unwrap();
+    worker.hang().cast().await.unwrap();
+    sleep(MS).await;
+    assert_eq!((0..1000).filter(|_| worker.seen().send().is_ok()).count(), 110);
 }
 
 #[tokio::test(start_paused = true)]

@@ -15,6 +15,8 @@ pub(super) struct Plan {
     /// The time in one direction, for each of the two servers.
     pub(super) latencies: [Duration; 2],
     pub(super) is_slow_line: bool,
+    /// `true` if the client may have only a few calls in flight.
+    pub(super) has_few_slots: bool,
     pub(super) traffic: Traffic,
     /// Each event comes after its pause. It concerns the server that has run the latest request.
     pub(super) events: Vec<(Duration, Event)>,
@@ -40,6 +42,9 @@ pub(super) enum Way {
     Host,
     /// The same, but only the second server has the name.
     HostWithOneName,
+    /// The same, and the host has a third IP address, which is silent.
+    HostWithSilent,
+    Balancer,
     /// The program gives it a connection to the first server, and a new one when that has ended.
     Given,
     Closure,
@@ -53,7 +58,9 @@ pub(super) enum Traffic {
     Mixed,
     /// The same, and at one time more messages than a connection takes.
     Flood,
-    /// The same, and at one time more bytes than that.
+    /// The same with calls.
+    CallFlood,
+    /// The same with more bytes than a connection takes.
     LargeFlood,
 }
 
@@ -74,9 +81,21 @@ impl Plan {
         let way = match reference {
             Entity => one_of(random, &[Listed, Given]),
             Plain => one_of(random, &[Listed, Host, Given, Closure]),
-            Service => {
-                one_of(random, &[Listed, Listed, BehindDead, BehindSilent, Host, HostWithOneName, Given, Closure])
-            }
+            Service => one_of(
+                random,
+                &[
+                    Listed,
+                    Listed,
+                    BehindDead,
+                    BehindSilent,
+                    Host,
+                    HostWithOneName,
+                    HostWithSilent,
+                    Balancer,
+                    Given,
+                    Closure,
+                ],
+            ),
         };
         // Most rules need runs with one kind of event.
         let (short_stall, long_stall) = (Stall(3000 * MS), Stall(8000 * MS));
@@ -93,9 +112,10 @@ impl Plan {
             reference,
             way,
             has_credential: random.below(2) == 0,
-            latencies: [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150]) * MS),
+            latencies: [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150, 400]) * MS),
+            has_few_slots: random.below(6) == 0,
             is_slow_line: random.below(4) == 0,
-            traffic: one_of(random, &[HastyCalls, Mixed, Mixed, Mixed, Flood, LargeFlood]),
+            traffic: one_of(random, &[HastyCalls, Mixed, Mixed, Flood, Flood, CallFlood, LargeFlood]),
             leaves_early: random.below(5) == 0,
         }
     }

@@ -55,13 +55,26 @@ fn calls_succeed_again(plan: &Plan, history: &History) -> Verdict {
     holds(!is_reachable || history.has_recovered != Some(false), || "calls do not succeed again".into())
 }
 
-/// Messages that are in the network when a connection breaks, or in the mailbox of a server that crashes, are excused.
+/// Each break of a connection excuses one unbroken series of messages: those in the network, or in the mailbox of a server
+/// that crashes.
 fn messages_run_or_are_reported(history: &History, ran: &BTreeSet<usize>) -> Verdict {
-    let is_lost = |(number, request): &(usize, &Request)| {
-        let is_excused = history.broken_until.is_some_and(|until| request.at <= until + 200 * MS);
-        is_message(request) && request.result.is_ok() && !ran.contains(number) && !is_excused
+    let is_missing = |number: &usize| {
+        let request = &history.requests[*number];
+        is_message(request) && request.result.is_ok() && !ran.contains(number)
     };
-    let (lost, letters) = (history.requests.iter().enumerate().filter(is_lost).count(), &history.records.dead_letters);
+    let missing: Vec<_> = (0..history.requests.len()).filter(is_missing).collect();
+    let mut series: Vec<_> = missing.chunk_by(|one, next| ran.range(one..next).next().is_none()).collect();
+    for time in &history.breaks {
+        // No later request has run before the break, and the first message is older than the news of it.
+        let is_at_break = |numbers: &[usize]| {
+            history.records.runs.iter().all(|run| run.number < numbers[0] || run.at >= time.start)
+                && history.requests[numbers[0]].at <= time.end + 500 * MS
+        };
+        if let Some(position) = series.iter().position(|numbers| is_at_break(numbers)) {
+            series.remove(position);
+        }
+    }
+    let (lost, letters) = (series.concat().len(), &history.records.dead_letters);
     holds(lost <= letters.len(), || format!("{lost} messages did not run, and {} were reported", letters.len()))?;
     let [at_shutdown, in_the_end] = history.client_letters;
     holds(at_shutdown == in_the_end, || {
@@ -104,13 +117,12 @@ fn order_holds(plan: &Plan, history: &History) -> Verdict {
 }
 
 fn connections_are_bounded(plan: &Plan, history: &History) -> Verdict {
-    let attempts_max =
-        8 + 16 * plan.events.len() + 6 * history.time.as_secs() as usize * usize::from(has_dead_end(plan));
+    // A node that is gone is sought behind a load balancer with many connections.
+    let for_event = if plan.way == Way::Balancer { 100 } else { 24 };
+    let has_dead_end = plan.has(Event::ends_node) && !outlives_nodes(plan);
+    let per_second = if has_dead_end { 6 } else { 1 };
+    let attempts_max = 8 + for_event * plan.events.len() + per_second * history.time.as_secs() as usize;
+    holds(has_dead_end || history.idle_attempts == 0, || format!("{} dials without a request", history.idle_attempts))?;
     holds(history.attempts <= attempts_max, || format!("{} dials in {:?}", history.attempts, history.time))?;
     holds(matches!(history.connections, [0..=2, 0]), || format!("open connections: {:?}", history.connections))
-}
-
-/// Returns `true` if the client may go on dialing, because what it calls is gone for good.
-fn has_dead_end(plan: &Plan) -> bool {
-    plan.has(Event::ends_node) && !outlives_nodes(plan)
 }

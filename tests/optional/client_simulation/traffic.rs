@@ -1,8 +1,8 @@
 //! The client of a run.
 
-use std::{cell::Cell, mem, time::Duration};
+use std::{cell::Cell, mem, ops::Range, time::Duration};
 
-use distributed_actor::{ActorRef, Bytes, CallError, Dial, Node, Streaming, SystemError};
+use distributed_actor::{ActorRef, Bytes, CallError, Dial, Limits, Node, Streaming, SystemError};
 use futures::{FutureExt, StreamExt, TryStreamExt, future::join_all};
 use tokio::time::{Instant, sleep};
 
@@ -13,7 +13,7 @@ use super::{
 use crate::{
     random::Random,
     support::sessions,
-    switch::{HOST, SILENT},
+    switch::{BALANCER, HOST, SILENT},
 };
 
 /// Longer than any backlog of a run takes.
@@ -45,11 +45,13 @@ pub(super) struct History {
     pub(super) records: Records,
     /// The dead letters of the client: when its shutdown returned, and in the end.
     pub(super) client_letters: [u64; 2],
-    /// When the last event that breaks connections was over.
-    pub(super) broken_until: Option<Instant>,
-    /// `true` if a hasty call has succeeded after the last event. `None` if the client did not stay for that.
+    /// The times of the events that break connections.
+    pub(super) breaks: Vec<Range<Instant>>,
+    /// `true` if three hasty calls in a row have succeeded after the last event. `None` if the client did not stay for that.
     pub(super) has_recovered: Option<bool>,
     pub(super) attempts: usize,
+    /// The dials in a minute without requests, once the last search has had time to end.
+    pub(super) idle_attempts: usize,
     pub(super) time: Duration,
     /// The open connections: before the client's shutdown, and in the end.
     pub(super) connections: [usize; 2],
@@ -57,18 +59,23 @@ pub(super) struct History {
 
 pub(super) async fn run(world: &World) -> History {
     let (plan, begun) = (&world.plan, Instant::now());
-    let client = world.builder().start().await.unwrap();
+    let mut limits = Limits::default();
+    if plan.has_few_slots {
+        limits.calls_in_flight_max = 64;
+    }
+    let client = world.builder().limits(limits).start().await.unwrap();
     let mut clerk = reference(world, &client).await;
     if plan.has_credential {
         clerk = ActorRef::with_credential(&clerk, CREDENTIAL);
     }
-    let (is_over, broken_until) = (Cell::new(false), Cell::new(None));
+    let (is_over, mut breaks) = (Cell::new(false), Vec::new());
     let events = async {
         for (pause, event) in &plan.events {
             sleep(*pause).await;
+            let begun = Instant::now();
             world.cause(*event).await;
             if event.breaks_connections() {
-                broken_until.set(Some(Instant::now()));
+                breaks.push(begun..Instant::now());
             }
         }
         sleep(2000 * MS).await;
@@ -83,6 +90,13 @@ pub(super) async fn run(world: &World) -> History {
     }
     let attempts = world.switch.wiring().attempts;
     let (time, open) = (begun.elapsed(), world.switch.connections());
+    let mut idle_attempts = 0;
+    if !plan.leaves_early {
+        sleep(RECOVERY_TIME).await;
+        let before = world.switch.wiring().attempts;
+        sleep(LONG_TIMEOUT).await;
+        idle_attempts = world.switch.wiring().attempts - before;
+    }
     client.shutdown().await;
     let letters = client.dead_letters();
     let requests = pending.await.into_iter().map(|(kind, at, result)| Request { kind, at, result }).collect();
@@ -91,7 +105,8 @@ pub(super) async fn run(world: &World) -> History {
         requests,
         records: mem::take(&mut *world.records.lock().unwrap()),
         client_letters: [letters, client.dead_letters()],
-        broken_until: broken_until.get(),
+        breaks,
+        idle_attempts,
         has_recovered,
         attempts,
         time,
@@ -105,7 +120,8 @@ async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
         Way::Listed => client.service(SERVERS, "clerk"),
         Way::BehindDead => client.service(["switch://dead", a, b], "clerk"),
         Way::BehindSilent => client.service([SILENT, a, b], "clerk"),
-        Way::Host | Way::HostWithOneName => client.service(HOST, "clerk"),
+        Way::Host | Way::HostWithOneName | Way::HostWithSilent => client.service(HOST, "clerk"),
+        Way::Balancer => client.service(BALANCER, "clerk"),
         Way::Closure => client.service(Dial::with(move || switch.clone().open(a)), "clerk"),
         Way::Given => {
             let mut peer = client.connect_over(switch.clone().open(a).await.unwrap()).await.unwrap();
@@ -157,8 +173,9 @@ async fn make_requests(world: &World, clerk: &ActorRef<Clerk>, is_over: &Cell<bo
     let (random, begun) = (&mut Random::seeded(!plan.seed), Instant::now());
     let large = Bytes::from(vec![7; 300_000]);
     let mut flood = match plan.traffic {
-        Traffic::Flood => Some((3000, 2 * MS, Bytes::new())),
-        Traffic::LargeFlood => Some((40, 20 * MS, large.clone())),
+        Traffic::Flood => Some((Send, 3000, 2 * MS, Bytes::new())),
+        Traffic::CallFlood => Some((Call, 1500, 2 * MS, Bytes::new())),
+        Traffic::LargeFlood => Some((Send, 40, 20 * MS, large.clone())),
         Traffic::HastyCalls | Traffic::Mixed => None,
     };
     let mut begin = |kind, time, load| {
@@ -176,9 +193,9 @@ async fn make_requests(world: &World, clerk: &ActorRef<Clerk>, is_over: &Cell<bo
             sleep(plan.short_timeout() + 100 * MS).await;
             continue;
         }
-        if let Some((count, time, load)) = flood.take_if(|_| begun.elapsed() > 1000 * MS) {
+        if let Some((kind, count, time, load)) = flood.take_if(|_| begun.elapsed() > 1000 * MS) {
             for _ in 0..count {
-                begin(Send, time, load.clone());
+                begin(kind, time, load.clone());
             }
         }
         for _ in 0..one_of(random, &[1, 1, 1, 10]) {
@@ -214,11 +231,13 @@ async fn request(
     Ok(())
 }
 
-/// Returns `true` if one of some hasty calls succeeds, each of which comes after the one before has ended.
+/// Returns `true` if three hasty calls in a row succeed. Each comes after the one before has ended.
 async fn recovers(world: &World, clerk: &ActorRef<Clerk>, first_number: usize) -> bool {
-    let (begun, timeout) = (Instant::now(), world.plan.short_timeout());
+    let (begun, timeout, mut successes) = (Instant::now(), world.plan.short_timeout(), 0);
     for number in (first_number..).take_while(|_| begun.elapsed() < RECOVERY_TIME) {
-        if clerk.work(number, Duration::ZERO, Bytes::new()).timeout(timeout).await.is_ok() {
+        let result = clerk.work(number, Duration::ZERO, Bytes::new()).timeout(timeout).await;
+        successes = if result.is_ok() { successes + 1 } else { 0 };
+        if successes == 3 {
             return true;
         }
         sleep(100 * MS).await;

@@ -9,10 +9,10 @@ use distributed_actor::{
     ActorId, ActorRef, Bytes, Context, MemoryStore, Node, NodeBuilder, Streaming, distributed_actor,
 };
 use serde::{Deserialize, Serialize};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::plan::{Event, MS, Plan, Reference, Way};
-use crate::switch::Switch;
+use crate::switch::{SILENT, Switch};
 
 pub(super) const SERVERS: [&str; 2] = ["switch://a", "switch://b"];
 pub(super) const CREDENTIAL: &str = "the word";
@@ -23,6 +23,7 @@ pub(super) struct Run {
     pub(super) number: usize,
     pub(super) server: usize,
     pub(super) actor: ActorId,
+    pub(super) at: Instant,
 }
 
 /// What all nodes of a run write to.
@@ -63,7 +64,7 @@ impl Clerk {
 
 fn record(number: usize, ctx: &Context<Clerk>) {
     let Desk(server, records) = ctx.get::<Desk>();
-    records.lock().unwrap().runs.push(Run { number, server: *server, actor: *ctx.id() });
+    records.lock().unwrap().runs.push(Run { number, server: *server, actor: *ctx.id(), at: Instant::now() });
 }
 
 pub(super) struct World {
@@ -79,7 +80,7 @@ impl World {
         let switch = Switch::default();
         switch.wiring().latencies = SERVERS.map(String::from).into_iter().zip(plan.latencies).collect();
         switch.wiring().bandwidth = plan.is_slow_line.then_some(4_000_000);
-        switch.wiring().host = SERVERS.into();
+        switch.wiring().host = SERVERS.into_iter().chain((plan.way == Way::HostWithSilent).then_some(SILENT)).collect();
         let (plan, store) = (plan.clone(), MemoryStore::new());
         let world = Self { plan, switch, records: Arc::default(), store, servers: Mutex::default() };
         let servers = vec![world.server(0).await, world.server(1).await];
@@ -107,7 +108,7 @@ impl World {
     }
 
     fn register(&self, node: &Node, place: usize) {
-        if self.plan.way != Way::HostWithOneName || place == 1 {
+        if !matches!(self.plan.way, Way::HostWithOneName | Way::HostWithSilent) || place == 1 {
             node.unregister("clerk");
             let clerk = node.spawn(Clerk);
             // A plain reference that was made from its id does not keep it alive.

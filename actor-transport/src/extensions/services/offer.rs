@@ -59,5 +59,5 @@ pub(super) fn is_promised(instance: u64, request: &NodeReply) -> bool {
         return *request.method().name == *LEAVE_SERVICE.name();
     }
     // Calls are served, too, because a message would overtake a call that is refused.
-    request.link.inner.kept.is_name_number(instance) && request.link.promise_end(request.is_one_way()).is_some()
+    request.link.inner.kept.is_name_number(instance) && request.link.is_promised(request.is_one_way())
 }

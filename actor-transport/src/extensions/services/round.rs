@@ -11,7 +11,7 @@ use std::{
 };
 
 use actor_core::{Outcome, Pauses, SystemError};
-use actor_wire::{lock, now};
+use actor_wire::{later, lock, now};
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
@@ -76,16 +76,26 @@ impl<'a> Round<'a> {
         before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() }).await;
         self.note(position, unanswered(address));
         let (mut pauses, mut is_tried) = (Pauses::OF_CALLS, false);
+        let dials_end = later(now(), self.role.inner.limits.dial_time_max);
         loop {
+            if self.role.awaits_successor() {
+                self.role.forwarder.queue().reached_at = Some(now());
+            }
             let missed = |error: &SystemError| {
                 self.failed.send_modify(|count| *count = (*count).max(turn + 1));
                 self.note(position, error.clone());
             };
-            let miss = match self.try_servers(position, address, missed).await {
+            let missed_first = |error: &SystemError| {
+                if !is_tried {
+                    missed(error);
+                }
+            };
+            let miss = match self.try_servers(position, address, missed_first).await {
                 Ok(holder) => return Ok(Some(holder)),
                 Err(miss) => miss,
             };
-            if !miss.is_pending && !std::mem::replace(&mut is_tried, true) {
+            missed(&miss.error);
+            if (!miss.is_pending || now() >= dials_end) && !std::mem::replace(&mut is_tried, true) {
                 self.untried.fetch_sub(1, Ordering::Relaxed);
             }
             if !miss.may_pass {
@@ -106,7 +116,7 @@ impl<'a> Round<'a> {
         missed: impl Fn(&SystemError),
     ) -> Result<Holder, Miss> {
         let any = Endpoint::any(address);
-        let link = self.role.link_at(&any).await.inspect_err(&missed).map_err(Miss::of)?;
+        let link = self.role.link_at(&any).await.map_err(Miss::of)?;
         let first = match self.ask(&any, link.as_ref(), position).await {
             Ok(holder) => return Ok(holder),
             Err(error) => Miss::of(error),
@@ -140,15 +150,13 @@ impl<'a> Round<'a> {
         };
         let (inner, address) = (&self.role.inner, &endpoint.address);
         let node = link.map_or(inner.id, |link| link.peer());
-        match (error == SystemError::ShuttingDown, inner.is_programs(address)) {
-            // The line is free for the next server once this one has ended.
-            (true, true) => self.role.forwarder.queue().reached_at = Some(now()),
-            (true, false) => inner.connector.known_at.forget(endpoint, node),
-            (false, true) => {}
-            (false, false) => {
-                let is_own = matches!(inner.peers.ownership(node, address), Ownership::Announced | Ownership::OfMember);
-                inner.connector.known_at.doubt(endpoint, node, is_own);
-            }
+        if inner.is_programs(address) {
+            // Such a line has one connection at a time.
+        } else if error == SystemError::ShuttingDown {
+            inner.connector.known_at.forget(endpoint, node);
+        } else {
+            let is_own = matches!(inner.peers.ownership(node, address), Ownership::Announced | Ownership::OfMember);
+            inner.connector.known_at.doubt(endpoint, node, is_own);
         }
         Err(match error {
             // It is the look-up that may have run, and not the requests.
@@ -174,7 +182,8 @@ impl Miss {
 
     /// Adds the miss at another server of the same host.
     fn and(self, other: &Self) -> Self {
-        Self { may_pass: self.may_pass || other.may_pass, is_pending: self.is_pending || other.is_pending, ..self }
+        let error = if weight(&other.error) > weight(&self.error) { other.error.clone() } else { self.error };
+        Self { error, may_pass: self.may_pass || other.may_pass, is_pending: self.is_pending || other.is_pending }
     }
 }
 
@@ -187,11 +196,22 @@ fn not_reached(address: &Address, why: &str) -> SystemError {
     SystemError::Connect { address: address.as_str().into(), why: why.into() }
 }
 
-/// Returns the answer of a server, or else why none could be reached.
+/// Returns how much an error says about why a service was not found.
+fn weight(error: &SystemError) -> u8 {
+    match error {
+        SystemError::Connect { .. } => 0,
+        SystemError::UnknownName { .. } => 1,
+        _ => 2,
+    }
+}
+
+/// Returns the most telling answer of a server, or else why none could be reached.
 fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
     let (mut addresses, mut reasons) = (Vec::new(), Vec::new());
     for cause in causes.values() {
-        let SystemError::Connect { address, why } = cause else { return Some(cause.clone()) };
+        let SystemError::Connect { address, why } = cause else {
+            return causes.values().rev().max_by_key(|cause| weight(cause)).cloned();
+        };
         addresses.push(&**address);
         reasons.push(&**why);
     }

@@ -20,7 +20,7 @@ use super::{
 use crate::node::{
     Inner, Link, Node,
     actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
-    connect::{known_addresses::Endpoint, terms::MadeBy},
+    connect::known_addresses::Endpoint,
     forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
 };
 
@@ -28,8 +28,8 @@ use crate::node::{
 const RETURN_TIME: Duration = Duration::from_secs(1);
 /// Enough for a connection, TLS, a handshake with a secret, and a look-up.
 const RETURN_ROUND_TRIPS: u32 = 8;
-/// How long requests wait for a server that shuts down, while it runs earlier ones.
-const LEAVE_TIME_MAX: Duration = Duration::from_secs(60);
+/// Pause after a look-up for which the server or its connection had no room.
+const BUSY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The actor that has the name, and where it was found.
 #[derive(Clone)]
@@ -45,6 +45,8 @@ pub(super) struct Holder {
     promise: Promise,
     /// `true` once the server was dialed again in vain.
     is_gone: bool,
+    /// `true` once the server has said that it shuts down.
+    is_leaving: bool,
 }
 
 /// What a server has promised with its answer.
@@ -97,7 +99,7 @@ impl Locator for Role {
         Box::pin(async move {
             let Some(link) = inner.peers.attached(former.node()) else { return };
             // An earlier release refuses this at once. Even that answer follows its other refusals.
-            let (number, header) = (former.instance(), Header::new(LEAVE_TIME_MAX));
+            let (number, header) = (former.instance(), Header::new(inner.settings.call_timeout_max));
             let _ = LEAVE_SERVICE.ask_behind(&link, Some(number), &number, &header).await;
         })
     }
@@ -108,21 +110,24 @@ impl Role {
     async fn find(&self) -> Result<Option<Holder>, SystemError> {
         let Some(former) = lock(&self.holder).clone() else { return Round::new(self).run(0).await };
         let (is_lost, misses, cause) = {
-            let queue = self.forwarder.queue();
-            (queue.is_lost, queue.misses, queue.cause.clone())
+            let mut queue = self.forwarder.queue();
+            let cause = queue.cause.take().or_else(|| self.addresses.get(former.address).map(unanswered));
+            queue.cause.clone_from(&cause);
+            (queue.is_lost, queue.misses, cause)
         };
-        if is_lost {
-            self.forwarder.take_back(&cause.unwrap_or(SystemError::ShuttingDown));
+        if let Some(cause) = cause.filter(|_| is_lost) {
+            self.lose(&cause);
         }
         // A server that has the name may refuse its calls all the same.
         if !is_lost || misses <= 1 {
             match self.ask(former.link.as_ref(), former.address).await {
                 Ok(found) => return Ok(Some(found)),
-                Err(SystemError::Deadline { .. } | SystemError::Overloaded { .. }) if self.is_only_slow(&former) => {
-                    sleep(Pauses::OF_CALLS.peek()).await;
+                // The connection is still open, so the server is only busy or frozen.
+                Err(SystemError::Deadline { .. } | SystemError::Overloaded { .. }) if !is_lost => {
+                    sleep(BUSY_PAUSE).await;
                     return Ok(None);
                 }
-                Err(error) => self.forwarder.take_back(&error),
+                Err(error) => self.lose(&error),
             }
         }
         if let Some(found) = self.reconnect(&former).await {
@@ -131,11 +136,17 @@ impl Role {
         Round::new(self).run(former.address + 1).await
     }
 
-    /// Returns `true` if a look-up that has got no answer is no reason to leave a server. It may have found no room beside
-    /// the messages, or the program has chosen to wait for this connection.
-    fn is_only_slow(&self, former: &Holder) -> bool {
-        let is_programs = former.link.as_ref().is_some_and(|link| link.made_by() != MadeBy::Node);
-        is_programs || self.forwarder.queue().has_messages_in_flight()
+    fn lose(&self, error: &SystemError) {
+        self.forwarder.take_back(error);
+        lock(&self.holder).iter_mut().for_each(|holder| holder.is_leaving |= *error == SystemError::ShuttingDown);
+    }
+
+    /// Returns `true` while the former server shuts down. Its successor may start only after that.
+    pub(super) fn awaits_successor(&self) -> bool {
+        let holder = lock(&self.holder);
+        holder
+            .as_ref()
+            .is_some_and(|holder| holder.is_leaving && holder.link.as_ref().is_some_and(|link| !link.is_closed()))
     }
 
     /// Dials a server again whose connection was lost. Earlier requests may still wait in its mailbox, so no other server
@@ -197,7 +208,16 @@ impl Role {
         let (actor, promise) =
             found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
         let (to, round_trip) = (Destination { actor, node }, now().saturating_duration_since(asked_at));
-        Ok(Holder { to, link: link.cloned(), address, asked_at, round_trip, promise, is_gone: false })
+        Ok(Holder {
+            to,
+            link: link.cloned(),
+            address,
+            asked_at,
+            round_trip,
+            promise,
+            is_gone: false,
+            is_leaving: false,
+        })
     }
 
     async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {

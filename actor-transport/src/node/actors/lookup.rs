@@ -70,7 +70,10 @@ async fn named_at(
         Ok(Ok(link)) => link,
         Ok(Err(_)) if is_here() => return here(),
         Ok(Err(error)) => return Err(error),
-        Err(_) => return Err(call.deadline_passed(actor_core::Outcome::NotExecuted)),
+        Err(_) => {
+            let why = format!("no reply within {} ms", call.timeout.as_millis());
+            return Err(SystemError::Connect { address: address.as_str().into(), why: why.into() });
+        }
     };
     let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes_of(methods))), &call).await?;
     Ok((id, Some(inner.hold_from(link.peer(), &id))))

@@ -1,10 +1,9 @@
 //! The other end of a forwarder: what a node owes to the peers that it has told where an actor is.
 //!
 //! They send messages without asking again, and would not learn of a refusal. So a node that shuts down waits until its
-//! answers are outdated, and until the messages that were under way have arrived.
+//! answers are outdated. It then calls each of these peers, whose reply follows the messages that are still under way.
 
 use std::{
-    mem,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
@@ -12,59 +11,68 @@ use std::{
 use actor_wire::{later, lock, now};
 use tokio::time::sleep_until;
 
+use super::{RENEWAL_TIME, TRUST_TIME};
 use crate::{
-    node::{Inner, Link},
+    node::{Inner, Link, actors::references::HOLDS},
     protocol::Session,
 };
 
-/// For how long after its answer a node has to expect messages. They may have spent 250 ms in the network.
+/// For how long after its answer a node expects messages.
 const PROMISE_TIME: Duration = Duration::from_millis(750);
-/// For how long after a message it has to expect the next one. The peer's look-up may wait behind them.
-const MESSAGE_GAP_MAX: Duration = Duration::from_millis(500);
 /// Pause between checks whether a large message is arriving.
 const ARRIVAL_POLL: Duration = Duration::from_millis(100);
 
+/// Until when the peer of a link may send messages. `None` if it has got no promise, or has sent its last one.
 #[derive(Default)]
-struct Promised(Mutex<Option<Promise>>);
-
-struct Promise {
-    end: Instant,
-    /// `true` once the end was adjusted for the shutdown.
-    is_adjusted: bool,
-}
+struct Promise(Mutex<Option<Instant>>);
 
 impl Link {
     /// Records that the peer was just told where an actor is.
     pub(crate) fn make_promise(&self) {
-        *lock(&self.state::<Promised>().0) = Some(Promise { end: later(now(), PROMISE_TIME), is_adjusted: false });
+        *lock(&self.state::<Promise>().0) = Some(later(now(), PROMISE_TIME));
     }
 
-    /// Returns the end of the promise to the peer while this node shuts down, unless that has passed. A promised message
-    /// that `is_arriving` moves the end.
-    pub(crate) fn promise_end(&self, is_arriving: bool) -> Option<Instant> {
-        let promised = self.state::<Promised>();
-        let mut promise = lock(&promised.0);
-        let Promise { end, is_adjusted } = promise.as_mut()?;
-        let is_first = !mem::replace(is_adjusted, true);
-        if is_first {
-            *end = later(self.latest_cast(), MESSAGE_GAP_MAX).max(*end);
-        }
-        // An end that has passed stays, because a call may have been refused since.
-        if is_arriving && (is_first || now() < *end) {
-            *end = later(now(), MESSAGE_GAP_MAX).max(*end);
-        }
-        Some(*end).filter(|end| now() < *end)
+    /// Returns `true` if the peer may still send messages. If one `is_arriving`, more may follow, with the peer's look-up
+    /// behind them.
+    pub(crate) fn is_promised(&self, is_arriving: bool) -> bool {
+        self.promise_end(is_arriving).is_some()
+    }
+
+    fn promise_end(&self, is_arriving: bool) -> Option<Instant> {
+        let promise = self.state::<Promise>();
+        let end = &mut *lock(&promise.0);
+        *end = end.map(|end| if is_arriving { end.max(later(now(), TRUST_TIME)) } else { end });
+        *end
     }
 }
 
-/// Waits until all promises have ended.
+/// Waits until no peer sends promised messages any more.
 pub(crate) async fn await_promises(inner: &Inner) {
+    let promised = inner.peers.links().into_iter().filter(|link| link.is_promised(false));
+    let tasks: Vec<_> = promised.map(|link| inner.runtimes.serve(Box::pin(keep_promise(link)))).collect();
+    for task in tasks {
+        drop(task.await);
+    }
+}
+
+async fn keep_promise(link: Arc<Link>) {
+    let inner = &link.inner;
     let is_promised = |instance: &u64| {
         inner.kept.is_name_number(*instance) || inner.actors.get(*instance).is_some_and(|actor| actor.is_stored())
     };
-    let end_for =
-        |link: &Arc<Link>| link.promise_end(link.session.peek(Session::casts_arriving).iter().any(is_promised));
-    while let Some(end) = inner.peers.links().iter().filter_map(end_for).max() {
-        sleep_until(end.min(later(now(), ARRIVAL_POLL)).into()).await;
+    let has_part = || link.session.peek(Session::casts_arriving).iter().any(is_promised);
+    let (mut asked_at, mut is_first) = (None, true);
+    while let Some(end) = link.promise_end(has_part()).filter(|_| !link.is_closed()) {
+        if now() < end {
+            sleep_until(end.min(later(now(), ARRIVAL_POLL)).into()).await;
+        } else if asked_at.is_some_and(|asked_at| asked_at >= end) {
+            lock(&link.state::<Promise>().0).take_if(|latest| *latest == end);
+        } else {
+            let begun = *asked_at.insert(now());
+            // Any reply will do. Every release answers this for every peer.
+            drop(HOLDS.ask(&link, &Vec::new()).await);
+            // On a slow line, the peer may have got this node's answer only now.
+            link.promise_end(std::mem::take(&mut is_first) && now() > later(begun, RENEWAL_TIME));
+        }
     }
 }

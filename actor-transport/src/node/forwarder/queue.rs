@@ -41,8 +41,8 @@ pub(crate) struct Queue {
     pub(crate) unconfirmed: Option<(ActorId, u64)>,
     /// When the actor, or a server that is about to make way for it, was last known to be there.
     pub(crate) reached_at: Option<Instant>,
-    /// `true` if a message has gone to the actor's node since it was found there.
-    pub(super) has_messaged: bool,
+    /// The number of the latest message to the actor's node, until a later call was answered.
+    pub(super) latest_message: Option<u64>,
     /// `true` once there was a request that cannot be repeated.
     pub(crate) has_unrepeatable: bool,
     /// `true` while the task of the search runs.
@@ -161,6 +161,14 @@ impl Entry {
             drop((state, queue));
             return Ok(entry);
         };
+        // A connection limits what waits for it. A mailbox does not.
+        if to.actor.node() == inner.id
+            && entry.request.kind == RequestKind::Message
+            && queue.in_flight.len() >= inner.limits.calls_waiting_max
+        {
+            let what = format!("too many messages wait for {}, which does not keep up", locator.name()).into();
+            return Err(SystemError::Overloaded { what });
+        }
         queue.is_outdated |= time_left < RENEWAL_TIME && !queue.is_searching;
         (queue.actor, queue.is_lost) = (Some(to.actor), false);
         queue.depart(forwarder, &entry);
@@ -206,6 +214,9 @@ impl Entry {
             Some(error) if queue.actor == Some(*actor) && !queue.is_lost => queue.miss(error),
             Some(_) => {}
             None => queue.misses = 0,
+        }
+        if result.is_ok() && self.request.kind == RequestKind::Call {
+            queue.latest_message.take_if(|number| *number < self.number);
         }
         let is_repeated = refusal.is_some_and(|error| error.outcome() == Outcome::NotExecuted)
             && !self.request.has_streams
@@ -333,7 +344,9 @@ impl Queue {
     /// Counts a request as in flight.
     pub(super) fn depart(&mut self, forwarder: &Forwarder, entry: &Arc<Entry>) {
         self.remove(forwarder, entry);
-        self.has_messaged |= entry.request.kind == RequestKind::Message;
+        if entry.request.kind == RequestKind::Message {
+            self.latest_message = Some(entry.number);
+        }
         self.in_flight.insert(entry.number, entry.clone());
     }
 

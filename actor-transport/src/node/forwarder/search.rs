@@ -84,9 +84,10 @@ impl Search {
             if !queue.is_confirmed_for(to.actor) {
                 return;
             }
-            queue.is_sending = true;
+            // That is the only reason for a long wait below.
+            (queue.is_sending, queue.cause) = (true, queue.is_lost.then_some(SystemError::ShuttingDown));
             let has_moved = queue.actor.is_some_and(|former| former.node() != to.actor.node());
-            let leaves_messages = has_moved && mem::take(&mut queue.has_messaged) && !forwarder.confirms_messages;
+            let leaves_messages = has_moved && queue.latest_message.take().is_some() && !forwarder.confirms_messages;
             (queue.actor.filter(|former| *former != to.actor || queue.is_lost), leaves_messages)
         };
         // Later requests must not overtake those that the former actor is about to refuse, or has still to run.

@@ -23,7 +23,7 @@ use std::{
 };
 
 use actor_core::{CallScope, CancelToken, Header, MethodInfo, NodeId, Peer, SystemError, catch_panic};
-use actor_wire::{later, lock, now};
+use actor_wire::{lock, now};
 use tokio::{sync::Notify, task::AbortHandle};
 
 use self::{
@@ -68,7 +68,6 @@ impl Link {
             closed: AtomicBool::new(false),
             peer_has_ended: AtomicBool::new(false),
             arrived: AtomicU64::new(0),
-            cast_arrived: AtomicU64::new(0),
             running: Mutex::default(),
             running_count: AtomicUsize::new(0),
             casts: AtomicUsize::new(0),
@@ -103,11 +102,6 @@ impl Link {
         let deadline = call.end().saturating_duration_since(self.session.begun);
         let arrived = Duration::from_nanos(self.arrived.load(Ordering::Relaxed));
         arrived.saturating_sub(deadline.saturating_sub(call.timeout))
-    }
-
-    /// Returns when the latest cast has arrived, or else when the link has begun.
-    pub(crate) fn latest_cast(&self) -> Instant {
-        later(self.session.begun, Duration::from_nanos(self.cast_arrived.load(Ordering::Relaxed)))
     }
 
     /// Returns how long the link has existed.
@@ -274,7 +268,6 @@ impl Link {
     /// Records that a cast of the peer was accepted.
     pub(crate) fn cast_begun(&self) {
         self.casts.fetch_add(1, Ordering::AcqRel);
-        self.cast_arrived.store(self.arrived.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
     /// Records that a cast of the peer is done.
