@@ -16,6 +16,7 @@ use distributed_actor::{ActorRef, Dial, Node, SystemError};
 use tokio::{
     io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf},
     sync::mpsc,
+    task::JoinHandle,
     time::sleep,
 };
 
@@ -199,6 +200,23 @@ async fn a_closure_and_its_connection_last_as_long_as_something_needs_them() {
 #[derive(Clone)]
 struct Port(Arc<Mutex<DuplexStream>>);
 
+impl Port {
+    fn new(end: DuplexStream) -> Self {
+        Self(Arc::new(Mutex::new(end)))
+    }
+}
+
+/// Accepts one connection after the other on a port.
+fn serve(agent: Node, port: Port) -> JoinHandle<()> {
+    tokio::spawn(async move {
+        loop {
+            if let Ok(peer) = agent.accept(port.clone()).silence_max(Duration::MAX).await {
+                peer.closed().await;
+            }
+        }
+    })
+}
+
 impl AsyncRead for Port {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         Pin::new(&mut *self.0.lock().unwrap()).poll_read(cx, into)
@@ -223,22 +241,15 @@ impl AsyncWrite for Port {
 async fn a_patient_client_finds_an_agent_that_has_rebooted_on_a_serial_line() {
     let switch = Switch::default();
     switch.wiring().latency = 2 * MS;
-    let [near, mut far] = switch.line("tty").map(|end| Port(Arc::new(Mutex::new(end))));
+    let [near, mut far] = switch.line("tty").map(Port::new);
     let line = Dial::with(move || {
         let is_free = Arc::strong_count(&near.0) == 1;
         std::future::ready(if is_free { Ok(near.clone()) } else { Err("the port is busy") })
     });
     let worker: ActorRef<Worker> = switch.client().await.service(line.silence_max(Duration::MAX), "worker").unwrap();
     for _boot in 0..3 {
-        let (agent, port) = (agent().await, far.clone());
-        let running = agent.clone();
-        let serving = tokio::spawn(async move {
-            loop {
-                if let Ok(peer) = running.accept(port.clone()).silence_max(Duration::MAX).await {
-                    peer.closed().await;
-                }
-            }
-        });
+        let agent = agent().await;
+        let serving = serve(agent.clone(), far.clone());
         // This call may be written to the former session.
         let _ = worker.seen().await;
         assert_eq!(worker.halve(2).timeout(SECOND).await, Ok(1));
@@ -249,5 +260,25 @@ async fn a_patient_client_finds_an_agent_that_has_rebooted_on_a_serial_line() {
         sleep(SECOND).await;
         *far.0.lock().unwrap() = real;
         assert!(tokio::time::timeout(30 * SECOND, tokio::io::copy(&mut far, &mut tokio::io::sink())).await.is_err());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_serial_line_recovers_from_what_a_stall_has_left_in_it() {
+    for latency in [0, 2, 30] {
+        let (switch, agent) = (Switch::default(), agent().await);
+        switch.wiring().latency = latency * MS;
+        let [near, far] = switch.line("tty").map(Port::new);
+        let serving = serve(agent, far);
+        let line = Dial::with(move || std::future::ready(io::Result::Ok(near.clone())));
+        let worker: ActorRef<Worker> = switch.client().await.service(line, "worker").unwrap();
+        worker.seen().await.unwrap();
+        switch.wiring().stalled.insert("tty".into());
+        for _ in 0..3 {
+            assert!(worker.seen().await.is_err());
+        }
+        switch.wiring().stalled.clear();
+        assert_eq!(worker.halve(2).await, Ok(1), "{latency} ms");
+        serving.abort();
     }
 }

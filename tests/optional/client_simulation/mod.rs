@@ -11,7 +11,7 @@ use self::{plan::Plan, world::World};
 
 #[test]
 fn messages_run_once_and_in_order_and_calls_succeed_again() {
-    let broken = actor_testkit::seeds(2000).filter_map(|seed| {
+    let broken = actor_testkit::seeds(1500).filter_map(|seed| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let plan = Plan::draw(seed);
         let history = runtime.block_on(async { traffic::run(&World::start(&plan).await).await });

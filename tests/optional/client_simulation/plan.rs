@@ -105,14 +105,17 @@ impl Plan {
             3 => &[Reset, short_stall, Restart],
             _ => &[Reset, short_stall, long_stall, Crash, Restart, NewRegistration],
         };
-        let events = (0..random.below(4)).map(|_| (MS * (1500 + random.below(1500) as u32), one_of(random, kinds)));
+        let latencies = [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150, 400]) * MS);
+        // A server stays for long enough to be found. For an entity, that begins with dials to its former node.
+        let pause_min = 1500 * MS + latencies[0].max(latencies[1]) * if reference == Entity { 24 } else { 8 };
+        let events = (0..random.below(4)).map(|_| (pause_min + MS * random.below(1500) as u32, one_of(random, kinds)));
         Self {
             events: events.collect(),
             seed,
             reference,
             way,
             has_credential: random.below(2) == 0,
-            latencies: [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150, 400]) * MS),
+            latencies,
             has_few_slots: random.below(6) == 0,
             is_slow_line: random.below(4) == 0,
             traffic: one_of(random, &[HastyCalls, Mixed, Mixed, Flood, Flood, CallFlood, LargeFlood]),

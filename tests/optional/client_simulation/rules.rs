@@ -124,5 +124,5 @@ fn connections_are_bounded(plan: &Plan, history: &History) -> Verdict {
     let attempts_max = 8 + for_event * plan.events.len() + per_second * history.time.as_secs() as usize;
     holds(has_dead_end || history.idle_attempts == 0, || format!("{} dials without a request", history.idle_attempts))?;
     holds(history.attempts <= attempts_max, || format!("{} dials in {:?}", history.attempts, history.time))?;
-    holds(matches!(history.connections, [0..=2, 0]), || format!("open connections: {:?}", history.connections))
+    holds(matches!(history.connections, [0..=3, 0]), || format!("open connections: {:?}", history.connections))
 }

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
-use actor_wire::now;
+use actor_wire::{now, now_or_never};
 use bytes::BytesMut;
 use tokio::time::{timeout, timeout_at};
 
@@ -51,6 +51,8 @@ const ANSWERS_AT_OWN_ADDRESS: usize = 2;
 const ANSWERS_AT_ANY_ADDRESS: usize = 8;
 /// Maximum number of connections through a load balancer in one dial.
 const BALANCED_ATTEMPTS_MAX: usize = 64;
+/// Maximum number of reads that are dropped before a hello. The next attempt drops more.
+const LEFTOVER_READS_MAX: usize = 128;
 
 /// Dials the peer of a link without a connection.
 async fn dial(link: &Arc<Link>) {
@@ -469,6 +471,9 @@ async fn shake_hands(
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
     let secret = inner.connector.secret(&*connection)?;
     let (mut receiver, mut sender) = connection.split();
+    if terms.made_by == MadeBy::Closure {
+        discard_leftovers(&mut *receiver)?;
+    }
     let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
     // If that is not safe, the node only asks for the id.
     let expected = expected.or((open_hello.is_none() && terms.made_by == MadeBy::Node).then_some(NO_NODE));
@@ -512,6 +517,16 @@ async fn shake_hands(
             }
         }
     }
+}
+
+/// Drops what waits on a line that is used again. Otherwise each hello could get the answer to the one before it.
+fn discard_leftovers(receiver: &mut dyn Receiver) -> Result<(), TransportError> {
+    for _ in 0..LEFTOVER_READS_MAX {
+        if now_or_never(pin!(receive(receiver, &mut BytesMut::new()))).transpose()?.unwrap_or(0) == 0 {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Tells the acceptor, for which the session has already begun, why it ends.
