@@ -349,7 +349,7 @@ impl Handshake {
                 self.check(true, &hello)?;
                 let peer = hello.versions;
                 let version = peer.newest_in_common(VERSIONS).ok_or(HandshakeError::VersionUnsupported { peer })?;
-                Ok(Some(Progress::Accepted(Agreed::new(&self.own, &self.connection, hello, version))))
+                Ok(Some(Progress::Accepted(Agreed::new(&self.own, &self.connection, *hello, version))))
             }
             Greeting::Unknown(peer) => Err(HandshakeError::VersionUnsupported { peer }),
             Greeting::TokenQuestion(tag) if !needs_proof && self.connection.token.is_some() => {
@@ -376,7 +376,7 @@ impl Handshake {
             _ => return Err(HandshakeError::Malformed { field: "kind" }),
         };
         match (&self.own.secret, &peer.nonce) {
-            (None, None) => self.offer(Box::new(peer), rest),
+            (None, None) => self.offer(peer, rest),
             (None, Some(_)) => Err(HandshakeError::NoSecret),
             (Some(_), None) => Err(HandshakeError::SecretRequired),
             // The hello is not trusted before the proof.
@@ -384,7 +384,7 @@ impl Handshake {
             (Some(secret), Some(_)) => {
                 let proof: [u8; PROOF_LENGTH] = secret.prove(Role::Acceptor, &hello, secret.nonce());
                 self.transmit = Some(write_challenge(secret.nonce(), &proof).into());
-                self.state = HandshakeState::Proving { peer: Box::new(peer), hello };
+                self.state = HandshakeState::Proving { peer, hello };
                 Ok(None)
             }
         }

@@ -390,7 +390,7 @@ impl Reject {
 /// A message of the handshake.
 #[derive(Debug)]
 pub(crate) enum Greeting {
-    Hello(PeerHello),
+    Hello(Box<PeerHello>),
     /// A hello in versions that this node does not speak. The rest of it cannot be read.
     Unknown(VersionRange),
     Reject(Reject),
@@ -469,7 +469,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         value.end()?;
     }
     hello.sessions = sessions.unwrap_or_default();
-    Ok(Greeting::Hello(hello))
+    Ok(Greeting::Hello(Box::new(hello)))
 }
 
 /// Encodes the hello of a node, ready to be sent.

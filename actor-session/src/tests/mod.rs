@@ -34,3 +34,4 @@ mod schemas;
 mod secrets;
 
 mod states;
+mod tokens;

@@ -2,7 +2,7 @@
 
 use bytes::BytesMut;
 
-use super::greetings::config;
+use super::handshaking::config;
 use crate::{
     ConnectionFacts, Handshake, HandshakeError, Progress, SessionToken,
     hello::{write_token_answer, write_token_question},
@@ -18,7 +18,9 @@ fn pass(from: &mut Handshake, to: &mut Handshake) -> Result<Option<Progress>, Ha
 fn offered(token: Option<SessionToken>) -> (Handshake, Handshake) {
     let mut dialer = Handshake::dial_over(config(1), ConnectionFacts { token, ..Default::default() });
     let mut acceptor = Handshake::listen(config(2));
-    assert!(matches!(pass(&mut dialer, &mut acceptor), Ok(Some(Progress::Offered(hello))) if hello.connection.token == token));
+    assert!(
+        matches!(pass(&mut dialer, &mut acceptor), Ok(Some(Progress::Offered(hello))) if hello.connection.token == token)
+    );
     (dialer, acceptor)
 }
 
@@ -29,7 +31,9 @@ fn the_acceptor_is_offered_the_dialer_again_with_its_answer() {
         assert!(acceptor.ask_for_token(3));
         assert!(matches!(pass(&mut acceptor, &mut dialer), Ok(None)));
         dialer.show_token(|tag| shown.filter(|_| tag == 3));
-        assert!(matches!(pass(&mut dialer, &mut acceptor), Ok(Some(Progress::Offered(hello))) if hello.lost_token == shown));
+        assert!(
+            matches!(pass(&mut dialer, &mut acceptor), Ok(Some(Progress::Offered(hello))) if hello.lost_token == shown)
+        );
         acceptor.accept().unwrap();
         assert!(matches!(pass(&mut acceptor, &mut dialer), Ok(Some(Progress::Accepted(_)))));
     }
