@@ -28,6 +28,27 @@ impl Session {
     #[doc(hidden)]
     pub fn ask_for_receipt(&mut self) {
         self.leaving = self.leaving.max(Leaving::Begun);
+        self.request_receipt();
+    }
+
+    /// Returns the number of a receipt that the peer has not been asked for yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn next_receipt(&self) -> u64 {
+        self.receipts.saturating_add(if self.receipt_asked.is_some() { 2 } else { 1 })
+    }
+
+    /// Returns `true` if the receipt with this number has arrived. Otherwise asks for it, when its turn has come.
+    #[doc(hidden)]
+    pub fn has_receipt(&mut self, number: u64) -> bool {
+        if self.receipt_asked.is_none() && self.receipts < number {
+            self.needs_receipt = true;
+            self.request_receipt();
+        }
+        self.receipts >= number
+    }
+
+    fn request_receipt(&mut self) {
         if self.receipt_asked.is_none() && self.needs_receipt && self.is_attached() && self.failed.is_none() {
             self.needs_receipt = self.may_overtake_deliveries();
             self.receipt_asked = Some(self.unconfirmed.position());

@@ -157,6 +157,8 @@ pub struct Session {
     needs_receipt: bool,
     /// The position among the casts that the awaited receipt confirms.
     receipt_asked: Option<u64>,
+    /// Number of receipts that have arrived.
+    receipts: u64,
     /// The position among the casts that the next pong confirms.
     casts_pinged: u64,
 

@@ -211,6 +211,7 @@ impl Session {
             }
             Frame::Terminated { instance: RECEIPT_INSTANCE, .. } if self.receipt_asked.is_some() => {
                 self.unconfirmed.confirm(self.receipt_asked.take().unwrap_or_default());
+                self.receipts = self.receipts.saturating_add(1);
                 Ok(())
             }
             Frame::Terminated { instance, how } => {

@@ -162,6 +162,8 @@ pub(crate) struct Link {
     peer_has_ended: AtomicBool,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,
+    /// The same for the latest cast.
+    cast_arrived: AtomicU64,
     /// The incoming calls that are queued or running.
     running: Mutex<Running>,
     /// Number of calls in `running`. A call that was run at once is not among them, and need not take the lock to find

@@ -22,7 +22,7 @@ use tokio::{
 
 use super::ledger::{MS, SECOND};
 use crate::{
-    support::{Worker, system},
+    support::{Worker, sessions, system},
     switch::Switch,
 };
 
@@ -192,8 +192,25 @@ async fn a_closure_and_its_connection_last_as_long_as_something_needs_them() {
     assert_eq!(child.halve(2).await, Ok(1));
 
     drop(child);
-    sleep(2 * SECOND).await;
+    sleep(3 * SECOND).await;
     assert_eq!((switch.connections(), Arc::strong_count(&is_open)), (0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_outlasts_services_that_are_made_for_each_message_until_that_has_arrived() {
+    let switch = Switch::default();
+    let ((_server, local), client) = (switch.server("switch://a").await, switch.client().await);
+    let line = dial(&switch, "switch://a");
+    for number in 0..20 {
+        sleep(300 * MS).await;
+        client.service::<Worker>(line.clone(), "worker").unwrap().note(number, Bytes::new()).cast().await.unwrap();
+    }
+    switch.wiring().stalled.insert("switch://a".into());
+    sleep(3 * SECOND).await;
+    assert_eq!((switch.wiring().attempts, sessions(&client)), (1, 1));
+    switch.wiring().stalled.clear();
+    sleep(SECOND).await;
+    assert_eq!((local.seen().await, switch.connections()), (Ok(Vec::from_iter(0..20)), 0));
 }
 
 /// One end of a line that is used for each connection, and never reports an end. Its clones count its users.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use distributed_actor::{ActorRef, Limits, Node, Outcome, SpawnOptions, SystemError};
-use futures::{future::join_all, poll};
+use distributed_actor::{ActorRef, Limits, Node, Outcome, SpawnOptions, SystemError, distributed_actor};
+use futures::{FutureExt, future::join_all, poll};
 use tokio::time::{Instant, sleep};
 
 use super::ledger::{Ledger, MS, Numbers, SECOND, SERVERS, ledger_at};
@@ -12,6 +12,14 @@ use crate::{
     support::{Worker, until_in_time},
     switch::{BALANCER, HOST, Switch},
 };
+
+struct Hooked;
+
+#[distributed_actor]
+impl Hooked {
+    #[on_stop]
+    fn stop_hook(&mut self) {}
+}
 
 /// Starts two servers, each with a list of its own.
 async fn two_servers(switch: &Switch) -> ([Node; 2], [Numbers; 2]) {
@@ -109,8 +117,9 @@ async fn messages_outlast_a_stall_during_a_shutdown_and_a_late_successor() {
     for stalls_after in (0..1000).step_by(125) {
         let (switch, numbers) = (Switch::default(), Numbers::default());
         switch.wiring().latency = 5 * MS;
-        let (server, client) = (ledger_at(&switch, SERVERS[0], &numbers).await, switch.client().await);
-        let ledger: ActorRef<Ledger> = client.service(SERVERS[0], "ledger").unwrap();
+        let server = switch.builder().call_timeout(200 * MS).listen(SERVERS[0]).start().await.unwrap();
+        server.register("ledger", &server.spawn(Ledger(numbers.clone()))).unwrap();
+        let ledger: ActorRef<Ledger> = switch.client().await.service(SERVERS[0], "ledger").unwrap();
         let send = async {
             for number in 0..300 {
                 ledger.work(number, 60 * MS, Bytes::new()).send().unwrap();
@@ -165,6 +174,19 @@ async fn only_a_client_with_earlier_requests_waits_for_a_server_that_shuts_down(
         tokio::join!(done.add(3, MS).timeout(SECOND), busy.add(4, MS).timeout(SECOND))
     });
     assert_eq!(results, (Ok(()), Err(SystemError::ShuttingDown.into())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_former_sender_that_is_silent_does_not_delay_the_stop_of_actors() {
+    let switch = Switch::default();
+    let (server, _) = switch.server(SERVERS[0]).await;
+    let worker: ActorRef<Worker> = switch.client().await.service(SERVERS[0], "worker").unwrap();
+    worker.seen().cast().await.unwrap();
+    sleep(60 * SECOND).await;
+    switch.wiring().stalled.insert(SERVERS[0].into());
+    let (hooked, begun) = (server.spawn(Hooked), Instant::now());
+    let stopped = hooked.terminated().map(|_| begun.elapsed());
+    assert!(tokio::join!(server.shutdown(), stopped).1 < 100 * MS);
 }
 
 #[tokio::test(start_paused = true)]

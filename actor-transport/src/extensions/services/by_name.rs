@@ -20,9 +20,10 @@ impl Node {
     /// - **Calls** wait until the actor is found. A call that is known not to have run is sent again, until its deadline.
     ///   It then fails with the reason: `Connect` with the addresses, `UnknownName`, or `UnknownActor` if the registered
     ///   actor has ended. A call that may have run is never repeated: if the connection breaks, it fails with `Network`.
-    /// - **One-way messages** wait likewise, for their own timeout or that of a call. They are not repeated once they
-    ///   have left. A server that shuts down accepts them until their senders have noticed, which takes about 750 ms. It
-    ///   then has its drain time to run them: up to 1,024 for each client. The rest become dead letters there.
+    /// - **One-way messages** wait likewise, for their own timeout or that of a call. Those without one wait on while their
+    ///   server is connected. They are not repeated once they have left. A server that shuts down accepts them until their
+    ///   senders have noticed, which takes about 750 ms. It then has its drain time to run them: up to 1,024 for each
+    ///   client. The rest become dead letters there.
     /// - **Order** holds among the references with the same addresses and name, while one of them exists. It does not hold
     ///   with other references to the same actor. If a server of version 0.1.4 or later shuts down, later requests wait
     ///   until its actor could have begun them, and may time out meanwhile. A server that loses the name or its connection

@@ -47,7 +47,7 @@ static HOLD: Operation<Vec<ActorId>, ()> = Operation::new(Permission::new("distr
 // These two need no permission, because they concern references that this node has sent or received already.
 
 /// Reports which of the actors that the peer keeps alive for this node are still referenced.
-pub(crate) static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
+static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
     Operation::new(Permission::new("distributed_actor::Node::holds"), Needs::Nothing);
 /// Records that the peer has dropped references.
 pub(super) static RELEASE: Operation<ReferenceCounts, ()> =

@@ -3,15 +3,12 @@
 use std::{
     fmt,
     hash::{BuildHasher, RandomState},
-    sync::{
-        Arc, Mutex, Weak,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
+    sync::{Arc, Mutex, Weak},
+    time::{Duration, Instant},
 };
 
 use actor_core::{BoxFuture, NodeId, SystemError};
-use actor_wire::{OnDrop, lock};
+use actor_wire::{OnDrop, later, lock, now};
 use tokio::{sync::oneshot, time::sleep};
 
 use super::terms::Terms;
@@ -36,7 +33,7 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
 /// while requests wait. It never calls the closure while an earlier connection from it is in use. The closure and the
 /// handshake together have 5 s, or `Limits::dial_time_max`.
 ///
-/// Services that are given clones of one `Dial` share its connection. The node closes that a second after the last of
+/// Services that are given clones of one `Dial` share its connection. The node closes that a second or two after the last of
 /// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
 /// connect, and its calls fail with `BadAddress`.
 ///
@@ -58,8 +55,8 @@ pub(crate) struct Closure {
     dial: Dial,
     /// The link that has got the latest connection, and its peer.
     latest: Mutex<Option<(NodeId, Weak<Link>)>>,
-    /// `true` while a task keeps the closure for what is left of its services.
-    lingers: AtomicBool,
+    /// When the latest service was dropped, while a task keeps the closure for what is left of its services.
+    dropped_at: Mutex<Option<Instant>>,
 }
 
 impl Dial {
@@ -94,7 +91,7 @@ impl Dial {
     pub(crate) fn lend_to(self, inner: &Inner) -> Result<Arc<Closure>, SystemError> {
         Terms::check_silence(inner, self.silence_max)?;
         let (address, silence_max) = (self.address.clone(), self.silence_max);
-        let new = || Closure { dial: self, latest: Mutex::default(), lingers: AtomicBool::new(false) };
+        let new = || Closure { dial: self, latest: Mutex::default(), dropped_at: Mutex::default() };
         let closure = inner.connector.closures.get_or_add(address, new);
         if silence_max.is_some() && silence_max != closure.dial.silence_max {
             let why = "clones of a `Dial` share their connection, and one with another `silence_max` is in use";
@@ -149,15 +146,18 @@ impl Closure {
 
     /// Keeps the closure of a service that was dropped, for as long as something else depends on its peer.
     pub(crate) fn linger(self: Arc<Self>, inner: &Arc<Inner>) {
-        if lock(&self.latest).is_none() || self.lingers.swap(true, Ordering::AcqRel) {
+        if lock(&self.latest).is_none() || lock(&self.dropped_at).replace(now()).is_some() {
             return;
         }
         inner.clone().run_until_closed(|inner| async move {
             loop {
                 sleep(LINGER_TIME).await;
-                // A service that is dropped from now on starts another task.
-                self.lingers.store(false, Ordering::Release);
-                if !self.is_needed(&inner) || self.lingers.swap(true, Ordering::AcqRel) {
+                // The last messages have to arrive first.
+                if let Some(link) = self.link().filter(|_| !self.is_needed(&inner)) {
+                    link.round_trip().await;
+                }
+                let is_due = |at: &mut Instant| now() >= later(*at, LINGER_TIME);
+                if !self.is_needed(&inner) && lock(&self.dropped_at).take_if(is_due).is_some() {
                     return;
                 }
             }

@@ -1,7 +1,7 @@
 //! The other end of a forwarder: what a node owes to the peers that it has told where an actor is.
 //!
 //! They send messages without asking again, and would not learn of a refusal. So a node that shuts down waits until its
-//! answers are outdated. It then calls each of these peers, whose reply follows the messages that are still under way.
+//! answers are outdated. It then asks each of these peers for a receipt, which follows the messages that are still under way.
 
 use std::{
     sync::{Arc, Mutex},
@@ -13,7 +13,7 @@ use tokio::time::sleep_until;
 
 use super::{RENEWAL_TIME, TRUST_TIME};
 use crate::{
-    node::{Inner, Link, actors::references::HOLDS},
+    node::{Inner, Link},
     protocol::Session,
 };
 
@@ -61,6 +61,11 @@ async fn keep_promise(link: Arc<Link>) {
         inner.kept.is_name_number(*instance) || inner.actors.get(*instance).is_some_and(|actor| actor.is_stored())
     };
     let has_part = || link.session.peek(Session::casts_arriving).iter().any(is_promised);
+    // A peer that has long been sending other things has no message under way. It need not answer.
+    let (latest_data, latest_cast) = link.latest_arrivals();
+    if !has_part() {
+        lock(&link.state::<Promise>().0).take_if(|end| latest_data > later(latest_cast.max(*end), PROMISE_TIME));
+    }
     let (mut asked_at, mut is_first) = (None, true);
     while let Some(end) = link.promise_end(has_part()).filter(|_| !link.is_closed()) {
         if now() < end {
@@ -69,8 +74,7 @@ async fn keep_promise(link: Arc<Link>) {
             lock(&link.state::<Promise>().0).take_if(|latest| *latest == end);
         } else {
             let begun = *asked_at.insert(now());
-            // Any reply will do. Every release answers this for every peer.
-            drop(HOLDS.ask(&link, &Vec::new()).await);
+            link.round_trip().await;
             // On a slow line, the peer may have got this node's answer only now.
             link.promise_end(std::mem::take(&mut is_first) && now() > later(begun, RENEWAL_TIME));
         }

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::later;
+use actor_core::{Pauses, later};
 use actor_wire::now;
 use tokio::time::{sleep, timeout, timeout_at};
 
@@ -16,6 +16,8 @@ use crate::{
 
 /// Pause between checks whether a peer has confirmed everything.
 const RECEIPT_POLL: Duration = Duration::from_millis(5);
+/// Pauses between checks whether a peer has answered.
+const ROUND_TRIP_POLLS: Pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(50));
 /// Pause between checks whether a connection has a moment without calls, in which the node can say goodbye.
 const GOODBYE_POLL: Duration = Duration::from_millis(1);
 /// Time to find such a moment, and again the least time for the peers to close their connections.
@@ -24,6 +26,17 @@ const GOODBYE_TIME: Duration = Duration::from_millis(100);
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time for the tasks of messages that never left to report the next one.
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
+
+impl Link {
+    /// Waits for a round trip, or until the link is closed. All that the peer has written before its answer has then arrived,
+    /// and so has all that this node has written so far.
+    pub(crate) async fn round_trip(&self) {
+        let (number, mut pauses) = (self.session.peek(Session::next_receipt), ROUND_TRIP_POLLS);
+        while !self.is_closed() && !self.with(|session| session.has_receipt(number)) {
+            sleep(pauses.take()).await;
+        }
+    }
+}
 
 /// Keeps asking the peers to confirm what they have received, so that a slow call leaves nothing in doubt.
 pub(crate) async fn ask_for_receipts(inner: &Inner) {

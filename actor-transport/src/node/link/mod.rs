@@ -23,7 +23,7 @@ use std::{
 };
 
 use actor_core::{CallScope, CancelToken, Header, MethodInfo, NodeId, Peer, SystemError, catch_panic};
-use actor_wire::{lock, now};
+use actor_wire::{later, lock, now};
 use tokio::{sync::Notify, task::AbortHandle};
 
 use self::{
@@ -68,6 +68,7 @@ impl Link {
             closed: AtomicBool::new(false),
             peer_has_ended: AtomicBool::new(false),
             arrived: AtomicU64::new(0),
+            cast_arrived: AtomicU64::new(0),
             running: Mutex::default(),
             running_count: AtomicUsize::new(0),
             casts: AtomicUsize::new(0),
@@ -102,6 +103,12 @@ impl Link {
         let deadline = call.end().saturating_duration_since(self.session.begun);
         let arrived = Duration::from_nanos(self.arrived.load(Ordering::Relaxed));
         arrived.saturating_sub(deadline.saturating_sub(call.timeout))
+    }
+
+    /// Returns when the latest data has arrived, and when the latest cast.
+    pub(crate) fn latest_arrivals(&self) -> (Instant, Instant) {
+        let at = |nanos: &AtomicU64| later(self.session.begun, Duration::from_nanos(nanos.load(Ordering::Relaxed)));
+        (at(&self.arrived), at(&self.cast_arrived))
     }
 
     /// Returns how long the link has existed.
@@ -268,6 +275,7 @@ impl Link {
     /// Records that a cast of the peer was accepted.
     pub(crate) fn cast_begun(&self) {
         self.casts.fetch_add(1, Ordering::AcqRel);
+        self.cast_arrived.store(self.arrived.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
     /// Records that a cast of the peer is done.
