@@ -15,7 +15,7 @@ pub struct SessionToken {
     /// Names the session.
     pub tag: u64,
     /// Shown again only once the session is lost.
-    pub secret: u128,
+    pub secret: [u8; 16],
 }
 
 /// What a hello says about its connection.
@@ -60,10 +60,10 @@ impl ConnectionFacts {
 
 impl SessionToken {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self { tag: reader.u64("token")?, secret: u128::from_le_bytes(reader.array("token")?) })
+        Ok(Self { tag: reader.u64("token")?, secret: reader.array("token")? })
     }
 
     pub(crate) fn to_bytes(self) -> Vec<u8> {
-        [&self.tag.to_le_bytes()[..], &self.secret.to_le_bytes()].concat()
+        [&self.tag.to_le_bytes()[..], &self.secret].concat()
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     hello::{write_token_answer, write_token_question},
 };
 
-const TOKEN: SessionToken = SessionToken { tag: 7, secret: u128::MAX - 1 };
+const TOKEN: SessionToken = SessionToken { tag: 7, secret: [8; 16] };
 
 fn pass(from: &mut Handshake, to: &mut Handshake) -> Result<Option<Progress>, HandshakeError> {
     to.receive(&mut BytesMut::from(&from.transmit().unwrap()[..]))
@@ -26,7 +26,7 @@ fn offered(token: Option<SessionToken>) -> (Handshake, Handshake) {
 
 #[test]
 fn the_acceptor_is_offered_the_dialer_again_with_its_answer() {
-    for shown in [None, Some(SessionToken { tag: 3, secret: 4 })] {
+    for shown in [None, Some(SessionToken { tag: 3, secret: [4; 16] })] {
         let (mut dialer, mut acceptor) = offered(Some(TOKEN));
         assert!(acceptor.ask_for_token(3));
         assert!(matches!(pass(&mut acceptor, &mut dialer), Ok(None)));

@@ -92,8 +92,7 @@ impl Inner {
             return Ok(link);
         }
         self.can_dial(&address)?;
-        let attempts = self.connector.known_at.attempts(&endpoint);
-        let mut failed = attempts.dial.clone().lock_owned().await;
+        let mut failed = self.connector.known_at.attempts(&endpoint).dial.clone().lock_owned().await;
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
         } else if let Some(failed) = failed.as_ref().filter(|failed| accepts(failed, asked_at)) {
@@ -106,6 +105,8 @@ impl Inner {
             let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
             *failed = linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take()));
+            drop(failed);
+            inner.connector.known_at.release_attempts(&endpoint);
             drop(sender.send(linked));
         }));
         linked.await.unwrap_or_else(|_| match self.stage() {

@@ -131,17 +131,29 @@ impl KnownAddresses {
     pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<Attempts> {
         let attempts = &mut lock(&self.0).attempts;
         if attempts.len() == attempts.capacity() && !attempts.contains_key(endpoint) {
-            attempts.retain(|_, attempts| Arc::strong_count(attempts) > 1 || attempts.is_recent());
+            attempts.retain(|_, attempts| attempts.is_of_use());
             attempts.reserve(attempts.len());
         }
         attempts.entry(endpoint.clone()).or_default().clone()
     }
+
+    /// Frees what is kept for an endpoint, unless it is still of use.
+    pub(super) fn release_attempts(&self, endpoint: &Endpoint) {
+        let attempts = &mut lock(&self.0).attempts;
+        if attempts.get(endpoint).is_some_and(|attempts| !attempts.is_of_use()) {
+            attempts.remove(endpoint);
+        }
+        if attempts.is_empty() {
+            attempts.shrink_to_fit();
+        }
+    }
 }
 
 impl Attempts {
-    /// Returns `true` if a dial is under way, or has just failed.
-    fn is_recent(&self) -> bool {
-        self.dial.try_lock().map_or(true, |failed| failed.as_ref().is_some_and(FailedDial::is_recent))
+    /// Returns `true` if a dial is awaited or under way, or has just failed.
+    fn is_of_use(self: &Arc<Self>) -> bool {
+        Arc::strong_count(self) > 1
+            || self.dial.try_lock().map_or(true, |failed| failed.as_ref().is_some_and(FailedDial::is_recent))
     }
 }
 

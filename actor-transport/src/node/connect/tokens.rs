@@ -45,7 +45,7 @@ impl Tokens {
 
     fn token_of(&self, tag: u64) -> SessionToken {
         let half = |name: &str| u128::from(self.key.hash_one((name, tag)));
-        SessionToken { tag, secret: half("high") << 64 | half("low") }
+        SessionToken { tag, secret: (half("high") << 64 | half("low")).to_le_bytes() }
     }
 }
 
