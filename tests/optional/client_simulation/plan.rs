@@ -105,7 +105,9 @@ impl Plan {
             3 => &[Reset, short_stall, Restart],
             _ => &[Reset, short_stall, long_stall, Crash, Restart, NewRegistration],
         };
-        let latencies = [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150, 400]) * MS);
+        // Further away, it may take longer than messages wait to find a lone host of entities after its restart.
+        let farthest = if reference == Entity { 150 } else { 400 };
+        let latencies = [(); 2].map(|()| one_of(random, &[0, 1, 20, 70, 70, 150, farthest]) * MS);
         // A server stays for long enough to be found. For an entity, that begins with dials to its former node.
         let pause_min = 1500 * MS + latencies[0].max(latencies[1]) * if reference == Entity { 24 } else { 8 };
         let events = (0..random.below(4)).map(|_| (pause_min + MS * random.below(1500) as u32, one_of(random, kinds)));
