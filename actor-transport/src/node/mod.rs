@@ -142,7 +142,7 @@ pub(crate) struct Link {
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
     pub(crate) identity: OnceLock<PeerIdentity>,
-    /// Who has made the connection, and the peer's token for its session.
+    /// The maker of the connection, and the peer's token for its session.
     origin: OnceLock<(MadeBy, Option<SessionToken>)>,
     /// This node's token, until the link is closed.
     token: Mutex<Option<OwnToken>>,
@@ -162,7 +162,7 @@ pub(crate) struct Link {
     peer_has_ended: AtomicBool,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,
-    /// The same for the latest cast.
+    /// When the latest cast has arrived, in the same unit.
     cast_arrived: AtomicU64,
     /// The incoming calls that are queued or running.
     running: Mutex<Running>,

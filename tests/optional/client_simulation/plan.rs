@@ -40,9 +40,9 @@ pub(super) enum Way {
     BehindSilent,
     /// To a host name with both servers.
     Host,
-    /// The same, but only the second server has the name.
+    /// To a host name whose second server alone has the name.
     HostWithOneName,
-    /// The same, and the host has a third IP address, which is silent.
+    /// To such a host with a third IP address, which is silent.
     HostWithSilent,
     Balancer,
     /// The program gives it a connection to the first server, and a new one when that has ended.
@@ -56,11 +56,11 @@ pub(super) enum Traffic {
     HastyCalls,
     /// All kinds of requests.
     Mixed,
-    /// The same, and at one time more messages than a connection takes.
+    /// Mixed requests, and a burst of more messages than a connection takes.
     Flood,
-    /// The same with calls.
+    /// Mixed requests, and such a burst of calls.
     CallFlood,
-    /// The same with more bytes than a connection takes.
+    /// Mixed requests, and a burst of more bytes than a connection takes.
     LargeFlood,
 }
 

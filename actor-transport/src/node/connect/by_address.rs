@@ -1,6 +1,6 @@
 //! Connects to whichever node answers at an address.
 //!
-//! All who need an address share one dial. It has a task of its own, so it goes on when they give up.
+//! Requests for an address share one dial. It has a task of its own, so it goes on when they give up.
 
 use std::{
     sync::Arc,

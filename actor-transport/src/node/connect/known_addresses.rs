@@ -56,7 +56,7 @@ struct Answer {
     is_doubted: bool,
 }
 
-/// What all who need an endpoint share. Each lock is held during the work whose result it keeps.
+/// What the requests for an endpoint share. Each lock is held during the work whose result it keeps.
 #[derive(Default)]
 pub(super) struct Attempts {
     pub(super) dial: Arc<tokio::sync::Mutex<Option<FailedDial>>>,

@@ -10,7 +10,7 @@ use crate::{Limits, node::Inner};
 /// More frequent pings would exceed what peers accept by default.
 const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
 
-/// Who has made a connection.
+/// The maker of a connection.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) enum MadeBy {
     /// A transport or a relay.
