@@ -59,7 +59,7 @@ where
         match self {
             Self::Constructor(spawn) => restartable.restart(spawn).await,
             Self::Function { name, make } => restartable.restart_with(name, make()).await,
-            Self::Pool(_) => Ok(restartable.restart_pool().await?),
+            Self::Pool(factory) => Ok(restartable.restart_pool(factory).await?),
         }
     }
 }

@@ -77,6 +77,8 @@ pub(crate) struct Frame {
     /// `None` for work that is not a method call.
     pub(crate) method: Option<&'static MethodInfo>,
     pub(crate) kind: MethodKind,
+    /// `true` if one of the actor's own inputs has made the call.
+    pub(crate) is_input: bool,
     /// `None` for a plain message, and for a `fn` that cannot see it.
     pub(crate) header: Option<Header>,
     /// Created when it is needed, as when the method calls another actor. Most methods do not.
@@ -86,13 +88,13 @@ pub(crate) struct Frame {
 /// An actor that runs a method.
 pub(crate) trait OpensScope {
     /// Lets other calls descend from a running method. Returns the number of its call, and the actor.
-    fn open_call(&self, kind: MethodKind) -> Option<(u64, Arc<dyn Named>)>;
+    fn open_call(&self, frame: &Frame) -> Option<(u64, Arc<dyn Named>)>;
 }
 
 impl Frame {
     #[inline(always)]
     pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { method, kind, header: None, scope: OnceCell::new() }
+        Self { method, kind, is_input: false, header: None, scope: OnceCell::new() }
     }
 
     /// Returns the scope of the caller.
@@ -111,7 +113,7 @@ impl Frame {
         if let Some(scope) = self.scope() {
             return Some(scope);
         }
-        let (method, (call, actor)) = (self.method?.name(), actor.open_call(self.kind)?);
+        let (method, (call, actor)) = (self.method?.name(), actor.open_call(self)?);
         let scope = CallScope::enter_method(call, actor, method, self.header.clone().unwrap_or_default());
         Some(self.scope.get_or_init(|| scope))
     }
@@ -246,8 +248,8 @@ pub(crate) fn in_stored_method() -> bool {
 }
 
 /// Runs `run`, which drops the state of a stored actor.
-pub(crate) fn as_unloading(run: impl FnOnce()) {
-    with_flag(IN_UNLOADING, run);
+pub(crate) fn as_unloading<R>(run: impl FnOnce() -> R) -> R {
+    with_flag(IN_UNLOADING, run)
 }
 
 pub(crate) fn in_unloading() -> bool {

@@ -34,14 +34,16 @@ pub(crate) struct CallParts {
     pub(crate) unsent: Option<Arc<Unsent>>,
 }
 
-/// What a job is for. Stored actors have to know.
+/// What a job is for.
 #[derive(Default, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// A call, a message or other work, whose result may depend on the state.
     #[default]
     Work,
-    /// The work of a timer, which has no result.
-    Timer,
+    /// The call of an input or a timer, which has no result.
+    Input,
+    /// A hook of the actor.
+    Hook,
     /// What a store has found to be due: a reminder, or work without any of the actor's code.
     Wake,
     /// Only marks a place in the mailbox.

@@ -291,7 +291,11 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns a job that was set aside and whose condition holds now.
     #[inline(never)]
     fn take_ready(&self, state: &mut CellState<S>) -> Option<Envelope<S>> {
-        if self.mailbox.is_stopping() { None } else { self.mailbox.take_aside(|job| self.is_ready(state, job)) }
+        if self.mailbox.is_stopping() {
+            return None;
+        }
+        let mut is_ready = |job: &Envelope<S>| self.is_ready(state, job);
+        self.mailbox.take_aside(&mut is_ready).or_else(|| self.owner()?.take_ready(&mut is_ready))
     }
 
     /// Returns the job if it can run. Otherwise sets it aside until the condition of its method holds.
@@ -300,12 +304,17 @@ impl<S: ActorSystem> ActorCell<S> {
         if self.is_ready(state, &job) {
             return Some(job);
         }
+        self.set_aside(job);
+        None
+    }
+
+    /// Lets a job wait for the condition of its method.
+    pub(crate) fn set_aside(&self, job: Envelope<S>) {
         let now = now();
         if let Some(refused) = self.mailbox.set_aside(job, |job| job.is_over(now)) {
             let what = format!("too many calls of actor {} wait for their condition", self.id);
             self.refuse(refused, SystemError::Overloaded { what: what.into() });
         }
-        None
     }
 
     /// Returns `true` if the condition of the job's method holds. A condition that panics holds: the method then runs, and

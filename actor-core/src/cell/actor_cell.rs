@@ -2,7 +2,7 @@
 
 use std::{
     ops::Deref,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -10,11 +10,12 @@ use actor_wire::drop_safely;
 
 use super::{ActorType, CellState, Envelope, StateOwner, mailbox::Mailbox};
 use crate::{
-    ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
-    WeakAnyLocal,
+    ActorSystem, AnyLocal, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError,
+    Terminated, WeakAnyLocal,
     call::{
         enqueue::Stop,
-        frame::{MethodKind, OpensScope},
+        frame::{Frame, MethodKind, OpensScope, PanicText},
+        parts::Purpose,
         scope::Named,
     },
     lifecycle::{
@@ -81,6 +82,23 @@ impl<S: ActorSystem> CellCore<S> {
 
     pub(crate) fn listeners(&self) -> &Arc<EndListeners<S>> {
         self.listeners.get_or_init(Arc::default)
+    }
+
+    /// Returns `true` if the actor has ended forever, and all that it has owned is gone.
+    pub(crate) fn is_over(&self) -> bool {
+        self.listeners.get().is_some_and(|listeners| listeners.link_state().over.is_some())
+    }
+
+    /// Says that `what` has panicked, with the panic's text if that may be sent.
+    pub(crate) fn describe_panic(&self, what: &str, text: PanicText) -> String {
+        let text = text.filter(|_| self.system.settings().send_panic_text);
+        text.map_or_else(|| format!("{what} panicked"), |text| format!("{what} panicked: {text}"))
+    }
+
+    /// Reports a failed job that has no caller.
+    pub(crate) fn dead_letter(&self, method: Option<&'static MethodInfo>, error: SystemError) {
+        let method = method.map_or("when_local", MethodInfo::name);
+        report(&self.system, DeadLetter::new(self.id.to_string(), method, error));
     }
 }
 
@@ -178,8 +196,34 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Returns `true` if the actor will run no further call. What it owns may still exist.
     pub(crate) fn has_ended(&self) -> bool {
         self.mailbox.has_ended() && !self.may_return()
+    }
+
+    /// Returns `false` once the actor has begun to end, or its system to shut down.
+    pub(crate) fn takes_input(&self) -> bool {
+        !self.system.settings().is_leaving()
+            && self.mailbox.takes_input()
+            && self.owner().is_none_or(StateOwner::takes_input)
+    }
+
+    /// Stops the actor if only the calls of its own inputs keep it alive. Its activity calls this at the end of such a call.
+    ///
+    /// An actor usually ends when it is idle and its last reference is gone. Inputs that overlap never let it become idle.
+    #[cold]
+    pub(super) fn stop_if_abandoned(&self, call: &Frame) {
+        // The activity has one reference, and `Interleaving` another one.
+        let of_activity = 1 + usize::from(call.kind == MethodKind::Shared);
+        let of_inputs = self.listeners.get().map_or(0, |listeners| listeners.pending_inputs.load(Relaxed));
+        // Accepted messages keep the actor alive, and its inputs with it. Urgent inputs would never let them run.
+        let has_only_inputs = || self.mailbox.has_only(|job| matches!(job.purpose(), Purpose::Input | Purpose::Mark));
+        if self.me.strong_count() == of_activity + of_inputs
+            && self.mailbox.takes_input()
+            && (call.method.is_some_and(MethodInfo::is_urgent) || has_only_inputs())
+        {
+            AnyLocal(self.arc()).stop_after_queue();
+        }
     }
 
     /// Returns `true` if a method runs, or is about to.
@@ -194,44 +238,55 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Ends the actor: fails the waiting jobs, gives the id back, drops the state, and announces the end. If its owner
-    /// can give the actor another state, only this one ends.
+    /// Ends the actor: fails the waiting jobs, and drops the state. When all that it has owned is gone, gives the id back and
+    /// announces the end. If its owner can give the actor another state, only this one ends.
     pub(crate) fn finish(&self, mut state: Option<Box<CellState<S>>>, how: Terminated) {
         self.mailbox.method_has_ended();
         let own_reason = state.as_ref().and_then(|state| state.exit_reason());
-        let links = self.listeners.get().map(|listeners| listeners.end(None));
+        let mut links = self.listeners.get().map(|listeners| listeners.end(None));
         let reason = own_reason.or_else(|| links.as_ref()?.outside_reason());
         let end = ActorEnd::of(how, reason);
         self.note_end(&end.reason);
-        match self.owner() {
-            Some(owner) if owner.may_return() => {
-                state.iter_mut().for_each(|state| self.return_messages(state));
-                owner.drop_state(state);
-                // Before the actor can get another state, which may be linked again.
-                self.tell_linked(links, &end);
-                if !owner.state_has_ended(self, &end.reason) {
-                    self.gone(None, &end, None);
-                } else if let Some(listeners) = self.listeners.get() {
-                    listeners.forget_kills_if(|| owner.is_vacant());
-                }
-            }
-            _ => self.gone(state, &end, links),
-        }
+        let Some(owner) = self.owner().filter(|owner| owner.may_return()) else {
+            self.refuse_waiting();
+            let cell = self.arc();
+            return CellState::end(state).when_gone(self, move || cell.gone(&end, &mut links));
+        };
+        state.iter_mut().for_each(|state| self.return_messages(state));
+        let cell = self.arc();
+        owner.drop_state(state).when_gone(self, move || cell.vacate(&end, &mut links));
     }
 
     /// Ends an actor that is without a state, and gets no other one.
     pub(crate) fn finish_vacant(&self, how: Terminated) {
         let end = ActorEnd::of(how, None);
         self.note_end(&end.reason);
-        self.gone(None, &end, None);
+        self.refuse_waiting();
+        self.gone(&end, &mut None);
     }
 
-    fn gone(&self, state: Option<Box<CellState<S>>>, end: &ActorEnd, links: Option<Links<S>>) {
-        self.refuse_waiting();
-        self.system.resign_id(&self.id);
-        CellState::end(state);
+    /// Lets the owner give the actor another state.
+    fn vacate(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
+        let Some(owner) = self.owner() else { return };
+        // The mailbox outlives the state, but the items and closures of its inputs must not.
+        if self.listeners.get().is_some_and(|listeners| listeners.has_inputs.swap(false, Relaxed)) {
+            for job in self.mailbox.remove_all(|job| job.purpose() == Purpose::Input) {
+                self.refuse(job, self.stopped());
+            }
+        }
+        // Before the actor can get another state, which may be linked again.
         self.tell_linked(links, end);
-        self.announce(end);
+        if !owner.state_has_ended(self, &end.reason) {
+            self.refuse_waiting();
+            self.gone(end, &mut None);
+        } else if let Some(listeners) = self.listeners.get() {
+            listeners.forget_kills_if(|| owner.is_vacant());
+        }
+    }
+
+    fn gone(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
+        self.system.resign_id(&self.id);
+        self.announce(end, links);
     }
 
     /// Records the end of the actor, or of one of its states.
@@ -292,6 +347,10 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Ends an idle actor whose last reference was dropped. Its state is dropped at once if `here` is `true` or that is
     /// no work, else soon.
     pub(super) fn end_unreferenced(&mut self, here: bool) {
+        // Only jobs that wait for their condition can be left.
+        if !self.packs_messages() {
+            self.refuse_waiting();
+        }
         let Some(state) = self.mailbox.take_idle_state() else {
             // An actor that may return has not given its id back yet.
             if self.may_return() {
@@ -319,12 +378,6 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         let final_state = FinalState { state: Some(state), ending };
         if is_elsewhere { self.run_soon(Box::new(RunOnce(move || drop(final_state)))) } else { drop(final_state) }
-    }
-
-    /// Reports a failed job that has no caller.
-    pub(crate) fn dead_letter(&self, method: Option<&'static MethodInfo>, error: SystemError) {
-        let method = method.map_or("when_local", MethodInfo::name);
-        report(&self.system, DeadLetter::new(self.id.to_string(), method, error));
     }
 
     /// Fails a job that did not run. Its caller receives `error`; without a caller it becomes a dead letter.
@@ -470,9 +523,11 @@ impl<S: ActorSystem> ActorCell<S> {
 }
 
 impl<S: ActorSystem> OpensScope for ActorCell<S> {
-    fn open_call(&self, kind: MethodKind) -> Option<(u64, Arc<dyn Named>)> {
-        let (me, call) = (self.me.upgrade()?, self.system.mint_call_id());
-        match kind {
+    fn open_call(&self, frame: &Frame) -> Option<(u64, Arc<dyn Named>)> {
+        // The scope may outlive the method, and an input must not keep its actor alive.
+        let me: Arc<dyn Named> = if frame.is_input { Arc::new(self.core.clone()) } else { self.me.upgrade()? };
+        let call = self.system.mint_call_id();
+        match frame.kind {
             MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
             MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
         }
@@ -481,6 +536,20 @@ impl<S: ActorSystem> OpensScope for ActorCell<S> {
 }
 
 impl<S: ActorSystem> Named for ActorCell<S> {
+    fn name(&self) -> String {
+        self.core.name()
+    }
+
+    fn run_beside(&self, rest: BoxFuture<'static, ()>) {
+        self.core.run_beside(rest);
+    }
+
+    fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
+        self.core.report_failure(method, error);
+    }
+}
+
+impl<S: ActorSystem> Named for CellCore<S> {
     fn name(&self) -> String {
         self.id.to_string()
     }
@@ -514,9 +583,10 @@ struct FinalState<S: ActorSystem> {
 
 impl<S: ActorSystem> Drop for FinalState<S> {
     fn drop(&mut self) {
-        CellState::end(self.state.take());
-        if let Some(core) = &self.ending {
-            core.announce(&ActorEnd::of(Terminated::Stopped, None));
+        let remains = CellState::end(self.state.take());
+        if let Some(core) = self.ending.take() {
+            remains
+                .when_gone(&core.clone(), move || core.announce(&ActorEnd::of(Terminated::Stopped, None), &mut None));
         }
     }
 }

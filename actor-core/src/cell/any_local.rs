@@ -141,6 +141,13 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.owner().is_some_and(|owner| owner.is_supervised())
     }
 
+    /// Returns `true` if the actor may get another state when the present one has ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn may_return(&self) -> bool {
+        self.0.may_return()
+    }
+
     /// Returns `true` if the actor's state is kept in a store.
     #[must_use]
     pub fn is_stored(&self) -> bool {

@@ -138,12 +138,14 @@ pub(super) fn interleave<S: ActorSystem>(
     let Some(lend) = job.method().and_then(|method| cell.entry(method)?.lend?()) else { no_state() };
     let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(&mut *state.actor), end: None, thread: 0 };
     cell.mailbox.begin_shared(None);
-    set.begin(cell, job);
+    // Cloned first, because `stop_if_abandoned` counts on it.
+    let cell = cell.clone();
+    set.begin(&cell, job);
     if set.is_over() {
         return Ok(set.finish(state));
     }
     cell.mailbox.leave_pending(Box::new(set));
-    Err(Box::pin(Interleaving { cell: cell.clone(), state: Some(state), jobs_max }))
+    Err(Box::pin(Interleaving { cell, state: Some(state), jobs_max }))
 }
 
 /// The activity of an actor whose methods interleave. If it is dropped early, their callers learn that the actor was stopped.

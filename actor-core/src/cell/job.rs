@@ -130,7 +130,7 @@ pub(crate) struct Refused {
 
 impl Refused {
     /// Passes the error to the receiver of the result.
-    pub(super) fn fail(self) {
+    pub(crate) fn fail(self) {
         if let Some(answer) = self.answer {
             answer.fail(self.error);
         }
@@ -166,8 +166,8 @@ impl<S: ActorSystem> MailboxItem for Envelope<S> {
         self.method().is_some()
     }
 
-    fn is_mark(&self) -> bool {
-        self.purpose() == Purpose::Mark
+    fn may_be_evicted(&self) -> bool {
+        self.purpose() == Purpose::Work
     }
 
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
@@ -223,9 +223,9 @@ impl<S: ActorSystem> Job<S> {
         A::Context::job(view, head, Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData })
     }
 
-    /// Creates a job that does nothing.
-    pub(crate) fn empty(answer: Arc<dyn ReplyReceiver>) -> Box<Self> {
-        Self::new(JobHead::of_work(MethodKind::Sync, answer), ())
+    /// Creates a job that only marks a place in the mailbox. `held` is dropped when no job is left before it.
+    pub(crate) fn mark(held: impl Send + Sync + 'static) -> Box<Self> {
+        Self::new(JobHead::of_work(MethodKind::Sync, Arc::new(Mark(held))), ()).meant_as(Purpose::Mark)
     }
 
     /// Creates a job that runs an asynchronous closure. Failures go to `answer`.
@@ -240,7 +240,7 @@ impl<S: ActorSystem> Job<S> {
     pub(crate) fn unattended(
         begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
     ) -> Box<Self> {
-        Self::begin(begin, Arc::new(OnFailure(drop)))
+        Self::begin(begin, Arc::new(OnFailure(drop))).meant_as(Purpose::Hook)
     }
 
     /// Sets what a job is for that is not a method call.
@@ -274,6 +274,16 @@ impl<F: Fn(SystemError) + Send + Sync> ReplyReceiver for OnFailure<F> {
     fn fail(&self, error: SystemError) {
         self.0(error);
     }
+}
+
+struct Mark<T>(T);
+
+impl<T: Send + Sync> ReplyReceiver for Mark<T> {
+    fn begin(&self) -> bool {
+        false
+    }
+
+    fn fail(&self, _: SystemError) {}
 }
 
 impl<S: ActorSystem> AnyWork<S> for () {}

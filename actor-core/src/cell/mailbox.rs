@@ -140,7 +140,14 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             began: std::sync::atomic::AtomicU32::new(0),
             running: std::sync::atomic::AtomicU64::new(0),
             capacity: capacity.max(1),
-            inner: Mutex::new(MailboxState { stop: Stop::No, ended: false, closed: false, tickets: 0, backlog: None }),
+            inner: Mutex::new(MailboxState {
+                stop: Stop::No,
+                ended: false,
+                closed: false,
+                stops_input: false,
+                tickets: 0,
+                backlog: None,
+            }),
             estimates: Estimates::default(),
         }
     }
@@ -210,10 +217,20 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         !self.busy.load(Relaxed) && !self.attention.load(Relaxed)
     }
 
-    /// Returns `true` if a call that is queued now would run on the present state.
-    pub(crate) fn is_open(&self) -> bool {
+    /// Returns `true` if all waiting jobs are `of_kind`, which is called under the lock.
+    pub(crate) fn has_only(&self, of_kind: impl Fn(&J) -> bool) -> bool {
+        self.lock().backlog.as_ref().is_none_or(|backlog| backlog.queue.iter().all(|waiting| of_kind(&waiting.job)))
+    }
+
+    /// Returns `false` once the present state is about to end.
+    pub(crate) fn takes_input(&self) -> bool {
         let inner = self.lock();
-        inner.stop == Stop::No && !inner.ended && !inner.closed
+        inner.stop == Stop::No && !inner.ended && !inner.stops_input
+    }
+
+    /// Notes that the present state is about to end.
+    pub(crate) fn stop_input(&self) {
+        self.lock().stops_input = true;
     }
 
     /// Returns `true` if the actor has ended.
@@ -287,10 +304,10 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         pushed
     }
 
-    /// Removes the oldest waiting job that is not a mark, to make room.
+    /// Removes the oldest waiting job that may be evicted, to make room.
     pub(crate) fn evict(&self) -> Option<J> {
         let mut inner = self.lock();
-        let place = inner.backlog.as_ref()?.queue.iter().position(|waiting| !waiting.job.is_mark())?;
+        let place = inner.backlog.as_ref()?.queue.iter().position(|waiting| waiting.job.may_be_evicted())?;
         let queue = &mut inner.backlog.as_mut()?.queue;
         let oldest = queue.remove(place)?;
         queue.push_front(oldest);
@@ -306,6 +323,18 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn displace_if(&self, wanted: impl FnOnce(&J) -> bool) -> Option<J> {
         let inner = self.lock();
         if wanted(&inner.backlog.as_ref()?.queue.front()?.job) { self.pop_first(inner) } else { None }
+    }
+
+    /// Removes all jobs that are `of_kind`, which is called under the lock. Includes those that were set aside.
+    pub(crate) fn remove_all(&self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
+        let mut inner = self.lock();
+        let Some(backlog) = &mut inner.backlog else { return Vec::new() };
+        let (removed, admitted) = (backlog.remove_all(of_kind), std::mem::take(&mut backlog.admitted));
+        self.update(&mut inner);
+        drop(inner);
+        // The senders that still have no room will ask again.
+        admitted.into_values().for_each(Waker::wake);
+        removed
     }
 
     fn pop_first(&self, mut inner: MutexGuard<'_, MailboxState<J>>) -> Option<J> {
@@ -516,7 +545,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let mut inner = self.lock();
         let aside = &mut inner.backlog().aside;
         let mut over = None;
-        if aside.len() >= self.room() {
+        if aside.len() >= self.room() && job.may_be_evicted() {
             match aside.iter().position(is_over) {
                 Some(place) => over = aside.remove(place),
                 None => return Some(job),
@@ -530,13 +559,15 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.lock().backlog.as_ref().is_some_and(|backlog| !backlog.aside.is_empty())
     }
 
-    /// Takes the first job that was set aside and `is_ready` now. Only the holder of the state may call this.
+    /// Takes the first job that was set aside and `is_ready` now. Only one thread at a time may call this.
     pub(crate) fn take_aside(&self, is_ready: impl FnMut(&J) -> bool) -> Option<J> {
         // Conditions are user code, so they run without the lock.
         let mut aside = std::mem::take(&mut self.lock().backlog.as_mut()?.aside);
         let job = aside.iter().position(is_ready).and_then(|place| aside.remove(place));
         if !aside.is_empty() {
-            self.lock().backlog().aside = aside;
+            let mut inner = self.lock();
+            aside.append(&mut inner.backlog().aside);
+            inner.backlog().aside = aside;
         }
         job
     }
@@ -583,7 +614,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let mut inner = self.lock();
         inner.stop = Stop::No;
         self.stopping.store(false, Relaxed);
-        inner.ended = false;
+        (inner.ended, inner.stops_input) = (false, false);
         self.set_running(0);
         self.update(&mut inner);
     }

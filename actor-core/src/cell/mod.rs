@@ -23,6 +23,7 @@ pub(crate) mod local_actor;
 mod loom_tests;
 pub(crate) mod mailbox;
 pub(crate) mod ready;
+mod remains;
 pub(crate) mod running_job;
 pub(crate) mod spare;
 mod state;
@@ -31,4 +32,4 @@ mod typed_actor;
 mod work;
 
 pub use self::work::Downcast;
-pub(crate) use self::{actor_cell::*, admission::*, job::*, state::*, work::*};
+pub(crate) use self::{actor_cell::*, admission::*, job::*, remains::Remains, state::*, work::*};

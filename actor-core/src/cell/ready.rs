@@ -44,7 +44,7 @@ impl<S: ActorSystem> Ready for CellState<S> {
     }
 
     fn abandon(mut self: Box<Self>) {
-        let Some(cell) = self.cell.take() else { return CellState::end(Some(self)) };
+        let Some(cell) = self.cell.take() else { return drop(CellState::end(Some(self))) };
         if let Some(job) = self.first.take() {
             // The arguments of a message that has found the actor idle are dropped with the state.
             self.packed -= usize::from(matches!(job, Envelope::Message(_)));
@@ -144,7 +144,8 @@ impl<S: ActorSystem> Future for Suspended<S> {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
-        let cell = self.cell.clone();
+        // The thread of a dispatcher is no place for other actors.
+        let system = self.cell.dispatcher().is_none().then(|| self.cell.system.clone());
         let run = &mut || {
             let is_back = self.has_task_polled && self.may_park();
             if !is_back {
@@ -153,14 +154,12 @@ impl<S: ActorSystem> Future for Suspended<S> {
             }
             // In a round, the method takes turns with the actors that it sends to, and no other thread has to be woken.
             if (is_back || self.yielded_after.is_some()) && self.rest.is_some() {
-                Box::new(Self { cell: cell.clone(), rest: self.rest.take(), parker: None, ..*self }).reschedule();
+                Box::new(Self { cell: self.cell.clone(), rest: self.rest.take(), parker: None, ..*self }).reschedule();
             }
         };
-        // The thread of a dispatcher is no place for other actors.
-        if cell.dispatcher().is_some() {
-            run()
-        } else {
-            collect(&cell.system, cx.waker(), run)
+        match &system {
+            Some(system) => collect(system, cx.waker(), run),
+            None => run(),
         }
         if self.rest.is_some() { Poll::Pending } else { Poll::Ready(()) }
     }

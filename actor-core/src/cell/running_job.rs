@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeSet,
     pin::Pin,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll},
     time::{Duration, Instant},
 };
@@ -19,7 +19,7 @@ use crate::{
         enqueue::panicked,
         frame::{Frame, MethodKind, OpensScope, PanicText},
         header::Header,
-        parts::CallParts,
+        parts::{CallParts, Purpose},
         result_to::Delivering,
         spans::{JobSpans, callee_span, note_failure},
         trace::spans_are_wanted,
@@ -127,6 +127,7 @@ impl RunningJob {
             }
             return false;
         }
+        self.frame.is_input = call.as_ref().is_some_and(|call| call.purpose == Purpose::Input);
         if let Some(method) = job.method {
             if let Some(call) = &mut call {
                 self.frame.header = Some(call.header.take());
@@ -258,6 +259,9 @@ impl RunningJob {
         if self.record.is_some() {
             self.took(cell);
         }
+        if self.frame.is_input {
+            cell.stop_if_abandoned(&self.frame);
+        }
     }
 
     /// Closes a job that has failed. Returns the error for its caller, and what that means for the actor.
@@ -265,6 +269,10 @@ impl RunningJob {
     pub(super) fn fail<S: ActorSystem>(&mut self, cell: &ActorCell<S>, why: Interruption) -> (SystemError, JobEnd) {
         let (error, end) = why.split(self.frame.method.map_or("when_local", MethodInfo::name));
         self.note_failure(&error);
+        if matches!(end, JobEnd::Panicked) {
+            // The caller may learn of the panic before the state is dropped. If it is an input, it must take no further item.
+            cell.mailbox.stop_input();
+        }
         self.close(cell);
         (error, end)
     }
@@ -408,6 +416,9 @@ pub(super) struct PendingJob<S: ActorSystem> {
 
 impl<S: ActorSystem> PendingJob<S> {
     pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Option<Delivering<S>>) -> Self {
+        if job.frame.is_input {
+            cell.listeners().pending_inputs.fetch_add(1, Relaxed);
+        }
         Self { cell, job, future, expiry: None }
     }
 
@@ -452,6 +463,9 @@ impl<S: ActorSystem> PendingJob<S> {
 impl<S: ActorSystem> Drop for PendingJob<S> {
     fn drop(&mut self) {
         self.abandon();
+        if self.job.frame.is_input {
+            self.cell.listeners().pending_inputs.fetch_sub(1, Relaxed);
+        }
     }
 }
 
@@ -478,8 +492,8 @@ fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.
 fn is_wanted(call: &CallParts) -> Result<(), Option<SystemError>> {
     match &call.answer {
-        // No local caller waits for the result: this is a call from another node, or a one-way message.
-        _ if (call.cancel.is_some() || call.answer.is_none())
+        // No local caller waits for the result: this is a call from another node, a one-way message or an input's.
+        _ if (call.cancel.is_some() || call.answer.is_none() || call.purpose == Purpose::Input)
             && call.header.deadline.is_some_and(|deadline| deadline <= now()) =>
         {
             Err(Some(call.header.deadline_passed(Outcome::NotExecuted)))

@@ -10,7 +10,7 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorCell, Envelope, access::Held, mailbox::PackedMessages, spare};
+use super::{ActorCell, Envelope, Remains, access::Held, mailbox::PackedMessages, spare};
 use crate::{
     ActorSystem, BoxFuture, CallScope, ExitReason, MethodInfo, Presence, Terminated,
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
@@ -43,13 +43,13 @@ impl<S: ActorSystem> CellState<S> {
     }
 
     /// Drops the state of an actor that has ended, if there is one.
-    pub(crate) fn end(state: Option<Box<Self>>) {
-        if let Some(mut state) = state {
-            state.actor.clear();
-            drop_safely(state.first.take());
-            state.packed = 0;
-            spare::keep_state(state);
-        }
+    pub(crate) fn end(state: Option<Box<Self>>) -> Remains {
+        let Some(mut state) = state else { return Remains::Nothing };
+        let remains = state.actor.clear();
+        drop_safely(state.first.take());
+        state.packed = 0;
+        spare::keep_state(state);
+        remains
     }
 }
 
@@ -68,7 +68,7 @@ pub(crate) trait AnyActor<S: ActorSystem>: Any + Send {
     /// Runs the method under `#[on_terminated]`.
     fn on_terminated(&mut self, who: S::ActorId, how: Terminated) -> BoxFuture<'_, ()>;
     /// Drops the user's value and messages. Another actor of the same type may then use the memory.
-    fn clear(&mut self);
+    fn clear(&mut self) -> Remains;
 }
 
 /// What all actors of one type have in common.
@@ -103,8 +103,8 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns `true` if the owner stops the actor in its turn, so that system shutdown can skip it.
     fn is_supervised(&self) -> bool;
     /// Drops a state that has ended.
-    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
-        CellState::end(state);
+    fn drop_state(&self, state: Option<Box<CellState<S>>>) -> Remains {
+        CellState::end(state)
     }
     /// Called when the actor can get another state. Returns `false` if there will be none after all.
     fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool;
@@ -115,6 +115,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns `true` if the stop hook of the actor's type runs none of the user's code, so that a shutdown can skip it.
     fn hides_stop_hook(&self) -> bool {
         false
+    }
+
+    /// Returns `false` if the actor is a part of something that has begun to end.
+    fn takes_input(&self) -> bool {
+        true
     }
 
     /// Returns `true` if a message that cannot wait fails when the mailbox is full.
@@ -150,6 +155,12 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
 
     /// Called when a job was queued. The actor may be without a state.
     fn state_is_needed(&self, _: &ActorCell<S>) {}
+
+    /// Returns a job that waits at the owner for its condition, and `is_ready`. Called between the jobs of an actor that has
+    /// conditions.
+    fn take_ready(&self, _is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
+        None
+    }
 
     /// Prepares `state.first`, the job that runs next. The error is work that the job has to wait for.
     fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {

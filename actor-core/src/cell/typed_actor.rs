@@ -10,7 +10,7 @@ use std::{
 use actor_wire::{drop_safely, now_or_never};
 
 use super::{
-    ActorType, AnyActor, CellState, Downcast, Envelope, Job, MessageInfo,
+    ActorType, AnyActor, CellState, Downcast, Envelope, Job, MessageInfo, Remains,
     access::{Held, Messages, TypedActor, no_state},
     execute::begin_alone,
     implementation::Implementation,
@@ -113,10 +113,18 @@ impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
         Box::pin(actor.__on_terminated(context, who, how))
     }
 
-    fn clear(&mut self) {
+    fn clear(&mut self) -> Remains {
+        let shared = match &self.parts {
+            Some((_, context)) => context.shared.get().cloned(),
+            None => None,
+        };
         drop_safely(self.parts.take());
         while let Some(message) = self.next_message() {
             drop_safely(message);
+        }
+        match shared {
+            Some(shared) => Remains::of_context(&shared),
+            None => Remains::Nothing,
         }
     }
 }

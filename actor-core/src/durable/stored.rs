@@ -23,12 +23,18 @@ use super::{
     storage::{HeldReply, Storage},
 };
 use crate::{
-    ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo,
+    ActorSystem, BoxFuture, Context, DecodeContext, DistributedActor, Exit, ExitReason, IdOf, Local, MethodInfo, Never,
     OnceReply, Outcome, Presence, SpawnOptions, SystemError,
-    call::{enqueue::Stop, frame::as_unloading, once::user_in, parts::Purpose, reply_cell::ReplyReceiver},
+    call::{
+        enqueue::Stop,
+        frame::as_unloading,
+        once::user_in,
+        parts::Purpose,
+        reply_cell::{ReplyCell, ReplyReceiver},
+    },
     cell::{
         ActorCell, AnyActor, AnyWork, CellCore, CellState, Envelope, Job, JobEnd, JobHead, OnFailure, PendingMethod,
-        StateOwner,
+        Remains, StateOwner,
         access::{Access, TypedActor},
     },
     lifecycle::hooks,
@@ -72,7 +78,14 @@ impl<A: DistributedActor> Local<A> {
     /// # Errors
     /// If the state cannot be loaded.
     pub async fn when_loaded(&self, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
-        self.run_in_turn(Purpose::Mark, move |_, _| run()).await
+        let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
+        let reply_to = cell.clone();
+        let work = move |_: &mut A, _: &Context<A>| {
+            run();
+            reply_to.fill(Ok(()));
+        };
+        self.0.notify(self.job(work, cell.clone()).meant_as(Purpose::Mark));
+        Ok(poll_fn(|cx| cell.poll(cx.waker())).await?)
     }
 }
 
@@ -110,8 +123,8 @@ impl<A: DistributedActor> Stored<A> {
         }
         match (job.method(), job.purpose()) {
             (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
-            (Some(_), _) | (None, Purpose::Timer) => !self.presence.is_fresh(),
-            (None, Purpose::Work | Purpose::Wake | Purpose::Mark) => false,
+            (Some(_), _) | (None, Purpose::Input) => !self.presence.is_fresh(),
+            (None, Purpose::Work | Purpose::Hook | Purpose::Wake | Purpose::Mark) => false,
         }
     }
 
@@ -200,8 +213,8 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         Ok(state)
     }
 
-    fn drop_state(&self, state: Option<Box<CellState<A::System>>>) {
-        as_unloading(|| CellState::end(state));
+    fn drop_state(&self, state: Option<Box<CellState<A::System>>>) -> Remains {
+        as_unloading(|| CellState::end(state))
     }
 
     fn state_has_ended(&self, cell: &ActorCell<A::System>, reason: &ExitReason) -> bool {
@@ -352,7 +365,7 @@ impl<A: DistributedActor> Saving<A> {
     fn take(&mut self) -> Option<Box<Job<A::System>>> {
         self.answer.hold();
         let Some(stored) = Stored::<A>::of(&self.cell) else { return self.job.take() };
-        if self.purpose != Purpose::Timer {
+        if self.purpose != Purpose::Input {
             stored.presence.note_call();
         }
         if let Some(mark) = self.once.as_ref().and_then(|once| once.mark.as_ref()) {
@@ -414,7 +427,7 @@ impl<A: DistributedActor> Saving<A> {
             stored.storage.keep_result_of(user, once.id(), result, signature);
         }
         let mut reply = HeldReply::new(answer.clone(), &stored.presence);
-        (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Timer);
+        (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Input);
         (reply.method, reply.effects) = (method, effects);
         stored.storage.save(may_have_changed.then_some(actor), reply);
     }

@@ -15,6 +15,7 @@ use crate::{
     call::enqueue::Stop,
     cell::{ActorCell, CellCore},
     push_and_tidy,
+    scheduler::cohort::Cohort,
     system::SharedContext,
 };
 
@@ -69,14 +70,6 @@ impl<A: ?Sized + Callable> Context<A> {
     #[cold]
     pub(crate) fn panics_in(&self, hook: &'static str) {
         *lock(&self.shared().exit) = Some(panicked_in(hook));
-    }
-
-    /// Keeps a token, and cancels it when the actor ends.
-    pub(crate) fn keep_token(&self, token: CancelToken) {
-        let mut tokens = lock(&self.shared().tokens);
-        // The main work has a context of its own, which it may still use while the state ends.
-        let Some(tokens) = &mut *tokens else { return token.cancel() };
-        push_and_tidy(tokens, token, |token| !token.is_cancelled());
     }
 
     /// Returns a mark of the actor's current state. The mailbox survives a restart, so work that a state has queued for
@@ -243,6 +236,7 @@ impl<S: ActorSystem> Default for SharedContext<S> {
             exit: Mutex::default(),
             wants_restart: Mutex::default(),
             tokens: Mutex::new(Some(Vec::new())),
+            tasks: Cohort::default(),
             entity: OnceLock::new(),
         }
     }

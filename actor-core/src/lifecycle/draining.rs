@@ -10,10 +10,7 @@ use std::{
 use actor_wire::{OnDrop, after, now};
 
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, SystemError, Termination,
-    call::{cancel::Latch, parts::Purpose, reply_cell::ReplyReceiver},
-    cell::Job,
-    yield_now,
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Termination, call::cancel::Latch, cell::Job, yield_now,
 };
 
 /// Through how many mailboxes a drain follows the messages that accepted work sends on. Without a limit, it would never end
@@ -53,10 +50,12 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 impl<S: ActorSystem> AnyLocal<S> {
     /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
     pub fn stop_after_queue(&self) {
-        let has_clients = || self.0.listeners.get().is_some_and(|it| it.link_state().links.has_clients());
-        // An actor that returns runs later calls in its next state, and a server goes on serving its clients.
-        if !self.0.may_return() && !has_clients() {
-            self.0.mailbox.close();
+        // A server goes on serving its clients, and an actor that returns runs later calls in its next state.
+        if !self.0.listeners.get().is_some_and(|it| it.link_state().links.has_clients()) {
+            self.0.mailbox.stop_input();
+            if !self.0.may_return() {
+                self.0.mailbox.close();
+            }
         }
         if !self.has_work() {
             return self.stop();
@@ -94,22 +93,9 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Calls `reached` when the jobs that wait now have left the mailbox. A pending method is polled again.
     fn mark(&self, reached: impl FnMut() + Send + Sync + 'static) {
-        self.0.notify(Job::empty(Arc::new(Mark { _reached: OnDrop(reached) })).meant_as(Purpose::Mark));
+        self.0.notify(Job::mark(OnDrop(reached)));
         self.0.mailbox.wake_running();
     }
-}
-
-/// A place in a mailbox. It is dropped when no job is left before it.
-struct Mark<F: FnMut()> {
-    _reached: OnDrop<F>,
-}
-
-impl<F: FnMut() + Send + Sync> ReplyReceiver for Mark<F> {
-    fn begin(&self) -> bool {
-        false
-    }
-
-    fn fail(&self, _: SystemError) {}
 }
 
 /// Waits for the actors of a system that shuts down.
@@ -124,8 +110,10 @@ pub struct Drain<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Drain<S> {
+    /// From now on, the inputs of all actors take nothing new.
     #[must_use]
     pub fn new(system: S) -> Self {
+        system.settings().pool.iter().for_each(|pool| pool.is_leaving.store(true, Relaxed));
         Self { system, kept: Vec::new(), has_given_up: false }
     }
 

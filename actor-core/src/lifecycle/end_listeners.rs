@@ -3,7 +3,10 @@
 use std::{
     collections::BTreeMap,
     pin::Pin,
-    sync::{Mutex, MutexGuard, OnceLock, Weak},
+    sync::{
+        Mutex, MutexGuard, OnceLock, Weak,
+        atomic::{AtomicBool, AtomicUsize},
+    },
     task::{Context, Poll, Waker, ready},
 };
 
@@ -22,12 +25,16 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) terminated: SetOnce<Terminated>,
     /// The error for callers, if the actor ends because its method under `#[on_start]` has failed.
     pub(crate) start_failure: OnceLock<SystemError>,
+    /// `true` if an input of the present state has made a call.
+    pub(crate) has_inputs: AtomicBool,
+    /// The pending calls of the actor's inputs. Each has a reference to the cell, which must not put off the end.
+    pub(crate) pending_inputs: AtomicUsize,
     link_state: Mutex<LinkState<S>>,
 }
 
 pub(crate) struct LinkState<S: ActorSystem> {
     /// Set once the actor has ended forever.
-    pub(super) over: Option<ActorEnd>,
+    pub(crate) over: Option<ActorEnd>,
     /// How many states the actor has had before this one.
     pub(crate) life: u64,
     pub(crate) links: Links<S>,
@@ -195,7 +202,8 @@ impl<S: ActorSystem> Links<S> {
 impl<S: ActorSystem> Default for EndListeners<S> {
     fn default() -> Self {
         let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: Weak::new() });
-        Self { terminated: SetOnce::new(), start_failure: OnceLock::new(), link_state }
+        let (has_inputs, pending_inputs) = Default::default();
+        Self { terminated: SetOnce::new(), start_failure: OnceLock::new(), has_inputs, pending_inputs, link_state }
     }
 }
 

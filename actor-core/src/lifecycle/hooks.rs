@@ -152,27 +152,17 @@ impl<A: DistributedActor> Context<A> {
         // Here and not on the impl, so that rustc reports what is missing.
         A: TerminationHandler,
     {
-        let cancel = CancelToken::new();
-        self.keep_token(cancel.clone());
-        let (mut ended, id, me, token) = (other.terminated(), other.id().clone(), self.me.clone(), cancel.clone());
-        let state = self.state_mark();
-        let told = async move {
-            let Some(how) = token.or_cancelled(&mut ended).await else { return };
-            if !token.is_cancelled()
-                && let Some(me) = WeakLocal::upgrade(&me)
-            {
-                me.0.notify(unattended(move |actor: &mut A, context| {
-                    if state.has_ended() {
-                        return Box::pin(async {});
-                    }
-                    Box::pin(named("on_terminated", context, actor.__on_terminated(context, id, how)))
-                }));
-            }
-            // The monitor has done its work: the context can forget it.
-            token.cancel();
-        };
-        drop(self.system().execute(Box::pin(told)));
-        Monitor(cancel)
+        let (ended, id, me, state) = (other.terminated(), other.id().clone(), self.me.clone(), self.state_mark());
+        Monitor(self.spawn_task(async move {
+            let how = ended.await;
+            let Some(me) = WeakLocal::upgrade(&me) else { return };
+            me.0.notify(unattended(move |actor: &mut A, context| {
+                if state.has_ended() {
+                    return Box::pin(async {});
+                }
+                Box::pin(named("on_terminated", context, actor.__on_terminated(context, id, how)))
+            }));
+        }))
     }
 }
 
@@ -205,7 +195,7 @@ pub(crate) fn unattended<A: DistributedActor>(
 }
 
 /// Returns the output of `future`, if it ends within this time.
-pub(super) async fn within_limit<S: ActorSystem, T>(
+pub(crate) async fn within_limit<S: ActorSystem, T>(
     system: &S,
     limit: Duration,
     future: impl Future<Output = T>,

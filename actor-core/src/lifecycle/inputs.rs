@@ -4,21 +4,14 @@ use std::{
     fmt,
     future::poll_fn,
     pin::pin,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, Instant},
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::{after, lock, now};
+use actor_wire::lock;
 use futures_core::Stream;
 
-use super::{
-    context::StateMark,
-    tasks::contained,
-    timers::{Timer, next_tick},
-};
+use super::{context::StateMark, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Call, Callable, CancelToken, Context, DistributedActor, Exit,
     ExitReason, Local, Method, MethodInfo, Outcome, SystemError, WeakAnyLocal,
@@ -30,19 +23,22 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    cell::{ActorCell, Job},
+    cell::{CellCore, Job, Refused},
+    system::instance::info_of,
 };
+
+const STOPPED: SystemError = SystemError::ActorStopped { outcome: Outcome::NotExecuted };
 
 impl<A: DistributedActor> Context<A> {
     /// Calls a method of this actor for each item of a stream. The next item is taken when that call has ended.
     ///
     /// `call` returns the call, without awaiting it. The call waits for its turn like a one-way message: it has no deadline
-    /// unless `call` sets one, its result is dropped, and it becomes a dead letter if it fails. A full mailbox accepts it.
-    /// Use [`Attachment::on_end`] to learn that the stream has ended.
+    /// unless `call` sets one, its result is dropped, and it becomes a dead letter if it fails. A full mailbox accepts it,
+    /// and never evicts it. Use [`Attachment::on_end`] to learn that the stream has ended.
     ///
-    /// The stream does not keep the actor alive or an entity loaded, although a call that is queued or running does. The
-    /// stream is dropped with the actor's state. After a restart, an item that was still queued becomes a dead letter, and
-    /// the method under `#[on_start]` has to attach a new stream. In a constructor, the actor cannot be called yet.
+    /// The stream does not keep the actor alive or an entity loaded. No item is taken once the actor has begun to end, or its
+    /// node to shut down. The stream is dropped like a [task](Self::spawn_task), before the actor's end is announced. After a
+    /// restart, the method under `#[on_start]` has to attach a new stream. In a constructor, the actor cannot be called yet.
     ///
     /// If the stream or `call` panics, the actor fails.
     ///
@@ -52,21 +48,18 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let (input, end) = (self.input(), Arc::new(Mutex::new(Some(Vec::new()))));
+        let (input, end) = (self.input(), Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new()))));
         let (feeding, reached) = (input.clone(), end.clone());
         let token = self.spawn_task(input.contain(Box::pin(async move {
             {
                 let mut stream = pin!(stream);
-                while let Some(item) = poll_fn(|cx| stream.as_mut().poll_next(cx)).await {
-                    if !feeding.queue(|me| call(me, item)).ended().await {
-                        return;
-                    }
+                while let Some(item) = feeding.take(|cx| stream.as_mut().poll_next(cx)).await? {
+                    feeding.call(|me| call(me, item)).wait().await;
                 }
             }
-            let calls = lock(&reached).take();
-            for calling in calls.unwrap_or_default() {
-                calling.await;
-            }
+            let calls = lock(&reached).take()?;
+            calls.into_iter().for_each(|call| call(&feeding));
+            None
         })));
         Attachment { input, token, end }
     }
@@ -83,54 +76,16 @@ impl<A: DistributedActor> Context<A> {
     ) -> CancelToken {
         let (input, future) = (self.input(), future.into_future());
         self.spawn_task(input.clone().contain(Box::pin(async move {
-            let output = future.await;
-            input.queue(|me| call(me, output));
+            let mut future = pin!(future);
+            let output = input.take(|cx| future.as_mut().poll(cx)).await?;
+            input.call(|me| call(me, output));
+            None
         })))
     }
 
-    /// Calls a method of this actor after `delay`. Unlike the closure of [`after`](Self::after), the method may await.
-    ///
-    /// The call and the timer behave as described for [`attach`](Self::attach).
-    ///
-    #[doc = include_str!("../examples/call_every.md")]
-    pub fn call_after<M: Method<A>>(
-        &self,
-        delay: Duration,
-        call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
-    ) -> Timer {
-        let (system, at) = (self.system().clone(), after(delay));
-        Timer(self.pipe(async move { system.sleep_until(at).await }, move |me, ()| call(me)))
-    }
-
-    /// Calls a method of this actor once every `period`. The first call is one period from now.
-    ///
-    /// If a call ends late, the missed ones are skipped: the method is never queued twice. The calls and the timer behave as
-    /// described for [`attach`](Self::attach).
-    ///
-    #[doc = include_str!("../examples/call_every.md")]
-    pub fn call_every<M: Method<A>>(
-        &self,
-        period: Duration,
-        mut call: impl FnMut(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
-    ) -> Timer {
-        let (input, mut at) = (self.input(), after(period));
-        Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
-            loop {
-                input.system.sleep_until(at).await;
-                if !input.queue(&mut call).ended().await {
-                    return;
-                }
-                at = next_tick(at, period);
-            }
-        }))))
-    }
-
-    fn input(&self) -> Arc<Input<A::System>> {
-        Arc::new(Input {
-            system: self.system().clone(),
-            actor: WeakAnyLocal(self.me.0.clone()),
-            state: self.state_mark(),
-        })
+    pub(super) fn input(&self) -> Arc<Input<A::System>> {
+        let core = CellCore::new(self.id.clone(), self.system.clone());
+        Arc::new(Input { core, actor: WeakAnyLocal(self.me.0.clone()), state: self.state_mark() })
     }
 }
 
@@ -138,22 +93,24 @@ impl<A: DistributedActor> Context<A> {
 pub struct Attachment<A: Callable> {
     input: Arc<Input<A::System>>,
     token: CancelToken,
-    end: Arc<CallsAtEnd>,
+    /// `None` once the stream has ended.
+    end: Arc<Mutex<Option<CallsAtEnd<A::System>>>>,
 }
 
 impl<A: DistributedActor> Attachment<A> {
     /// Calls a method of the actor when the stream has ended, after the call for its last item.
     ///
-    /// The method is not called if the stream is [cancelled](Self::cancel), or dropped with the actor's state.
+    /// The method is not called if the stream is [cancelled](Self::cancel), or if the actor begins to end first.
     ///
     #[doc = include_str!("../examples/attach.md")]
     pub fn on_end<M: Method<A>>(self, call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static) -> Self {
-        let input = self.input.clone();
-        let calling = Box::pin(async move { drop(input.queue(call)) });
-        if let Some(calls) = &mut *lock(&self.end) {
-            calls.push(calling);
+        let (call, mut end) = (|input: &Arc<Input<A::System>>| drop(input.call(call)), lock(&self.end));
+        if let Some(calls) = &mut *end {
+            calls.push(Box::new(call));
+            drop(end);
         } else {
-            drop(self.input.system.execute(self.input.contain(calling)));
+            drop(end);
+            self.input.is_wanted().then(|| call(&self.input));
         }
         self
     }
@@ -170,28 +127,34 @@ impl<A: Callable> fmt::Debug for Attachment<A> {
     }
 }
 
-/// The calls to make at the end of a stream. `None` once the stream has ended.
-type CallsAtEnd = Mutex<Option<Vec<BoxFuture<'static, ()>>>>;
+type CallsAtEnd<S> = Vec<Box<dyn FnOnce(&Arc<Input<S>>) + Send>>;
 
-/// The state of an actor that an input belongs to.
-struct Input<S: ActorSystem> {
-    system: S,
+/// The way from an input to the state that it belongs to.
+pub(super) struct Input<S: ActorSystem> {
+    /// Reports dead letters, even when the cell is gone.
+    pub(super) core: CellCore<S>,
     actor: WeakAnyLocal<S>,
     state: StateMark<S>,
 }
 
 impl<S: ActorSystem> Input<S> {
     /// Makes the actor fail if `task` panics. Otherwise it would wait for its input forever.
-    fn contain(self: &Arc<Self>, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+    pub(super) fn contain(self: &Arc<Self>, task: BoxFuture<'static, Option<()>>) -> BoxFuture<'static, ()> {
         let this = self.clone();
         Box::pin(async move {
-            let ran = contained(task).await;
-            if let (Err(text), Some(actor)) = (ran, this.living()) {
-                let text = text.filter(|_| this.system.settings().send_panic_text);
-                let detail = text.map(|text| format!(": {text}")).unwrap_or_default();
-                actor.0.stop_because(ExitReason::new(Exit::Failed, format_args!("one of its inputs panicked{detail}")));
+            if let (Err(text), Some(actor)) = (contained(task).await, this.living()) {
+                actor.0.stop_because(ExitReason::new(Exit::Failed, actor.0.describe_panic("one of its inputs", text)));
             }
         })
+    }
+
+    /// Waits for the next item of `source`. Returns `None` instead of polling it if the actor takes nothing new.
+    pub(super) async fn take<T>(&self, mut source: impl FnMut(&mut TaskContext<'_>) -> Poll<T>) -> Option<T> {
+        poll_fn(|cx| if self.is_wanted() { source(cx).map(Some) } else { Poll::Ready(None) }).await
+    }
+
+    fn is_wanted(&self) -> bool {
+        self.living().is_some_and(|actor| actor.0.takes_input())
     }
 
     /// Returns the actor, unless this state has ended.
@@ -199,107 +162,72 @@ impl<S: ActorSystem> Input<S> {
         self.actor.upgrade().filter(|_| !self.state.has_ended())
     }
 
-    /// Queues the call that `call` returns.
-    fn queue<A: DistributedActor<System = S>, M: Method<A>>(
+    /// Queues the call that `call` returns. The result is set when the call has ended.
+    pub(super) fn call<A: DistributedActor<System = S>, M: Method<A>>(
         self: &Arc<Self>,
         call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A>,
-    ) -> Queued<S> {
-        let queued = Queued { input: self.clone(), progress: Arc::default() };
-        let Some(actor) = self.living() else { return queued.refused() };
-        let me = ActorRef::<A>::of_local(Local(actor.0.clone(), None));
-        let Call { target, args: Some(args), options, .. } = call(&me) else { return queued.refused() };
-        assert!(target.id() == me.id(), "an input has to call its own actor");
-        queued.send(&actor.0, Job::invoke::<M, A>(None, args, Receiver::OneWay, None), &options)
-    }
-}
-
-/// A call of an input, as the input's task waits for it.
-struct Queued<S: ActorSystem> {
-    input: Arc<Input<S>>,
-    progress: Arc<Progress>,
-}
-
-#[derive(Default)]
-struct Progress {
-    has_ended: Latch,
-    has_failed: AtomicBool,
-}
-
-impl<S: ActorSystem> Queued<S> {
-    fn refused(self) -> Self {
-        self.progress.has_ended.set();
-        self
+    ) -> Arc<Latch> {
+        self.queue(Some(info_of!(M, A)), |actor| {
+            let me = ActorRef::<A>::of_local(Local(actor.0.clone(), None));
+            let Call { target, args, options, .. } = call(&me);
+            assert!(target.id() == me.id(), "an input has to call its own actor");
+            Some((Job::invoke::<M, A>(None, args?, Receiver::OneWay, None), options))
+        })
     }
 
-    fn send(self, actor: &ActorCell<S>, mut job: Box<Job<S>>, options: &CallOptions) -> Self {
-        let mut answer = self.answer(job.head.method);
-        let header = match options.open_one_way(&actor.system) {
-            Ok(header) => header,
-            Err(error) => {
-                answer.fail(error);
-                return self;
-            }
-        };
-        answer.deadline = header.deadline.map(|deadline| (deadline, header.timeout));
-        job.head.call = Some(CallParts::of_call(Arc::new(answer), header));
-        // Each input has one call at most, which limits their number.
-        let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
-        if let Err(refused) = actor.enqueue(job.meant_as(Purpose::Timer), mode) {
-            refused.answer.inspect(|answer| answer.fail(refused.error));
+    /// Queues the job that `job` returns. If that calls a `method` and does not run, it becomes a dead letter.
+    pub(super) fn queue(
+        self: &Arc<Self>,
+        method: Option<&'static MethodInfo>,
+        job: impl FnOnce(&AnyLocal<S>) -> Option<(Box<Job<S>>, CallOptions)>,
+    ) -> Arc<Latch> {
+        let answer = Answer { input: self.clone(), has_ended: Arc::default(), method };
+        let has_ended = answer.has_ended.clone();
+        match self.living().and_then(|actor| Some((job(&actor)?, actor))) {
+            Some(((job, options), actor)) => answer.send(&actor, job, &options),
+            None => answer.fail(STOPPED),
         }
-        self
-    }
-
-    fn answer(&self, method: Option<&'static MethodInfo>) -> Answer<S> {
-        Answer { input: self.input.clone(), progress: self.progress.clone(), method, deadline: None }
-    }
-
-    /// Waits until the call has ended. Returns `false` if the actor takes no more calls from this input.
-    async fn ended(mut self) -> bool {
-        self.progress.has_ended.wait().await;
-        // A call fails before its panic ends the state. The next item must not be taken for that state, and then be lost.
-        if self.progress.has_failed.load(Ordering::Relaxed) {
-            self.progress = Arc::default();
-            let Some(actor) = self.input.living() else { return false };
-            actor.0.notify(Job::empty(Arc::new(self.answer(None))).meant_as(Purpose::Mark));
-            drop(actor);
-            self.progress.has_ended.wait().await;
-        }
-        self.input.living().is_some_and(|actor| actor.0.mailbox.is_open())
+        has_ended
     }
 }
 
 /// Stands for the caller of an input's call. It is dropped when the call has ended.
 struct Answer<S: ActorSystem> {
     input: Arc<Input<S>>,
-    progress: Arc<Progress>,
-    /// `None` for a mark.
+    has_ended: Arc<Latch>,
+    /// `None` for the closure of a timer.
     method: Option<&'static MethodInfo>,
-    /// The deadline, and the timeout that it comes from.
-    deadline: Option<(Instant, Duration)>,
+}
+
+impl<S: ActorSystem> Answer<S> {
+    fn send(self, AnyLocal(actor): &AnyLocal<S>, mut job: Box<Job<S>>, options: &CallOptions) {
+        let header = match options.open_one_way(&actor.system) {
+            Ok(header) => header,
+            Err(error) => return self.fail(error),
+        };
+        job.head.call = Some(CallParts::of_call(Arc::new(self), header));
+        actor.listeners().has_inputs.store(true, Relaxed);
+        // Each input has one call at most, which limits their number.
+        let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
+        actor.enqueue(job.meant_as(Purpose::Input), mode).map(drop).unwrap_or_else(Refused::fail);
+    }
 }
 
 impl<S: ActorSystem> ReplyReceiver for Answer<S> {
     fn begin(&self) -> bool {
-        let outcome = Outcome::NotExecuted;
-        match self.deadline {
-            _ if self.input.state.has_ended() => self.fail(SystemError::ActorStopped { outcome }),
-            Some((deadline, after)) if deadline <= now() => self.fail(SystemError::Deadline { after, outcome }),
-            _ => return self.method.is_some(),
-        }
-        false
+        let has_ended = self.input.state.has_ended();
+        has_ended.then(|| self.fail(STOPPED)).is_none()
     }
 
     fn fail(&self, error: SystemError) {
-        self.progress.has_failed.store(true, Ordering::Relaxed);
-        if let Some(actor) = self.input.actor.upgrade().filter(|_| self.method.is_some()) {
-            actor.0.dead_letter(self.method, error);
+        if self.method.is_some() {
+            self.input.core.dead_letter(self.method, error);
         }
     }
 }
 
 impl<S: ActorSystem> Drop for Answer<S> {
     fn drop(&mut self) {
-        self.progress.has_ended.set();
+        self.has_ended.set();
     }
 }

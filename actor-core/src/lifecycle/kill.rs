@@ -14,8 +14,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// The running calls and the queued ones fail with `ActorStopped`. This also cuts short a `complete` method. The exit
     /// reason is [`Killed`](crate::Exit::Killed), which counts as a failure for linked actors and for supervisors.
     ///
-    /// The request takes effect even if the result is dropped. Await the result to wait until the actor's state is gone. A
-    /// method that blocks its thread has no next await, and is waited for.
+    /// The request takes effect even if the result is dropped. Await the result to wait until the actor's state, inputs and tasks
+    /// are gone. A method that blocks its thread has no next await, and is waited for.
     ///
     /// - **A pool** ends with all its workers.
     /// - **A supervised actor** is restarted as after a crash, and keeps its queued calls.

@@ -84,19 +84,20 @@ impl<S: ActorSystem> AnyLocal<S> {
 }
 
 impl<S: ActorSystem> CellCore<S> {
-    /// Notifies all listeners that the actor has ended forever.
-    pub(crate) fn announce(&self, end: &ActorEnd) {
+    /// Notifies all listeners that the actor has ended forever. `links` are those of its last state.
+    pub(crate) fn announce(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
         // Other tasks may begin to wait for the end at any time. From here on, they find listeners that know it.
         let listeners = self.listeners();
-        self.tell_linked(Some(listeners.end(Some(end))), end);
+        let late = &mut Some(listeners.end(Some(end)));
+        self.tell_linked(links, end);
+        self.tell_linked(late, end);
         // Only the first end counts.
         let _ = listeners.terminated.set(end.how.clone());
     }
 
-    /// Notifies the actors that were linked to a state of its end.
-    pub(crate) fn tell_linked(&self, links: Option<Links<S>>, end: &ActorEnd) {
-        let Some(links) = links else { return };
-        for (id, entry) in links.entries {
+    /// Notifies the actors that were linked to a state of its end. The requests to kill it stay in `links`.
+    pub(crate) fn tell_linked(&self, links: &mut Option<Links<S>>, end: &ActorEnd) {
+        for (id, entry) in links.iter_mut().flat_map(|links| mem::take(&mut links.entries)) {
             entry.peer.stop_watching();
             self.signal(&id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));
         }

@@ -11,7 +11,7 @@ use actor_wire::{lock, wake};
 use crate::{
     ActorSystem, ExitReason, Terminated,
     call::enqueue::Stop,
-    cell::{ActorCell, CellState, StateOwner},
+    cell::{ActorCell, CellState, Remains, StateOwner},
 };
 
 /// Tracks whether an actor has a state, and whether it can get another one.
@@ -87,10 +87,10 @@ impl<S: ActorSystem> StateOwner<S> for RestartState {
         lock(&self.vacancy).vacant.is_some()
     }
 
-    fn drop_state(&self, state: Option<Box<CellState<S>>>) {
+    fn drop_state(&self, state: Option<Box<CellState<S>>>) -> Remains {
         lock(&self.vacancy).wants_restart =
             state.as_ref().and_then(|state| *lock(&state.actor.shared().get()?.wants_restart));
-        CellState::end(state);
+        CellState::end(state)
     }
 
     fn state_has_ended(&self, _: &ActorCell<S>, reason: &ExitReason) -> bool {

@@ -15,7 +15,7 @@ use super::{
     restart_state::RestartState,
     spawn::UnstartedActor,
     start_gate::StartGate,
-    worker_pool::{self, WorkerFactory},
+    worker_pool::WorkerFactory,
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
@@ -185,10 +185,10 @@ where
 
     /// Gives a pool new workers once the old ones have ended, and waits until they have started.
     #[doc(hidden)]
-    pub async fn restart_pool(&mut self) -> Result<(), FailureOf<A>> {
+    pub async fn restart_pool(&mut self, factory: &WorkerFactory<A>) -> Result<(), FailureOf<A>> {
         self.until_vacant().await?;
         self.restart_state.occupy();
-        worker_pool::restart(&self.cell, self.gate.insert(StartGate::opened()).clone());
+        factory.occupy(&self.cell, Some(self.gate.insert(StartGate::opened()).clone()));
         self.until_open().await
     }
 

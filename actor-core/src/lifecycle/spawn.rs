@@ -113,8 +113,8 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     /// For an actor that is independent of this one, use the usual `Node::spawn`: `ctx.system().spawn(actor)`.
     ///
-    /// The child ends with its parent at the latest, unless there are other references to it. When the node shuts
-    /// down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
+    /// The child ends soon after its parent, unless there are other references to it. The parent's end does not wait for that.
+    /// When the node shuts down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
     ///
     #[doc = include_str!("../examples/child.md")]
     pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {

@@ -1,12 +1,20 @@
 //! Tasks that end with their actor.
 
-use std::{any::Any, future::poll_fn, panic::resume_unwind, pin::pin};
+use std::{
+    any::Any,
+    future::poll_fn,
+    panic::resume_unwind,
+    pin::Pin,
+    sync::Arc,
+    task::{Context as TaskContext, Poll},
+};
 
-use actor_wire::drop_safely;
+use actor_wire::{drop_safely, lock};
 
 use super::main_task::MainTask;
 use crate::{
     ActorSystem, BoxFuture, Callable, CancelToken, Context, call::cancel::CancelOnDrop, catch_panic, cell::Job,
+    push_and_tidy, scheduler::cohort::Membership, system::SharedContext,
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -15,30 +23,17 @@ impl<A: ?Sized + Callable> Context<A> {
     /// The usual way to bring the results of background work to the actor is [`attach`](Self::attach), or
     /// [`pipe`](Self::pipe) for one result. Use a task for work that does not call the actor.
     ///
-    /// The task also ends when a supervisor replaces the actor's state. It runs concurrently with the actor's methods,
-    /// and is dropped at its next await when the actor has ended.
+    /// The task runs concurrently with the actor's methods. After the actor's state, it is dropped at its next await, and only
+    /// then has the actor ended. That also holds if a supervisor replaces the state. If the task reaches no await within
+    /// `hook_time_max` (10 s), the actor ends without it, and logs a warning.
     ///
     /// The returned token cancels the task earlier; dropping the token changes nothing. A task that holds a reference
     /// to its own actor keeps the actor alive: give it a [downgraded](crate::ActorRef::downgrade) one.
     ///
     #[doc = include_str!("../examples/tasks.md")]
     pub fn spawn_task(&self, task: impl Future<Output = ()> + Send + 'static) -> CancelToken {
-        let (token, task) = self.end_with_actor(task);
         // Without a runtime the task is dropped.
-        drop(self.system().execute(task));
-        token
-    }
-
-    /// Makes a task that ends with this actor, and a token that ends it earlier.
-    fn end_with_actor(&self, task: impl Future<Output = ()> + Send + 'static) -> (CancelToken, BoxFuture<'static, ()>) {
-        let token = CancelToken::new();
-        self.keep_token(token.clone());
-        // Lets the context forget the token of a finished task, even if the task panicked.
-        let ended = CancelOnDrop(token.clone());
-        let task = Box::pin(async move {
-            ended.0.or_cancelled(pin!(task)).await;
-        });
-        (token, task)
+        self.shared().own(Box::pin(task), &|task| drop(self.system().execute(task)))
     }
 
     /// Spawns a task for the actor's main work. The actor ends when the work does.
@@ -54,7 +49,7 @@ impl<A: ?Sized + Callable> Context<A> {
         F: Future<Output = ()> + Send + 'static,
     {
         let (me, context, state) = (self.me.upgrade(), self.for_call(None), self.state_mark());
-        let (token, task) = self.end_with_actor(async move {
+        let work = Box::pin(async move {
             let ran = contained(Box::pin(async move { main(context).await })).await;
             // The state may have ended during the last poll. The next one must not end with this work.
             let Some(me) = me.filter(|_| !state.has_ended()) else { return };
@@ -75,13 +70,43 @@ impl<A: ?Sized + Callable> Context<A> {
                 }
             }
         });
-        drop(self.system().execute(Box::pin(MainTask::new(self.system(), task))));
+        self.shared().own(work, &|task| drop(self.system().execute(Box::pin(MainTask::new(self.system(), task)))))
+    }
+}
+
+impl<S: ActorSystem> SharedContext<S> {
+    /// Lets `spawn` run a future as a task that ends with the state. Returns a token that ends it earlier.
+    fn own(&self, future: BoxFuture<'static, ()>, spawn: &dyn Fn(BoxFuture<'static, ()>)) -> CancelToken {
+        let (token, mut tokens) = (CancelToken::new(), lock(&self.tokens));
+        let ended = CancelOnDrop(token.clone());
+        // The main work has a context of its own, which it may still use while the state ends.
+        let Some(kept) = &mut *tokens else { return token };
+        push_and_tidy(kept, token.clone(), |token| !token.is_cancelled());
+        let task = OwnedTask { future, ended, _counted: self.tasks.join() };
+        drop(tokens);
+        spawn(Box::pin(task));
         token
     }
 }
 
+/// A task of an actor. The fields are dropped in this order, also after a panic.
+struct OwnedTask {
+    future: BoxFuture<'static, ()>,
+    /// Lets the context forget the token.
+    ended: CancelOnDrop,
+    _counted: Arc<Membership>,
+}
+
+impl Future for OwnedTask {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<()> {
+        if self.ended.0.poll(cx.waker()) { Poll::Ready(()) } else { self.future.as_mut().poll(cx) }
+    }
+}
+
 /// Runs a user's task and drops it. Fails with the text of its panic.
-pub(super) async fn contained(mut task: BoxFuture<'static, ()>) -> Result<(), Option<Box<str>>> {
+pub(super) async fn contained<T>(mut task: BoxFuture<'static, T>) -> Result<T, Option<Box<str>>> {
     let ran = poll_fn(|cx| catch_panic(|| task.as_mut().poll(cx))?.map(Ok)).await;
     drop_safely(task);
     ran

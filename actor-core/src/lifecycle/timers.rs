@@ -2,16 +2,18 @@
 
 use std::{
     fmt,
-    future::poll_fn,
     sync::{Arc, Mutex},
+    task::Poll,
     time::{Duration, Instant},
 };
 
 use actor_wire::{after, lock, now};
 
+use super::inputs::Input;
 use crate::{
-    ActorSystem, Callable, CancelToken, Context, DistributedActor, Local, Never, SystemError,
-    call::{parts::Purpose, reply_cell::ReplyCell},
+    ActorRef, ActorSystem, Call, CancelToken, Context, DistributedActor, Local, Method,
+    call::{CallOptions, cancel::Latch},
+    cell::OnFailure,
     later,
 };
 
@@ -19,7 +21,7 @@ use crate::{
 ///
 #[doc = include_str!("../examples/timer.md")]
 #[derive(Clone)]
-pub struct Timer(pub(super) CancelToken);
+pub struct Timer(CancelToken);
 
 impl Timer {
     /// Cancels the work, unless it is in the actor's queue already. Dropping a timer changes nothing.
@@ -35,93 +37,86 @@ impl fmt::Debug for Timer {
 }
 
 impl<A: DistributedActor> Context<A> {
+    /// Calls a method of this actor after `delay`. Unlike the closure of [`after`](Self::after), the method may await.
+    ///
+    /// The call and the timer behave as described for [`attach`](Self::attach).
+    ///
+    #[doc = include_str!("../examples/call_every.md")]
+    pub fn call_after<M: Method<A>>(
+        &self,
+        delay: Duration,
+        call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
+    ) -> Timer {
+        let mut call = Some(call);
+        self.timer(delay, None, move |input| Some(input.call(call.take()?)))
+    }
+
+    /// Calls a method of this actor once every `period`. The first call is one period from now.
+    ///
+    /// If a call ends late, the missed ones are skipped: the method is never queued twice. The calls and the timer behave as
+    /// described for [`attach`](Self::attach).
+    ///
+    #[doc = include_str!("../examples/call_every.md")]
+    pub fn call_every<M: Method<A>>(
+        &self,
+        period: Duration,
+        mut call: impl FnMut(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
+    ) -> Timer {
+        self.timer(period, Some(period), move |input| Some(input.call(&mut call)))
+    }
+
     /// Runs `run` on the actor's state after `delay`, when the actor's turn comes.
     ///
-    /// The usual timer is [`call_after`](Self::call_after). Use this one for a small change that deserves no method.
-    ///
-    /// The timer does not keep the actor alive. It ends with the actor, or with its state if that is replaced. It
-    /// does not keep an entity loaded either, and ends when that is unloaded.
+    /// The usual timer is [`call_after`](Self::call_after). This one behaves alike, for a small change that needs no method.
     ///
     #[doc = include_str!("../examples/after.md")]
     pub fn after(&self, delay: Duration, run: impl FnOnce(&mut A, &Context<A>) + Send + 'static) -> Timer {
         let mut run = Some(run);
-        self.tick(after(delay), None, move |actor, context| {
-            if let Some(run) = run.take() {
-                run(actor, context);
-            }
-        })
+        self.timer(delay, None, move |input| Some(run_on_state(input, run.take()?)))
     }
 
     /// Runs `run` on the actor's state once every `period`. The first run is one period from now.
     ///
-    /// The usual timer is [`call_every`](Self::call_every). Use this one for a small change that deserves no method.
-    ///
-    /// If the actor is late, or the work takes longer than a period, the missed runs are skipped: the work is never
-    /// queued twice.
+    /// The usual timer is [`call_every`](Self::call_every). This one behaves alike, for a small change that needs no method.
     ///
     #[doc = include_str!("../examples/every.md")]
     pub fn every(&self, period: Duration, run: impl FnMut(&mut A, &Context<A>) + Send + 'static) -> Timer {
-        self.tick(after(period), Some(period), run)
+        let run = Arc::new(Mutex::new(run));
+        self.timer(period, Some(period), move |input| {
+            let run = run.clone();
+            Some(run_on_state(input, move |actor: &mut A, context| lock(&run)(actor, context)))
+        })
     }
 
-    fn tick(
+    /// Starts an input whose items are times. `tick` queues the job for one of them.
+    fn timer(
         &self,
-        first: Instant,
+        delay: Duration,
         period: Option<Duration>,
-        mut run: impl FnMut(&mut A, &Context<A>) + Send + 'static,
+        mut tick: impl FnMut(&Arc<Input<A::System>>) -> Option<Arc<Latch>> + Send + 'static,
     ) -> Timer {
-        let cancel = CancelToken::new();
-        self.keep_token(cancel.clone());
-        let (system, me, token) = (self.system().clone(), self.me.clone(), cancel.clone());
-        let state = self.state_mark();
-        let run = Arc::new(Mutex::new(move |actor: &mut A, context: &Context<A>| {
-            if !state.has_ended() {
-                run(actor, context);
+        let (input, mut at) = (self.input(), after(delay));
+        Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
+            loop {
+                input.core.system.sleep_until(at).await;
+                input.take(|_| Poll::Ready(())).await?;
+                tick(&input)?.wait().await;
+                at = next_tick(at, period?);
             }
-        }));
-        let ticks = async move {
-            let mut next = Some(first);
-            while let Some(at) = next {
-                if token.or_cancelled(system.sleep_until(at)).await.is_none() {
-                    break;
-                }
-                let run = run.clone();
-                let tick = move |actor: &mut A, context: &Context<A>| lock(&run)(actor, context);
-                // The timer does not keep the actor alive while it waits. Queued work does.
-                let Some(ran) = me.upgrade().map(|me| me.run_in_turn(Purpose::Timer, tick)) else { break };
-                if ran.await.is_err() {
-                    break;
-                }
-                next = period.map(|period| next_tick(at, period));
-            }
-            // The context can forget this timer.
-            token.cancel();
-        };
-        drop(self.system().execute(Box::pin(ticks)));
-        Timer(cancel)
+        }))))
     }
 }
 
-impl<A: ?Sized + Callable> Local<A> {
-    /// Queues `run`, however full the mailbox is. The result waits until it has run, and does not keep the actor alive.
-    pub(crate) fn run_in_turn<F: FnOnce(&mut A, &A::Context) + Send + 'static>(
-        &self,
-        purpose: Purpose,
-        run: F,
-    ) -> impl Future<Output = Result<(), SystemError>> + use<A, F> {
-        let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
-        let reply_to = cell.clone();
-        let work = move |actor: &mut A, context: &A::Context| {
-            run(actor, context);
-            reply_to.fill(Ok(()));
-        };
-        self.0.notify(self.job(work, cell.clone()).meant_as(purpose));
-        poll_fn(move |cx| cell.poll(cx.waker()).map_err(SystemError::from))
-    }
+fn run_on_state<A: DistributedActor>(
+    input: &Arc<Input<A::System>>,
+    run: impl FnOnce(&mut A, &Context<A>) + Send + 'static,
+) -> Arc<Latch> {
+    let job = |actor| Local::<A>(actor, None).job(run, Arc::new(OnFailure(drop)));
+    input.queue(None, |actor| Some((job(actor.0.clone()), CallOptions::default())))
 }
 
 /// Returns the first time after `at`, by whole periods, that has not passed yet.
-pub(super) fn next_tick(at: Instant, period: Duration) -> Instant {
+fn next_tick(at: Instant, period: Duration) -> Instant {
     let late = now().saturating_duration_since(at).as_nanos();
     let period = period.max(Duration::from_millis(1));
     let periods = u32::try_from(late / period.as_nanos()).unwrap_or(u32::MAX).saturating_add(1);

@@ -98,6 +98,8 @@ pub(crate) struct Pool {
     pub(crate) delegated: Cohort,
     /// The runtime of the system's tasks, once one of them has run actors.
     pub(crate) runtime: OnceLock<Option<Id>>,
+    /// `true` once the system has begun to shut down.
+    pub(crate) is_leaving: AtomicBool,
     /// `true` once the system waits for its actors, in order to shut down.
     pub(crate) is_draining: AtomicBool,
 }

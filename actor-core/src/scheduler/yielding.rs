@@ -125,6 +125,11 @@ pub(crate) fn begin_long_method() -> OnDrop<impl FnMut()> {
     OnDrop(move || MAY_BE_LONG.set(outer))
 }
 
+/// Returns `true` if this thread runs a method that has not proved short.
+pub(crate) fn may_be_long() -> bool {
+    MAY_BE_LONG.get()
+}
+
 /// Lets another thread run the task that was just woken, if this one runs a method that may take long.
 ///
 /// tokio keeps the task that was woken last for the current thread. Spawning one more task releases it.

@@ -10,6 +10,7 @@ use std::{
 use crate::{
     ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
     cell::{ActorCell, ViewOf},
+    scheduler::cohort::Cohort,
 };
 
 /// The context of a running method: its actor, its system and its caller.
@@ -43,9 +44,10 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     pub(crate) exit: Mutex<Option<ExitReason>>,
     /// The last value passed to `want_restart`.
     pub(crate) wants_restart: Mutex<Option<bool>>,
-    /// Tokens of monitors and timers, which end with the actor.
-    /// `None` once the state has ended.
+    /// The tokens of the actor's tasks. `None` once the state has ended.
     pub(crate) tokens: Mutex<Option<Vec<CancelToken>>>,
+    /// The tasks that have not been dropped yet.
+    pub(crate) tasks: Cohort,
     /// What only the contexts of entities have.
     pub(crate) entity: OnceLock<Box<dyn Any + Send + Sync>>,
 }

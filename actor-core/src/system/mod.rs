@@ -185,6 +185,12 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         }
     }
 
+    /// Calls `run`, in which a worker of a pool may compute for long. `may_be_long` is `false` if it has been short so far.
+    #[doc(hidden)]
+    fn compute(&self, _may_be_long: bool, run: &mut dyn FnMut()) {
+        run();
+    }
+
     /// Runs a task that delivers a message, or reports it as a dead letter. A shutdown may wait for such tasks.
     #[doc(hidden)]
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {

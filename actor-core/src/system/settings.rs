@@ -41,6 +41,8 @@ pub struct Settings {
     /// `complete`, and `Some(false)` for `cancellable`. Default: `None`, with which only callers on other nodes cancel it.
     pub completes: Option<bool>,
     /// Limits how long a method under `#[on_start]` or `#[on_stop]` may take. Default: 10 s.
+    ///
+    /// The end of an actor waits as long for its tasks and inputs to reach an await.
     pub hook_time_max: Duration,
     /// Limits the links of one actor, including those made by other actors. Default: 65,536.
     pub links_max: u32,
@@ -99,6 +101,11 @@ impl Settings {
         self.provided.retain(|Provided(earlier)| !earlier.is::<T>());
         self.provided.push(Provided(Arc::new(value)));
         self
+    }
+
+    /// Returns `true` once the system has begun to shut down.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.pool.as_ref().is_some_and(|pool| pool.is_leaving.load(Relaxed))
     }
 
     /// Returns `true` once the system waits for its actors, in order to shut down.

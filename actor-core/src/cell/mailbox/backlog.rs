@@ -23,9 +23,9 @@ pub(crate) trait MailboxItem {
     fn is_call(&self) -> bool {
         true
     }
-    /// Returns `true` if the job only marks a place in the queue.
-    fn is_mark(&self) -> bool {
-        false
+    /// Returns `false` for a job that a full mailbox has to accept, and to keep.
+    fn may_be_evicted(&self) -> bool {
+        true
     }
     /// Returns the method, and the call that the job descends from.
     fn describe(&self) -> (Option<&'static MethodInfo>, Option<CallScope>) {
@@ -105,6 +105,8 @@ pub(super) struct MailboxState<J> {
     pub(super) ended: bool,
     /// `true` if the actor stops after the jobs that wait now.
     pub(super) closed: bool,
+    /// `true` if the present state is about to end, although the mailbox may accept jobs for the next one.
+    pub(super) stops_input: bool,
     /// Where the tickets of the next backlog begin. Callers may still have tickets of the last one.
     pub(super) tickets: u32,
     /// Created when something waits.
@@ -287,6 +289,13 @@ impl<J> Backlog<J> {
         let ticket = *next;
         *next += 1;
         QueuedJob { ticket, job }
+    }
+
+    pub(super) fn remove_all(&mut self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
+        let (of_aside, of_queue): (VecDeque<_>, VecDeque<_>);
+        (of_aside, self.aside) = self.aside.drain(..).partition(&of_kind);
+        (of_queue, self.queue) = self.queue.drain(..).partition(|waiting| of_kind(&waiting.job));
+        of_aside.into_iter().chain(of_queue.into_iter().map(|waiting| waiting.job)).collect()
     }
 
     /// Returns the number of urgent jobs that wait.

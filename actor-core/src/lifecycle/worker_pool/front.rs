@@ -10,68 +10,47 @@ use std::{
 
 use actor_wire::lock;
 
-use super::workers::{AnyFactory, Workers, cell_options};
+use super::workers::{AnyFactory, Workers};
 use crate::{
     ActorSystem, BoxFuture, CallScope, Dispatcher, ExitReason, Terminated,
     call::enqueue::Stop,
     cell::{
-        ActorCell, ActorType, AnyActor, CellState, JobEnd, PendingMethod, StateOwner, access::no_state,
+        ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state,
         mailbox::PackedMessages, nothing,
     },
     lifecycle::{restart_state::RestartState, start_gate::StartGate},
     system::SharedContext,
 };
 
-/// The owner of a pool's front.
+/// The owner of a pool's front. It outlives the pool's end, so it holds nothing of the user's.
 pub(super) struct Front<S: ActorSystem> {
-    count: usize,
-    factory: Arc<dyn AnyFactory<S>>,
+    pub(super) has_stop_hook: bool,
     /// Where the workers run.
-    dispatcher: Option<Dispatcher>,
+    pub(super) dispatcher: Option<Dispatcher>,
     /// Set for a supervised pool.
-    restart_state: Option<Arc<RestartState>>,
+    pub(super) restart_state: Option<Arc<RestartState>>,
     /// The workers of the present state.
-    workers: Mutex<Weak<Workers<S>>>,
+    pub(super) workers: Mutex<Weak<Workers<S>>>,
 }
 
 impl<S: ActorSystem> Front<S> {
-    pub(super) fn spawn(
-        system: &S,
-        actor_type: &'static ActorType<S>,
+    /// Gives a front new workers. The gate learns when all of them have started.
+    pub(super) fn occupy(
+        cell: &ActorCell<S>,
         count: usize,
         factory: Arc<dyn AnyFactory<S>>,
-        dispatcher: Option<Dispatcher>,
-        supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
-    ) -> Arc<ActorCell<S>> {
-        let (restart_state, gate) = supervised.unzip();
-        let this = Arc::new(Self { count, factory, dispatcher, restart_state, workers: Mutex::default() });
-        let core = this.factory.core(system);
-        let cell = ActorCell::spawn(core, actor_type, cell_options(None), Some(this.clone()), &mut |_| None);
-        this.occupy(&cell, gate);
-        this.factory.announce(&cell);
-        cell
-    }
-
-    /// Gives the front new workers.
-    fn occupy(&self, cell: &ActorCell<S>, gate: Option<Arc<StartGate>>) {
-        let workers = Workers::new(cell, self.count, self.factory.clone(), self.dispatcher.as_ref(), gate);
-        *lock(&self.workers) = Arc::downgrade(&workers);
-        cell.occupy(
-            CellState::new(Box::new(FrontState { workers: Some(workers.clone()), shared: OnceLock::new() })),
-            None,
-        );
+        gate: Option<Arc<StartGate>>,
+    ) {
+        let Some(this) = cell.owner().and_then(|owner| (owner as &dyn Any).downcast_ref::<Self>()) else { return };
+        let workers = Workers::new(cell, count, factory, this.dispatcher.as_ref(), gate);
+        *lock(&this.workers) = Arc::downgrade(&workers);
+        let state = FrontState { workers: Some(workers.clone()), shared: OnceLock::new() };
+        cell.occupy(CellState::new(Box::new(state)), None);
         workers.start();
     }
 
     fn restarts(&self) -> Option<&dyn StateOwner<S>> {
         Some(self.restart_state.as_deref()?)
-    }
-}
-
-/// Gives a supervised pool that has ended new workers.
-pub(in crate::lifecycle) fn restart<S: ActorSystem>(cell: &ActorCell<S>, gate: Arc<StartGate>) {
-    if let Some(front) = cell.owner().and_then(|owner| (owner as &dyn Any).downcast_ref::<Front<S>>()) {
-        front.occupy(cell, Some(gate));
     }
 }
 
@@ -93,7 +72,7 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
     }
 
     fn hides_stop_hook(&self) -> bool {
-        self.factory.worker_type().on_stop.is_none()
+        !self.has_stop_hook
     }
 
     fn bounds_mailbox(&self) -> bool {
@@ -110,7 +89,7 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
 
     fn state_is_needed(&self, _: &ActorCell<S>) {
         let workers = lock(&self.workers).upgrade();
-        workers.inspect(|workers| workers.hand_out());
+        workers.inspect(|workers| workers.change(|_| ()));
     }
 
     /// Returns the job to the queue. Serving begins at the first poll, when the jobs that were taken with it are back, too.
@@ -153,7 +132,7 @@ impl<S: ActorSystem> Future for Serving<S> {
             ready!(ended.get_or_insert_with(|| workers.ended()).as_mut().poll(cx));
             JobEnd::StoppedNow
         } else {
-            ready!(workers.poll_served(cx.waker()));
+            ready!(workers.poll_served(front, cx.waker()));
             JobEnd::Done
         };
         state.take().map_or(Poll::Pending, |state| Poll::Ready((state, end)))
@@ -202,8 +181,14 @@ impl<S: ActorSystem> AnyActor<S> for FrontState<S> {
         nothing()
     }
 
-    fn clear(&mut self) {
-        self.workers.take().inspect(|workers| workers.stop(Stop::Now));
+    fn clear(&mut self) -> Remains {
+        let Some(workers) = self.workers.take() else { return Remains::Nothing };
+        workers.stop(Stop::Now);
+        if workers.cells.iter().all(|cell| cell.is_over()) {
+            Remains::Nothing
+        } else {
+            Remains::Workers(workers.ended())
+        }
     }
 }
 

@@ -1,11 +1,6 @@
-//! What each worker of a pool is doing, and which one takes the next job.
+//! What each worker of a pool is doing.
 
-use std::sync::Arc;
-
-use crate::{
-    ActorSystem,
-    cell::{ActorCell, Envelope, mailbox::MailboxItem},
-};
+use std::{collections::BTreeSet, ops::Index};
 
 /// What a pool knows of one worker. Jobs that did not come through the pool's queue show only in the worker's mailbox.
 #[derive(Default)]
@@ -19,8 +14,6 @@ pub(super) struct Load {
     coming: usize,
     /// `true` if the present state was handed a job.
     pub(super) has_served: bool,
-    /// `true` if calls wait there for their condition.
-    pub(super) has_aside: bool,
 }
 
 #[derive(Default, Clone, Copy, PartialEq)]
@@ -43,79 +36,69 @@ pub(super) enum Hold {
     Nothing,
 }
 
+/// What a turn takes up.
+#[derive(Clone, Copy)]
+pub(super) struct Place {
+    pub(super) worker: usize,
+    /// The job's place in the order of the pool. `None` for a probe, which only waits for the worker's own work.
+    pub(super) number: Option<u64>,
+    pub(super) hold: Hold,
+}
+
 impl Load {
     pub(super) fn change(&mut self, from: Hold, to: Hold) {
         self.claims = self.claims + usize::from(to == Hold::Claim) - usize::from(from == Hold::Claim);
         self.coming = self.coming + usize::from(to == Hold::Coming) - usize::from(from == Hold::Coming);
     }
 
-    pub(super) fn is_available<S: ActorSystem>(&self, cell: &ActorCell<S>) -> bool {
-        self.life == Life::Started && self.claims == 0 && !cell.mailbox.is_stopping()
+    pub(super) fn is_available(&self) -> bool {
+        self.life == Life::Started && self.claims == 0
     }
 }
 
-/// What a job needs.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Need {
-    /// A worker to itself.
-    Worker,
-    /// A share of a worker.
-    Share,
-    /// Nothing but the end of the jobs before it.
-    Mark,
+/// The loads of all workers, with an index, so that a choice takes no longer in a large pool.
+pub(super) struct Loads {
+    all: Vec<Load>,
+    /// The available workers, each after its `running` and `coming`.
+    available: BTreeSet<(usize, usize, usize)>,
 }
 
-impl Need {
-    pub(super) fn of<S: ActorSystem>(job: &Envelope<S>) -> Self {
-        match job {
-            job if job.is_mark() => Self::Mark,
-            job if job.is_shared() => Self::Share,
-            _ => Self::Worker,
+impl Loads {
+    pub(super) fn new(count: usize) -> Self {
+        Self { all: (0..count).map(|_| Load::default()).collect(), available: BTreeSet::new() }
+    }
+
+    pub(super) fn update<R>(&mut self, worker: usize, change: impl FnOnce(&mut Load) -> R) -> R {
+        let load = &mut self.all[worker];
+        self.available.remove(&(load.running, load.coming, worker));
+        let result = change(load);
+        self.available.extend(load.is_available().then_some((load.running, load.coming, worker)));
+        result
+    }
+
+    /// Returns the workers from `first` on that run no job of the pool. Some may be busy with work of their own.
+    pub(super) fn unused(&self, first: usize) -> impl Iterator<Item = usize> {
+        self.available.range((0, 0, first)..(0, 1, 0)).map(|(.., worker)| *worker)
+    }
+
+    /// Returns a worker for a job that interleaves with fewer than `room` others.
+    ///
+    /// If the least loaded worker is about to begin a job, this waits for it. Otherwise one worker could take a whole burst
+    /// while the threads of the others wake up, and then compute all of it on one core.
+    pub(super) fn for_share(&self, room: usize, begins_soon: impl Fn(usize) -> bool) -> Option<(usize, Hold)> {
+        let mut workers = self.available.range(..(room, 0, 0)).copied().peekable();
+        let (.., least_loaded) = *workers.peek()?;
+        match workers.find(|(_, coming, worker)| *coming > 0 || begins_soon(*worker)) {
+            Some((_, coming, worker)) => (coming == 0).then_some((worker, Hold::Coming)),
+            None => Some((least_loaded, Hold::Claim)),
         }
     }
 }
 
-/// The workers, for one choice.
-pub(super) struct Candidates<'a, S: ActorSystem> {
-    pub(super) cells: &'a [Arc<ActorCell<S>>],
-    pub(super) loads: &'a [Load],
-    /// A worker that is about to become idle, although its mailbox does not show that yet.
-    pub(super) freed: Option<usize>,
-}
+impl Index<usize> for Loads {
+    type Output = Load;
 
-impl<S: ActorSystem> Candidates<'_, S> {
-    /// Returns the workers that run no job of the pool. Some may be busy with work of their own.
-    pub(super) fn unused(&self) -> impl Iterator<Item = usize> {
-        self.available().filter(|worker| self.loads[*worker].running == 0)
-    }
-
-    /// Returns a worker for a job that needs one to itself.
-    pub(super) fn for_whole(&self) -> Option<(usize, Hold)> {
-        Some((self.unused().find(|worker| self.begins_soon(*worker))?, Hold::Claim))
-    }
-
-    /// Returns a worker for a job that interleaves.
-    ///
-    /// If the least loaded worker is about to begin a job, this waits for it. Otherwise one worker could take a whole burst
-    /// while the threads of the others wake up, and then compute all of it on one core.
-    pub(super) fn for_share(&self) -> Option<(usize, Hold)> {
-        let has_room = |worker: &usize| self.loads[*worker].running < self.cells[*worker].mailbox.room();
-        let rank = |worker: &usize| {
-            let load = &self.loads[*worker];
-            (load.coming == 0 && !self.begins_soon(*worker), load.running, load.coming)
-        };
-        let worker = self.available().filter(has_room).min_by_key(rank)?;
-        let hold = if self.begins_soon(worker) { Hold::Coming } else { Hold::Claim };
-        (self.loads[worker].coming == 0).then_some((worker, hold))
-    }
-
-    fn available(&self) -> impl Iterator<Item = usize> {
-        (0..self.cells.len()).filter(|worker| self.loads[*worker].is_available(&self.cells[*worker]))
-    }
-
-    fn begins_soon(&self, worker: usize) -> bool {
-        let mailbox = &self.cells[worker].mailbox;
-        self.freed == Some(worker)
-            || if self.loads[worker].running == 0 { mailbox.seems_idle() } else { mailbox.is_empty() }
+    fn index(&self, worker: usize) -> &Load {
+        &self.all[worker]
     }
 }

@@ -1,21 +1,27 @@
 //! Pools: several workers behind one reference.
 //!
 //! The reference leads to the pool's *front*: a cell with the workers' methods and the one queue, whose state is the
-//! workers (`front.rs`). It runs no job itself, but hands each one to a worker that is free (`workers.rs`, `load.rs`). The job
+//! workers (`front.rs`). It runs no job itself, but hands each one to a worker that is free (`workers.rs`, `roster.rs`). The job
 //! takes a *turn* along, which frees the worker when it is dropped (`turn.rs`). Each worker is an ordinary actor whose state
 //! is replaced when it ends.
+//!
+//! A call with a condition waits in the front's mailbox, where each worker looks for it between its jobs.
 
 mod front;
 mod load;
+mod roster;
 mod turn;
 mod workers;
 
-use std::{fmt, marker::PhantomData, sync::Arc};
+use std::{
+    fmt,
+    marker::PhantomData,
+    sync::{Arc, Mutex},
+};
 
-pub(super) use self::front::restart;
 use self::{
     front::{Front, stop_workers},
-    workers::{AnyFactory, OnStarted},
+    workers::{AnyFactory, OnStarted, cell_options},
 };
 use super::{
     hooks::{run_start, unattended},
@@ -65,7 +71,19 @@ impl<A: DistributedActor> WorkerFactory<A> {
         dispatcher: Option<Dispatcher>,
         supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
     ) -> Arc<ActorCell<A::System>> {
-        Front::spawn(system, Self::FRONT, self.count, self.factory.clone(), dispatcher, supervised)
+        let (restart_state, gate) = supervised.unzip();
+        let front =
+            Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, dispatcher, restart_state, workers: Mutex::default() });
+        let cell =
+            ActorCell::spawn(self.factory.core(system), Self::FRONT, cell_options(None), Some(front), &mut |_| None);
+        self.occupy(&cell, gate);
+        self.factory.announce(&cell);
+        cell
+    }
+
+    /// Gives the front of a pool new workers.
+    pub(super) fn occupy(&self, front: &ActorCell<A::System>, gate: Option<Arc<StartGate>>) {
+        Front::occupy(front, self.count, self.factory.clone(), gate);
     }
 }
 

@@ -1,30 +1,31 @@
 //! A job in the hands of a worker. The pool learns when it computes, waits and ends.
 
-use std::{future::poll_fn, sync::Arc, thread};
+use std::{future::poll_fn, mem, sync::Arc, task::Poll, thread};
 
-use super::{load::Hold, workers::Workers};
+use super::{
+    load::{Hold, Place},
+    workers::Workers,
+};
 use crate::{
-    ActorSystem, BoxFuture, SystemError,
-    call::{frame::MethodKind, reply_cell::ReplyReceiver},
+    ActorSystem, BoxFuture,
+    call::frame::MethodKind,
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
+    scheduler::yielding::may_be_long,
 };
 
-/// A job's part in the load of a worker. Dropping this frees the worker, however the job has ended.
+/// A part of the load of a worker. Dropping this frees the worker, however its job has ended.
 pub(super) struct Turn<S: ActorSystem> {
     workers: Arc<Workers<S>>,
-    pub(super) worker: usize,
-    /// The job's place in the order of the pool. `None` for a probe, which only waits for the worker's own work.
-    pub(super) number: Option<u64>,
-    pub(super) hold: Hold,
+    /// What the worker's load counts already. `None` if another turn stands for the job.
+    place: Option<Place>,
     is_shared: bool,
     /// `true` while a job has not returned.
     is_open: bool,
 }
 
 impl<S: ActorSystem> Turn<S> {
-    /// Creates a turn that the worker's load counts already.
-    pub(super) fn new(workers: Arc<Workers<S>>, worker: usize, number: Option<u64>, hold: Hold) -> Self {
-        Self { workers, worker, number, hold, is_shared: false, is_open: false }
+    pub(super) fn new(workers: &Arc<Workers<S>>, place: Option<Place>) -> Self {
+        Self { workers: workers.clone(), place, is_shared: false, is_open: false }
     }
 
     /// Returns a job that runs `job`, and ends the turn with it.
@@ -34,30 +35,31 @@ impl<S: ActorSystem> Turn<S> {
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
-    /// Returns `true` if the job may have panicked, so that the worker's state is about to end.
-    pub(super) fn may_end_worker(&self) -> bool {
-        self.is_open && (!self.is_shared || thread::panicking())
+    /// Runs the method. The workers must leave their system a thread, unless they share the one of a dispatcher.
+    fn compute(&self, run: &mut dyn FnMut()) {
+        let worker = &self.workers.cells[0];
+        if worker.dispatcher().is_some() { run() } else { worker.system.compute(may_be_long(), run) }
     }
 
     fn set_hold(&mut self, hold: Hold) {
-        if self.is_shared && hold != self.hold {
-            self.workers.change_hold(self.worker, std::mem::replace(&mut self.hold, hold), hold);
+        if let Some(place) = self.place.as_mut().filter(|place| self.is_shared && place.hold != hold) {
+            let before = mem::replace(&mut place.hold, hold);
+            self.workers.change(|roster| roster.loads.update(place.worker, |load| load.change(before, hold)));
         }
     }
 }
 
 impl<S: ActorSystem> Drop for Turn<S> {
     fn drop(&mut self) {
-        self.workers.end_turn(self);
+        let Some(place) = self.place else { return };
+        self.workers.change(|roster| {
+            roster.end_turn(place);
+            // The job may have panicked, so that the worker's state is about to end.
+            if self.is_open && (!self.is_shared || thread::panicking()) {
+                roster.probe(place.worker);
+            }
+        });
     }
-}
-
-impl<S: ActorSystem> ReplyReceiver for Turn<S> {
-    fn begin(&self) -> bool {
-        false
-    }
-
-    fn fail(&self, _: SystemError) {}
 }
 
 struct Handed<S: ActorSystem> {
@@ -67,28 +69,25 @@ struct Handed<S: ActorSystem> {
 
 impl<S: ActorSystem> AnyWork<S> for Handed<S> {
     fn run(&mut self, actor: &mut dyn AnyActor<S>) {
-        self.job.work.run(actor);
         if let Some(turn) = &mut self.turn {
+            turn.compute(&mut || self.job.work.run(actor));
             turn.is_open = false;
         }
     }
 
     fn begin<'a>(&mut self, access: &'a mut Access<S>) -> BoxFuture<'a, ()> {
         let Some(mut turn) = self.turn.take() else { return nothing() };
-        turn.set_hold(Hold::Claim);
         let mut method = self.job.work.begin(access);
-        Box::pin(async move {
-            let mut turn = turn;
-            poll_fn(|cx| {
-                turn.set_hold(Hold::Claim);
-                let polled = method.as_mut().poll(cx);
-                if polled.is_pending() {
-                    turn.set_hold(Hold::Nothing);
-                }
-                polled
-            })
-            .await;
-            turn.is_open = false;
-        })
+        Box::pin(poll_fn(move |cx| {
+            let mut polled = Poll::Pending;
+            turn.set_hold(Hold::Claim);
+            turn.compute(&mut || polled = method.as_mut().poll(cx));
+            if polled.is_pending() {
+                turn.set_hold(Hold::Nothing)
+            } else {
+                turn.is_open = false
+            }
+            polled
+        }))
     }
 }

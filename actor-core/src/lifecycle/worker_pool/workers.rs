@@ -1,8 +1,11 @@
 //! The workers of a pool: they take the jobs of its queue, are replaced when they end, and stop together.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, Weak},
+    mem,
+    sync::{
+        Arc, Mutex, MutexGuard, Weak,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     task::{Poll, Waker},
     time::Duration,
 };
@@ -10,18 +13,19 @@ use std::{
 use actor_wire::{after, lock, store_waker, wake};
 
 use super::{
-    load::{Candidates, Hold, Life, Load, Need},
+    load::{Life, Place},
+    roster::Roster,
     turn::Turn,
 };
 use crate::{
-    ActorSystem, BoxFuture, Dispatcher, Exit, ExitReason, KEPT_LENGTH_MAX, Terminated, WeakAnyLocal,
+    ActorSystem, AnyLocal, BoxFuture, Dispatcher, Exit, ExitReason, Terminated, WeakAnyLocal,
     call::{
         enqueue::{EnqueueMode, Stop, WhenFull},
         frame::as_method,
         parts::Purpose,
     },
     catch_panic,
-    cell::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, StateOwner},
+    cell::{ActorCell, ActorType, CellCore, CellState, Envelope, Job, PendingMethod, StateOwner},
     lifecycle::{options::CellOptions, start_gate::StartGate},
 };
 
@@ -50,28 +54,24 @@ pub(super) fn cell_options<S: ActorSystem>(dispatcher: Option<Dispatcher>) -> Ce
 
 pub(super) struct Workers<S: ActorSystem> {
     front: WeakAnyLocal<S>,
-    cells: Box<[Arc<ActorCell<S>>]>,
+    pub(super) cells: Arc<[Arc<ActorCell<S>>]>,
     factory: Arc<dyn AnyFactory<S>>,
     /// Learns when all workers have started.
     gate: Option<Arc<StartGate>>,
     /// Never held while a turn is dropped, or a worker is given a job.
-    roster: Mutex<Roster<S>>,
+    state: Mutex<PoolState<S>>,
+    /// Held by the worker that checks the conditions of the waiting calls.
+    checking: Mutex<()>,
 }
 
-struct Roster<S: ActorSystem> {
-    loads: Box<[Load]>,
+struct PoolState<S: ActorSystem> {
+    roster: Roster<S>,
+    /// The number of workers that have started.
+    started: usize,
     stop: Stop,
     /// Set while the front is busy. Only then may jobs leave its queue.
     serving: Option<Waker>,
-    /// The numbers of the jobs that were handed out, and have not ended.
-    running: BTreeSet<u64>,
-    next_number: u64,
-    /// Marks that have left the queue, each with the number of the job behind it. They hold up no job.
-    marks: VecDeque<(u64, Box<Job<S>>)>,
 }
-
-/// A turn that is counted, and its job unless it is a probe.
-type Handover<S> = (Turn<S>, Option<Box<Job<S>>>);
 
 /// The lives of the workers.
 impl<S: ActorSystem> Workers<S> {
@@ -83,21 +83,21 @@ impl<S: ActorSystem> Workers<S> {
         dispatcher: Option<&Dispatcher>,
         gate: Option<Arc<StartGate>>,
     ) -> Arc<Self> {
-        let roster = Mutex::new(Roster {
-            loads: (0..count).map(|_| Load::default()).collect(),
-            stop: Stop::No,
-            serving: None,
-            running: BTreeSet::new(),
-            next_number: 0,
-            marks: VecDeque::new(),
-        });
+        let has_conditions = factory.worker_type().has_conditions;
         let this = Arc::new_cyclic(|workers| {
             let cell = |worker| {
                 let (core, options) = (factory.core(&front.system), cell_options(dispatcher.cloned()));
-                let owner = Arc::new(WorkerOwner { workers: workers.clone(), worker });
+                let owner = Arc::new(WorkerOwner {
+                    workers: workers.clone(),
+                    worker,
+                    has_conditions,
+                    has_worked: false.into(),
+                });
                 ActorCell::spawn(core, factory.worker_type(), options, Some(owner), &mut |_| None)
             };
-            Self { front: front.weak(), cells: (0..count).map(cell).collect(), factory, gate, roster }
+            let cells: Arc<[_]> = (0..count).map(cell).collect();
+            let state = PoolState { roster: Roster::new(cells.clone()), started: 0, stop: Stop::No, serving: None };
+            Self { front: front.weak(), cells, factory, gate, state: state.into(), checking: Mutex::default() }
         });
         this.cells.iter().for_each(|cell| this.factory.announce(cell));
         this
@@ -109,62 +109,58 @@ impl<S: ActorSystem> Workers<S> {
 
     /// Gives a vacant worker a state, on a task of its own.
     fn replace(self: &Arc<Self>, worker: usize, pause: Option<Duration>) {
-        let (this, cell) = (self.clone(), &self.cells[worker]);
+        let (this, cell) = (Arc::downgrade(self), &self.cells[worker]);
         let pause = pause.map(|pause| cell.system.sleep_until(after(pause)));
         cell.run_task(Box::pin(async move {
             if let Some(pause) = pause {
                 pause.await;
             }
-            this.occupy(worker);
+            this.upgrade().inspect(|this| this.occupy(worker));
         }));
     }
 
     fn occupy(self: &Arc<Self>, worker: usize) {
-        let cell = &self.cells[worker];
-        if self.roster().stop != Stop::No || self.front.upgrade().is_some_and(|front| front.0.mailbox.is_stopping()) {
+        let (cell, mut state) = (&self.cells[worker], self.state());
+        if state.stop != Stop::No {
             return;
         }
-        let state = match as_method(|| catch_panic(|| self.factory.state(cell))) {
-            Ok(state) => state,
+        // From here on, the end of the pool waits for the new state.
+        state.roster.loads.update(worker, |load| (load.life, load.has_served) = (Life::Starting, false));
+        drop(state);
+        let made = match as_method(|| catch_panic(|| self.factory.state(cell))) {
+            Ok(made) => made,
             Err(text) => {
-                let text = text.filter(|_| cell.system.settings().send_panic_text);
-                let detail = text.map(|text| format!(": {text}")).unwrap_or_default();
-                return self.fail(&ExitReason::new(Exit::Panicked, format_args!("the factory panicked{detail}")));
+                self.fail(&ExitReason::new(Exit::Panicked, cell.describe_panic("the factory", text)));
+                return cell.finish(None, Terminated::Stopped);
             }
         };
-        let mut roster = self.roster();
-        if roster.stop != Stop::No {
-            drop(roster);
-            return CellState::end(Some(state));
-        }
-        (roster.loads[worker].life, roster.loads[worker].has_served) = (Life::Starting, false);
-        drop(roster);
         let this = self.clone();
-        cell.occupy(state, Some(self.factory.start_job(Box::new(move || this.has_started(worker))).into()));
+        cell.occupy(made, Some(self.factory.start_job(Box::new(move || this.has_started(worker))).into()));
         // A new state forgets the requests to stop that have come before it.
-        let stop = self.roster().stop;
+        let stop = self.state().stop;
         if stop != Stop::No {
             cell.stop_itself(stop);
         }
     }
 
     fn has_started(self: &Arc<Self>, worker: usize) {
-        let mut roster = self.roster();
-        roster.loads[worker].life = Life::Started;
-        let gate = self.gate.as_ref().filter(|_| roster.loads.iter().all(|load| load.life == Life::Started));
-        self.hand_out_with(roster, None, Vec::new());
+        let mut state = self.state();
+        state.roster.loads.update(worker, |load| load.life = Life::Started);
+        state.started += 1;
+        let gate = self.gate.as_ref().filter(|_| state.started == self.cells.len());
+        self.hand_out(state);
         gate.inspect(|gate| gate.has_started.set());
     }
 
     /// Replaces a worker whose state has ended. Returns `false` if the pool stops.
     fn has_ended(self: &Arc<Self>, worker: usize, reason: &ExitReason) -> bool {
-        let mut roster = self.roster();
-        if roster.stop != Stop::No {
+        let mut state = self.state();
+        if state.stop != Stop::No {
             return false;
         }
-        let load = &mut roster.loads[worker];
-        let (life, has_served) = (std::mem::take(&mut load.life), load.has_served);
-        drop(roster);
+        let (life, has_served) = state.roster.loads.update(worker, |load| (mem::take(&mut load.life), load.has_served));
+        state.started -= usize::from(life == Life::Started);
+        drop(state);
         if life == Life::Starting && !reason.is_normal() && reason.exit() != Exit::Killed {
             self.fail(reason);
         } else {
@@ -176,29 +172,25 @@ impl<S: ActorSystem> Workers<S> {
     /// Ends the pool, because a worker cannot start.
     fn fail(&self, cause: &ExitReason) {
         // The front of a pool that stops may soon have other workers.
-        let Some(front) = self.front.upgrade().filter(|_| self.roster().stop == Stop::No) else { return };
+        let Some(front) = self.front.upgrade().filter(|_| self.state().stop == Stop::No) else { return };
         front.0.note_start_failure(cause);
         front.0.stop_because(ExitReason::new(Exit::Failed, "a worker of the pool could not start").caused_by(cause));
     }
 
     /// Stops all workers for good.
     pub(super) fn stop(&self, stop: Stop) {
-        let mut roster = self.roster();
-        if roster.stop >= stop {
+        let mut state = self.state();
+        if state.stop >= stop {
             return;
         }
-        let is_first = std::mem::replace(&mut roster.stop, stop) == Stop::No;
-        let are_vacant = Vec::from_iter(roster.loads.iter().map(|load| load.life == Life::Vacant));
-        drop(roster);
-        for (cell, is_vacant) in self.cells.iter().zip(are_vacant) {
-            match stop {
-                _ if is_vacant && is_first => cell.finish_vacant(Terminated::Stopped),
-                _ if is_vacant => {}
-                Stop::Now if cell.dispatcher().is_some() => cell.stop_itself(stop),
-                // Here and not soon, so that the pool's end is announced after that of its idle workers.
-                Stop::Now => {
-                    cell.mailbox.stop(stop).into_iter().for_each(|idle| cell.finish(Some(idle), Terminated::Stopped))
-                }
+        let is_first = mem::replace(&mut state.stop, stop) == Stop::No;
+        let lives = Vec::from_iter((0..self.cells.len()).map(|worker| state.roster.loads[worker].life));
+        drop(state);
+        for (cell, life) in self.cells.iter().zip(lives) {
+            match life {
+                Life::Vacant if is_first => cell.finish_vacant(Terminated::Stopped),
+                Life::Vacant => {}
+                _ if stop == Stop::Now => cell.stop_itself(stop),
                 _ => cell.stop(),
             }
         }
@@ -214,150 +206,68 @@ impl<S: ActorSystem> Workers<S> {
         })
     }
 
-    fn roster(&self) -> MutexGuard<'_, Roster<S>> {
-        lock(&self.roster)
+    fn state(&self) -> MutexGuard<'_, PoolState<S>> {
+        lock(&self.state)
     }
 }
 
 /// The way of a job from the queue to a worker.
 impl<S: ActorSystem> Workers<S> {
     /// Lets jobs leave the queue, until none is queued or running.
-    pub(super) fn poll_served(self: &Arc<Self>, waker: &Waker) -> Poll<()> {
-        let mut roster = self.roster();
-        store_waker(&mut roster.serving, waker);
-        self.hand_out_with(roster, None, Vec::new());
+    pub(super) fn poll_served(self: &Arc<Self>, front: &ActorCell<S>, waker: &Waker) -> Poll<()> {
+        let mut state = self.state();
+        store_waker(&mut state.serving, waker);
+        self.hand_out(state);
         // A job that is queued from now on is found by the front's own activity.
-        let mut roster = self.roster();
-        if !roster.running.is_empty() || self.front.upgrade().is_some_and(|front| !front.0.mailbox.is_empty()) {
-            return Poll::Pending;
-        }
-        roster.serving = None;
-        roster.marks.shrink_to(KEPT_LENGTH_MAX);
-        Poll::Ready(())
+        let mut state = self.state();
+        let is_served = state.roster.is_idle() && front.mailbox.is_empty();
+        state.serving.take_if(|_| is_served).map_or(Poll::Pending, |_| Poll::Ready(()))
     }
 
-    /// Hands queued jobs to the workers that are free.
-    pub(super) fn hand_out(self: &Arc<Self>) {
-        self.hand_out_with(self.roster(), None, Vec::new());
+    /// Changes the roster, and does all that has become possible.
+    pub(super) fn change(self: &Arc<Self>, change: impl FnOnce(&mut Roster<S>)) {
+        let mut state = self.state();
+        change(&mut state.roster);
+        self.hand_out(state);
     }
 
-    pub(super) fn change_hold(self: &Arc<Self>, worker: usize, from: Hold, to: Hold) {
-        let mut roster = self.roster();
-        roster.loads[worker].change(from, to);
-        self.hand_out_with(roster, None, Vec::new());
-    }
-
-    pub(super) fn end_turn(self: &Arc<Self>, turn: &Turn<S>) {
-        let (mut roster, mut probes) = (self.roster(), Vec::new());
-        let (load, mailbox) = (&mut roster.loads[turn.worker], &self.cells[turn.worker].mailbox);
-        let has_conditions = self.factory.worker_type().has_conditions;
-        load.change(turn.hold, Hold::Nothing);
-        load.has_aside = has_conditions && mailbox.has_aside();
-        let Some(number) = turn.number else { return self.hand_out_with(roster, Some(turn.worker), probes) };
-        load.running -= 1;
-        roster.running.remove(&number);
-        if turn.may_end_worker() {
-            self.probe(&mut roster, turn.worker, &mut probes);
+    fn hand_out(self: &Arc<Self>, mut state: MutexGuard<'_, PoolState<S>>) {
+        // Dropped after the lock, because it may be the last reference.
+        let Some(AnyLocal(front)) = &self.front.upgrade() else { return };
+        let PoolState { roster, serving, stop, .. } = &mut *state;
+        if *stop == Stop::No {
+            while serving.is_some() && !front.mailbox.is_stopping() && roster.take_job(front) {}
+            roster.ask_next(front);
         }
-        // The job may have changed what the workers share. A worker checks its conditions after each job, also after a probe.
-        for other in (0..self.cells.len()).filter(|other| has_conditions && *other != turn.worker) {
-            if roster.loads[other].has_aside && roster.loads[other].is_available(&self.cells[other]) {
-                self.probe(&mut roster, other, &mut probes);
-            }
+        roster.freed = None;
+        let served = serving.as_ref().filter(|_| roster.is_idle() && front.mailbox.is_empty()).cloned();
+        let (handovers, passed) = (mem::take(&mut roster.handovers), roster.passed_marks());
+        let (is_idle, goes_on) = (serving.is_none(), *stop == Stop::No);
+        drop(state);
+        // A pool whose workers may run its calls has to be busy.
+        if is_idle && goes_on && !handovers.is_empty() {
+            front.notify(Job::mark(()));
         }
-        self.hand_out_with(roster, mailbox.is_empty().then_some(turn.worker), probes);
-    }
-
-    /// Claims a worker until it has done what it is doing now.
-    fn probe(self: &Arc<Self>, roster: &mut Roster<S>, worker: usize, handovers: &mut Vec<Handover<S>>) {
-        if roster.stop == Stop::No {
-            roster.loads[worker].change(Hold::Nothing, Hold::Claim);
-            handovers.push((Turn::new(self.clone(), worker, None, Hold::Claim), None));
-        }
-    }
-
-    /// Does all that has become possible by a change of `roster`. `freed` is a worker that is about to become idle.
-    fn hand_out_with(
-        self: &Arc<Self>,
-        mut roster: MutexGuard<'_, Roster<S>>,
-        freed: Option<usize>,
-        mut handovers: Vec<Handover<S>>,
-    ) {
-        let front = self.front.upgrade();
-        let mut served = None;
-        if let Some(front) = front.as_ref().filter(|_| roster.serving.is_some() && roster.stop == Stop::No) {
-            while !front.0.mailbox.is_stopping() && self.take_job(&front.0, &mut roster, freed, &mut handovers) {}
-            if roster.running.is_empty() && front.0.mailbox.is_empty() {
-                served = roster.serving.clone();
-            }
-        }
-        let oldest = roster.running.first().copied().unwrap_or(u64::MAX);
-        let passed = roster.marks.partition_point(|(behind, _)| *behind <= oldest);
-        let passed = Vec::from_iter(roster.marks.drain(..passed));
-        drop(roster);
-        handovers.into_iter().for_each(|handover| self.hand_over(handover));
-        if let Some(front) = &front {
-            passed.into_iter().for_each(|(_, mark)| front.0.refuse(mark.into(), front.0.stopped()));
-        }
+        handovers.into_iter().filter(|_| goes_on).for_each(|(place, job)| self.hand_over(front, place, job));
+        passed.into_iter().for_each(|mark| front.refuse(mark.into(), front.stopped()));
         wake(served);
     }
 
-    /// Takes the first job of the queue. Returns `false` if there is none, or it has to wait.
-    fn take_job(
-        self: &Arc<Self>,
-        front: &ActorCell<S>,
-        roster: &mut Roster<S>,
-        freed: Option<usize>,
-        handovers: &mut Vec<Handover<S>>,
-    ) -> bool {
-        let (candidates, mut need, mut chosen) =
-            (Candidates { cells: &self.cells, loads: &roster.loads, freed }, None, None);
-        let job = front.mailbox.displace_if(|job| {
-            match need.insert(Need::of(job)) {
-                Need::Worker => chosen = candidates.for_whole(),
-                Need::Share => chosen = candidates.for_share(),
-                Need::Mark => return true,
-            }
-            chosen.is_some()
-        });
-        // The front has each message in a job.
-        let Some(Envelope::Job(job)) = job else {
-            if need == Some(Need::Worker) {
-                // The first of these to finish its own work takes the job.
-                Vec::from_iter(candidates.unused())
-                    .into_iter()
-                    .for_each(|worker| self.probe(roster, worker, handovers));
-            }
-            return false;
-        };
-        let number = roster.next_number;
-        let Some((worker, hold)) = chosen else {
-            roster.marks.push_back((number, job));
-            return true;
-        };
-        roster.next_number += 1;
-        roster.running.insert(number);
-        let load = &mut roster.loads[worker];
-        (load.running, load.has_served) = (load.running + 1, true);
-        load.change(Hold::Nothing, hold);
-        handovers.push((Turn::new(self.clone(), worker, Some(number), hold), Some(job)));
-        true
-    }
-
-    fn hand_over(&self, (turn, job): Handover<S>) {
-        let cell = &*self.cells[turn.worker];
-        let has_condition = |job: &Job<S>| {
-            cell.actor_type.has_conditions && job.head.method.and_then(|method| cell.entry(method)?.ready).is_some()
-        };
+    fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, place: Place, job: Option<Box<Job<S>>>) {
+        let (cell, turn) = (&*self.cells[place.worker], Turn::new(self, Some(place)));
+        let has_condition = |job: &Job<S>| job.head.method.and_then(|method| cell.entry(method)?.ready).is_some();
+        // A worker checks the conditions after each job. The turn ends with a mark behind that, and so includes what is ready.
         match job {
-            Some(job) if !has_condition(&job) => queue(cell, turn.around(job)),
-            // A job that is set aside must not keep its turn.
-            job => {
-                job.into_iter().for_each(|job| queue(cell, job));
-                // The mark ends the turn when the jobs before it have ended, or were set aside.
-                cell.notify(Job::empty(Arc::new(turn)).meant_as(Purpose::Mark));
+            Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),
+            Some(job) if !has_condition(&job) => queue(cell, Turn::new(self, None).around(job)),
+            Some(job) => {
+                front.set_aside(job.into());
+                cell.notify(Job::mark(()).meant_as(Purpose::Hook));
             }
+            None if cell.actor_type.has_conditions => cell.notify(Job::mark(())),
+            None => {}
         }
+        cell.notify(Job::mark(turn));
     }
 }
 
@@ -374,11 +284,14 @@ fn queue<S: ActorSystem>(worker: &ActorCell<S>, job: Box<Job<S>>) {
 struct WorkerOwner<S: ActorSystem> {
     workers: Weak<Workers<S>>,
     worker: usize,
+    has_conditions: bool,
+    /// `true` if the worker has run more than marks since it has checked the conditions.
+    has_worked: AtomicBool,
 }
 
 impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     fn may_return(&self) -> bool {
-        self.workers.upgrade().is_some_and(|workers| workers.roster().stop == Stop::No)
+        self.workers.upgrade().is_some_and(|workers| workers.state().stop == Stop::No)
     }
 
     fn is_supervised(&self) -> bool {
@@ -390,6 +303,35 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     }
 
     fn is_vacant(&self) -> bool {
-        self.workers.upgrade().is_some_and(|workers| workers.roster().loads[self.worker].life == Life::Vacant)
+        self.workers.upgrade().is_some_and(|workers| workers.state().roster.loads[self.worker].life == Life::Vacant)
+    }
+
+    fn takes_input(&self) -> bool {
+        self.workers.upgrade().and_then(|workers| workers.front.upgrade()).is_some_and(|front| front.0.takes_input())
+    }
+
+    fn sees_jobs(&self) -> bool {
+        self.has_conditions
+    }
+
+    fn take_ready(&self, is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
+        let workers = self.workers.upgrade()?;
+        let front = workers.front.upgrade().filter(|front| !front.0.mailbox.is_stopping())?;
+        let alone = lock(&workers.checking);
+        let job = front.0.mailbox.take_aside(is_ready);
+        drop(alone);
+        workers.change(|roster| {
+            roster.has_checked(self.worker, self.has_worked.swap(false, Relaxed));
+            if job.is_some() && roster.loads[self.worker].is_available() {
+                roster.probe(self.worker);
+            }
+        });
+        let Envelope::Job(job) = job? else { return None };
+        Some(Turn::new(&workers, None).around(job).into())
+    }
+
+    fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {
+        self.has_worked.fetch_or(state.first.as_ref().is_some_and(|job| job.purpose() != Purpose::Mark), Relaxed);
+        Ok(state)
     }
 }
