@@ -28,6 +28,8 @@ const DRAIN_POLL: Duration = Duration::from_millis(5);
 const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time for the messages that hooks have sent, if the drain time is used up.
 const LAST_MESSAGES_TIME_MIN: Duration = Duration::from_secs(1);
+/// Time for the states and tasks of the last actors to be dropped. One that blocks its thread is left behind.
+const END_TIME_MAX: Duration = Duration::from_secs(1);
 /// Lets a hook that uses all of its time end by its own limit.
 const HOOK_MARGIN: Duration = Duration::from_millis(100);
 
@@ -73,33 +75,37 @@ impl Inner {
         if self.stage() == NodeStage::Closed {
             return drop(self.parting.lock().await);
         }
+        let mut actors = Drain::new(Node::without_guard(self.clone()));
         // Before anything stops, so that no other node starts something new with this one.
         self.take_step(ShutdownStep::Leave).await;
         self.connector.listening.stop(&self.runtimes);
         let deadline = later(now(), self.limits.drain_time_max);
         let receipts = pin!(leaving::ask_for_receipts(self));
-        let deadline = before(receipts, self.finish_work(deadline)).await.unwrap_or(deadline);
+        let deadline = before(receipts, self.finish_work(deadline, &mut actors)).await.unwrap_or(deadline);
         leaving::deliver(&self.peers.links(), deadline).await;
         let _parting = self.parting.lock().await;
+        let ending = Vec::from_iter(self.actors.all().into_iter().filter(|actor| !actor.may_return()));
+        let ended = tokio::time::timeout(END_TIME_MAX, all_ended(&ending));
         // Relayed links go first, because they need the others.
         let (relayed, direct): (Vec<_>, Vec<_>) = self.stop_all().into_iter().partition(|link| link.is_relayed());
+        drop((ending, actors));
         leaving::part(&relayed, deadline).await;
         leaving::part(&direct, deadline).await;
         leaving::await_reports(self).await;
+        let _ = ended.await;
     }
 
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
-    async fn finish_work(self: &Arc<Self>, deadline: Instant) -> Instant {
+    async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) -> Instant {
         let _ = tokio::time::timeout_at(deadline.into(), await_promises(self)).await;
-        let mut actors = Drain::new(Node::without_guard(self.clone()));
-        self.drain(deadline, &mut actors, Link::serves_calls).await;
+        self.drain(deadline, actors, Link::serves_calls).await;
         let end = deadline.max(later(now(), SAVE_TIME_MIN));
         let is_saved = tokio::time::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
         // Streams end before the actors do, which may feed them. Entities need not wait for that to move on.
-        self.drain(deadline, &mut actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
+        self.drain(deadline, actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
         // Otherwise the end of an actor could look like the end of its stream.
         self.peers.links().iter().for_each(|link| link.with(|session| session.cut_streams(true)));
-        self.stop_in_order(deadline, is_saved, &mut actors).await
+        self.stop_in_order(deadline, is_saved, actors).await
     }
 
     async fn take_step(self: &Arc<Self>, step: ShutdownStep) {
