@@ -15,7 +15,7 @@ use tokio::{
     task::JoinHandle,
 };
 
-use super::{own_runtime::OwnRuntime, stalls::Stalls};
+use super::{own_runtime::OwnRuntime, spare_thread::SpareThread, stalls::Stalls};
 
 /// Wraps each task of a node, so that a simulation can suspend them.
 pub(crate) type WrapTask = Box<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
@@ -34,6 +34,7 @@ pub(crate) struct Runtimes {
     /// if the method calls `block_in_place`.
     pub(super) allows_takeover: bool,
     pub(super) stalls: Arc<Stalls>,
+    pub(super) spare_thread: SpareThread,
     pub(crate) wrap_task: Option<WrapTask>,
 }
 
@@ -44,7 +45,8 @@ impl Runtimes {
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
         let allows_takeover = io.runtime_flavor() == RuntimeFlavor::MultiThread;
         let has_workers = allows_takeover && io.metrics().num_workers() > 1;
-        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), wrap_task: None }
+        let spare_thread = SpareThread::of(&actors);
+        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), spare_thread, wrap_task: None }
     }
 
     /// Runs a task that serves connections or the membership.

@@ -141,6 +141,11 @@ impl ActorSystem for Node {
         Ok(())
     }
 
+    fn compute(&self, may_be_long: bool, run: &mut dyn FnMut()) {
+        let runtimes = &self.inner.runtimes;
+        runtimes.spare_thread.compute(&runtimes.actors, may_be_long, run);
+    }
+
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
         let counted = self.inner.deliveries.clone();
         self.execute(Box::pin(async move {
