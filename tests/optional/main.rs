@@ -18,10 +18,12 @@ mod switch;
 
 mod client_simulation;
 mod contract_protobuf;
+mod end_simulation;
 mod frozen_owner;
 mod handshakes;
 mod macro_errors;
 mod nats;
+mod owned;
 mod peer;
 mod processes;
 mod quic;

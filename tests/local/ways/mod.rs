@@ -7,6 +7,7 @@ mod blocking;
 mod giving_up;
 mod inputs;
 mod killing;
+mod pool_conditions;
 mod pools;
 mod probe;
 mod reserving;

@@ -1,0 +1,300 @@
+//! What an actor owns ends with it. `end_simulation` draws these cases at random; here are those that need real things.
+
+use std::{
+    net::SocketAddr,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, AtomicU32, Ordering::SeqCst},
+        mpsc,
+    },
+    time::Duration,
+};
+
+use distributed_actor::{
+    ActorRef, Context, Limits, Node, Overflow, SpawnOptions, Terminated, distributed_actor,
+    supervision::{Backoff, Child, Strategy, Supervisor},
+};
+use futures::{StreamExt, future::join_all, stream};
+use tokio::{
+    net::TcpListener,
+    runtime::Builder,
+    sync::oneshot,
+    time::{Instant, sleep, timeout},
+};
+
+const SECOND: Duration = Duration::from_secs(1);
+/// The longest wait for what has to happen.
+const LONG: Duration = Duration::from_secs(30);
+
+type Start = Box<dyn FnOnce(&Context<Owner>) -> std::io::Result<()> + Send>;
+
+struct Owner {
+    at_start: Option<Start>,
+    done: Arc<AtomicU32>,
+}
+
+fn owner(done: &Arc<AtomicU32>, at_start: impl FnOnce(&Context<Owner>) + Send + 'static) -> Owner {
+    let at_start: Start = Box::new(|ctx| {
+        at_start(ctx);
+        Ok(())
+    });
+    Owner { at_start: Some(at_start), done: done.clone() }
+}
+
+#[distributed_actor]
+impl Owner {
+    #[on_start]
+    fn start(&mut self, #[ctx] ctx: &Context<Self>) -> std::io::Result<()> {
+        self.at_start.take().unwrap()(ctx)
+    }
+
+    #[distributed]
+    async fn work(&mut self, millis: u64) {
+        sleep(Duration::from_millis(millis)).await;
+        self.done.fetch_add(1, SeqCst);
+    }
+
+    #[distributed]
+    fn crash(&mut self) {
+        std::panic::resume_unwind(Box::new(()));
+    }
+
+    #[distributed]
+    fn ping(&self) {}
+}
+
+async fn node() -> Node {
+    Node::builder().start().await.unwrap()
+}
+
+/// Returns an actor that binds the port of the last one, and attaches the listener.
+fn listening(address: Arc<Mutex<SocketAddr>>, refused: Arc<AtomicU32>) -> Owner {
+    let at_start: Start = Box::new(move |ctx| {
+        let mut address = address.lock().unwrap();
+        let listener = std::net::TcpListener::bind(*address).inspect_err(|_| _ = refused.fetch_add(1, SeqCst))?;
+        *address = listener.local_addr()?;
+        listener.set_nonblocking(true)?;
+        let listener = TcpListener::from_std(listener)?;
+        ctx.attach(stream::poll_fn(move |cx| listener.poll_accept(cx).map(Some)), |me, _| me.ping());
+        Ok(())
+    });
+    Owner { at_start: Some(at_start), done: Arc::default() }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn the_port_of_an_attached_listener_is_free_at_each_restart() {
+    for is_pool in [false, true] {
+        let (node, refused) = (node().await, Arc::new(AtomicU32::new(0)));
+        let (address, counted) = (Arc::new(Mutex::new(([127, 0, 0, 1], 0).into())), refused.clone());
+        let make = move || listening(address.clone(), counted.clone());
+        let child = if is_pool { Child::pool("server", 1, make) } else { Child::new("server", make) };
+        let supervisor = Supervisor::builder(Strategy::OneForOne).intensity(1000, SECOND);
+        let tree = supervisor.child(child.backoff(Backoff::none())).start(&node).await.unwrap();
+        let server: ActorRef<Owner> = tree.child("server").unwrap();
+        for round in 0..300 {
+            if round % 2 == 0 {
+                drop(server.crash().await.unwrap_err())
+            } else {
+                ActorRef::kill(&server).await.unwrap()
+            }
+            server.ping().await.unwrap();
+        }
+        assert_eq!(refused.load(SeqCst), 0);
+    }
+}
+
+/// Takes a moment to be dropped, so that an end which does not wait for that comes first.
+struct SlowDrop(Arc<AtomicBool>);
+
+impl Drop for SlowDrop {
+    fn drop(&mut self) {
+        std::thread::sleep(Duration::from_millis(20));
+        self.0.store(true, SeqCst);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn another_node_hears_of_the_end_when_the_stream_is_gone() {
+    let (node, client) = (Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap(), node().await);
+    for (is_pool, is_kill) in [(false, false), (false, true), (true, false), (true, true)] {
+        let is_dropped = Arc::new(AtomicBool::new(false));
+        let flag = is_dropped.clone();
+        let make = move || {
+            let held = SlowDrop(flag.clone());
+            let items = stream::pending().inspect(move |()| _ = &held);
+            owner(&Arc::default(), |ctx| drop(ctx.attach(items, |me, ()| me.ping())))
+        };
+        let near = if is_pool { node.spawn_pool(1, make) } else { node.spawn(make()) };
+        node.register("owner", &near).unwrap();
+        let far: ActorRef<Owner> = client.lookup(node.address(), "owner").await.unwrap();
+        far.ping().await.unwrap();
+        if is_kill {
+            ActorRef::kill(&far).await.unwrap();
+        } else {
+            // The watch arrives while the actor ends.
+            drop(near.stop());
+            far.terminated().await;
+        }
+        assert!(is_dropped.load(SeqCst), "{is_pool} {is_kill}");
+        near.terminated().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn an_end_waits_for_a_task_without_an_await_only_as_long_as_for_a_hook() {
+    let mut limits = Limits::default();
+    limits.hook_time_max = SECOND / 5;
+    let node = Node::builder().limits(limits).start().await.unwrap();
+    let ((runs, is_running), (release, released)) = (oneshot::channel(), mpsc::channel::<()>());
+    let actor = node.spawn(owner(&Arc::default(), |ctx| {
+        ctx.spawn_task(async move {
+            runs.send(()).unwrap();
+            let _ = released.recv();
+        });
+    }));
+    is_running.await.unwrap();
+    let began = Instant::now();
+    timeout(LONG, ActorRef::kill(&actor)).await.unwrap().unwrap();
+    assert!(began.elapsed() >= SECOND / 5);
+    release.send(()).unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_takes_no_further_item_of_a_backlog() {
+    let (node, done) = (node().await, Arc::default());
+    let _actor = node.spawn(owner(&done, |ctx| drop(ctx.attach(stream::repeat(400), |me, time| me.work(time)))));
+    sleep(SECOND).await;
+    let began = Instant::now();
+    node.shutdown().await;
+    assert!(began.elapsed() < Duration::from_millis(400), "{:?}", began.elapsed());
+    assert_eq!((done.load(SeqCst), node.dead_letters()), (3, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn timers_that_overlap_run_while_there_is_a_reference_and_no_longer() {
+    let (node, done) = (node().await, Arc::default());
+    let actor = node.spawn(owner(&done, |ctx| drop([(); 2].map(|()| ctx.call_every(SECOND, |me| me.work(1200))))));
+    sleep(SECOND * 27 / 2).await;
+    assert_eq!(done.load(SeqCst), 10);
+    let ended = actor.terminated();
+    drop(actor);
+    assert_eq!(timeout(LONG, ended).await, Ok(Terminated::Stopped));
+    assert_eq!((done.load(SeqCst), node.dead_letters()), (12, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn inputs_go_on_while_accepted_messages_keep_an_actor_alive() {
+    let (node, ticks) = (node().await, Arc::new(AtomicU32::new(0)));
+    let counted = ticks.clone();
+    let actor = node.spawn(owner(&Arc::default(), |ctx| {
+        ctx.every(SECOND, move |_, ctx| {
+            if counted.fetch_add(1, SeqCst) < 4 {
+                ctx.actor_ref().work(1500).send().unwrap();
+            }
+        });
+    }));
+    actor.work(1500).send().unwrap();
+    let ended = actor.terminated();
+    drop(actor);
+    ended.await;
+    assert_eq!((ticks.load(SeqCst), node.dead_letters()), (5, 0));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn each_item_that_was_taken_has_run_or_was_reported() {
+    let (node, taken, done) = (node().await, Arc::new(AtomicU32::new(0)), Arc::<AtomicU32>::default());
+    for _ in 0..1000 {
+        let counted = taken.clone();
+        let items = stream::repeat_with(move || counted.fetch_add(1, SeqCst));
+        let actor = node.spawn(owner(&done, |ctx| drop(ctx.attach(items, |me, _| me.work(0)))));
+        actor.ping().await.unwrap();
+        ActorRef::stop_after_queue(&actor).await;
+        assert_eq!(u64::from(taken.load(SeqCst)), u64::from(done.load(SeqCst)) + node.dead_letters());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_mailbox_evicts_only_messages() {
+    let (node, done, ticks) = (node().await, Arc::default(), Arc::new(AtomicU32::new(0)));
+    let [of_every, of_after] = [(); 2].map(|()| ticks.clone());
+    let actor = owner(&done, |ctx| {
+        ctx.every(SECOND, move |_, _| _ = of_every.fetch_add(1, SeqCst));
+        ctx.after(SECOND, move |_, _| _ = of_after.fetch_add(100, SeqCst));
+        ctx.call_after(SECOND, |me| me.work(0));
+    });
+    let actor = node.spawn_with(actor, SpawnOptions::new().mailbox(1).overflow(Overflow::DropOldest));
+    actor.work(2500).send().unwrap();
+    sleep(2 * SECOND).await;
+    (0..5).for_each(|_| actor.ping().send().unwrap());
+    sleep(SECOND * 7 / 2).await;
+    assert_eq!((ticks.load(SeqCst), done.load(SeqCst), node.dead_letters()), (104, 2, 4));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_weak_reference_is_upgraded_across_a_restart_and_not_after_the_end() {
+    let node = node().await;
+    let child = Child::new("it", || owner(&Arc::default(), |_| ()));
+    let tree = Supervisor::builder(Strategy::OneForOne).child(child).start(&node).await.unwrap();
+    let actor: ActorRef<Owner> = tree.child("it").unwrap();
+    ActorRef::kill(&actor).await.unwrap();
+    assert!(actor.downgrade().upgrade().is_some());
+    tree.stop().await;
+    assert!(actor.downgrade().upgrade().is_none());
+}
+
+/// A worker whose methods block until `released` is closed, once `blocks` is set.
+struct Computer {
+    began: tokio::sync::mpsc::UnboundedSender<()>,
+    released: Arc<std::sync::RwLock<()>>,
+}
+
+#[distributed_actor]
+impl Computer {
+    #[distributed]
+    fn compute(&self, blocks: bool) {
+        if blocks {
+            self.began.send(()).unwrap();
+            drop(self.released.read());
+        }
+    }
+
+    #[distributed]
+    async fn compute_later(&self, blocks: bool) {
+        tokio::task::yield_now().await;
+        self.compute(blocks);
+    }
+}
+
+#[test]
+fn a_node_answers_while_the_workers_of_a_pool_take_all_its_threads() {
+    for (threads, is_async, is_warm) in [(4, false, false), (4, true, false), (4, false, true), (1, false, false)] {
+        let of_server = Builder::new_multi_thread().worker_threads(threads).enable_all().build().unwrap();
+        let server = of_server.block_on(Node::builder().listen("tcp://127.0.0.1:0").start()).unwrap();
+        let ((began, mut have_begun), gate) = (tokio::sync::mpsc::unbounded_channel(), Arc::default());
+        let released: Arc<std::sync::RwLock<()>> = Arc::clone(&gate);
+        let pool = server.spawn_pool(threads, move || Computer { began: began.clone(), released: released.clone() });
+        server.register("pool", &pool).unwrap();
+        let closed = gate.write().unwrap();
+        Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
+            let pool: ActorRef<Computer> = node().await.lookup(server.address(), "pool").await.unwrap();
+            for _ in 0..if is_warm { 500 } else { 0 } {
+                join_all((0..threads).map(|_| pool.compute(false))).await;
+            }
+            let calls =
+                join_all((0..threads).map(|_| async {
+                    if is_async { pool.compute_later(true).await } else { pool.compute(true).await }
+                }));
+            let meanwhile = async {
+                for _ in 0..threads {
+                    have_begun.recv().await;
+                }
+                // A new connection needs all that pings do.
+                let found = node().await.lookup::<Computer>(server.address(), "pool").await;
+                drop(closed);
+                found.unwrap();
+            };
+            let (results, ()) = timeout(LONG, async { tokio::join!(calls, meanwhile) }).await.unwrap();
+            assert!(results.iter().all(Result::is_ok), "{results:?}");
+        });
+    }
+}
