@@ -310,7 +310,7 @@ pub struct WeakRef<A: ?Sized + Callable> {
 impl<A: ?Sized + Callable> WeakRef<A> {
     /// Returns a strong reference, or `None` if the actor was local and has ended.
     ///
-    /// An actor that its supervisor restarts has not ended.
+    /// The actor may be stopping already. One that its supervisor restarts has not ended.
     pub fn upgrade(&self) -> Option<ActorRef<A>> {
         let target = match &self.local {
             Some(weak) => Target::local(weak.upgrade().filter(|local| !local.0.is_over())?),

@@ -291,10 +291,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns a job that was set aside and whose condition holds now.
     #[inline(never)]
     fn take_ready(&self, state: &mut CellState<S>) -> Option<Envelope<S>> {
-        if self.mailbox.is_stopping() {
-            return None;
-        }
-        let mut is_ready = |job: &Envelope<S>| self.is_ready(state, job);
+        let mut is_ready = |job: &Envelope<S>| !self.mailbox.is_stopping() && self.is_ready(state, job);
         self.mailbox.take_aside(&mut is_ready).or_else(|| self.owner()?.take_ready(&mut is_ready))
     }
 
@@ -308,12 +305,30 @@ impl<S: ActorSystem> ActorCell<S> {
         None
     }
 
+    /// Returns the first job that was set aside and `is_ready`. Fails those before it whose callers have given up.
+    pub(crate) fn take_wanted(&self, is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
+        loop {
+            let (now, mut is_over) = (now(), false);
+            let job = self.mailbox.take_aside(|job| {
+                is_over = job.is_over(now);
+                is_over || is_ready(job)
+            })?;
+            match job.deadline_passed().filter(|_| is_over) {
+                Some(error) => self.refuse(job, error),
+                None => return Some(job),
+            }
+        }
+    }
+
     /// Lets a job wait for the condition of its method.
     pub(crate) fn set_aside(&self, job: Envelope<S>) {
         let now = now();
         if let Some(refused) = self.mailbox.set_aside(job, |job| job.is_over(now)) {
-            let what = format!("too many calls of actor {} wait for their condition", self.id);
-            self.refuse(refused, SystemError::Overloaded { what: what.into() });
+            let what = format!("too many calls of actor {} wait for their condition", self.id).into();
+            self.refuse(
+                refused,
+                if self.mailbox.has_ended() { self.stopped() } else { SystemError::Overloaded { what } },
+            );
         }
     }
 

@@ -8,10 +8,10 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorType, CellState, Envelope, StateOwner, mailbox::Mailbox};
+use super::{ActorType, CellState, Envelope, StateOwner, input_calls::InputCalls, mailbox::Mailbox};
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError,
-    Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
+    WeakAnyLocal,
     call::{
         enqueue::Stop,
         frame::{Frame, MethodKind, OpensScope, PanicText},
@@ -84,12 +84,16 @@ impl<S: ActorSystem> CellCore<S> {
         self.listeners.get_or_init(Arc::default)
     }
 
+    pub(crate) fn input_calls(&self) -> &Arc<InputCalls> {
+        self.listeners().input_calls.get_or_init(Arc::default)
+    }
+
     /// Returns `true` if the actor has ended forever, and all that it has owned is gone.
     pub(crate) fn is_over(&self) -> bool {
         self.listeners.get().is_some_and(|listeners| listeners.link_state().over.is_some())
     }
 
-    /// Says that `what` has panicked, with the panic's text if that may be sent.
+    /// Returns the message that `what` has panicked, with the panic's text if that may be sent.
     pub(crate) fn describe_panic(&self, what: &str, text: PanicText) -> String {
         let text = text.filter(|_| self.system.settings().send_panic_text);
         text.map_or_else(|| format!("{what} panicked"), |text| format!("{what} panicked: {text}"))
@@ -201,29 +205,11 @@ impl<S: ActorSystem> ActorCell<S> {
         self.mailbox.has_ended() && !self.may_return()
     }
 
-    /// Returns `false` once the actor has begun to end, or its system to shut down.
+    /// Returns `false` once the actor has begun to end.
     pub(crate) fn takes_input(&self) -> bool {
-        !self.system.settings().is_leaving()
-            && self.mailbox.takes_input()
-            && self.owner().is_none_or(StateOwner::takes_input)
-    }
-
-    /// Stops the actor if only the calls of its own inputs keep it alive. Its activity calls this at the end of such a call.
-    ///
-    /// An actor usually ends when it is idle and its last reference is gone. Inputs that overlap never let it become idle.
-    #[cold]
-    pub(super) fn stop_if_abandoned(&self, call: &Frame) {
-        // The activity has one reference, and `Interleaving` another one.
-        let of_activity = 1 + usize::from(call.kind == MethodKind::Shared);
-        let of_inputs = self.listeners.get().map_or(0, |listeners| listeners.pending_inputs.load(Relaxed));
-        // Accepted messages keep the actor alive, and its inputs with it. Urgent inputs would never let them run.
-        let has_only_inputs = || self.mailbox.has_only(|job| matches!(job.purpose(), Purpose::Input | Purpose::Mark));
-        if self.me.strong_count() == of_activity + of_inputs
-            && self.mailbox.takes_input()
-            && (call.method.is_some_and(MethodInfo::is_urgent) || has_only_inputs())
-        {
-            AnyLocal(self.arc()).stop_after_queue();
-        }
+        let Some(owner) = self.owner() else { return self.mailbox.takes_input() };
+        // Between two states, only a constructor has inputs. The mailbox still shows the end of the last state.
+        ((owner.is_vacant() && !self.mailbox.has_ended()) || self.mailbox.takes_input()) && owner.takes_input()
     }
 
     /// Returns `true` if a method runs, or is about to.
@@ -261,7 +247,6 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn finish_vacant(&self, how: Terminated) {
         let end = ActorEnd::of(how, None);
         self.note_end(&end.reason);
-        self.refuse_waiting();
         self.gone(&end, &mut None);
     }
 
@@ -269,7 +254,8 @@ impl<S: ActorSystem> ActorCell<S> {
     fn vacate(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
         let Some(owner) = self.owner() else { return };
         // The mailbox outlives the state, but the items and closures of its inputs must not.
-        if self.listeners.get().is_some_and(|listeners| listeners.has_inputs.swap(false, Relaxed)) {
+        let calls = self.listeners.get().and_then(|listeners| listeners.input_calls.get());
+        if calls.is_some_and(|calls| calls.has_any.swap(false, Relaxed)) {
             for job in self.mailbox.remove_all(|job| job.purpose() == Purpose::Input) {
                 self.refuse(job, self.stopped());
             }
@@ -277,7 +263,6 @@ impl<S: ActorSystem> ActorCell<S> {
         // Before the actor can get another state, which may be linked again.
         self.tell_linked(links, end);
         if !owner.state_has_ended(self, &end.reason) {
-            self.refuse_waiting();
             self.gone(end, &mut None);
         } else if let Some(listeners) = self.listeners.get() {
             listeners.forget_kills_if(|| owner.is_vacant());
@@ -285,6 +270,8 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     fn gone(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
+        // A worker of a pool may have put calls back that wait for their condition.
+        self.refuse_waiting();
         self.system.resign_id(&self.id);
         self.announce(end, links);
     }
@@ -359,7 +346,8 @@ impl<S: ActorSystem> ActorCell<S> {
             return;
         };
         self.system.resign_id(&self.id);
-        let ending = if self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
+        let is_awaited = self.listeners.get().is_some() || state.actor.shared().get().is_some_and(|it| it.has_tasks());
+        let ending = if is_awaited { Some(self.core.clone()) } else { None };
         if self.has_on_stop() {
             let (system, actor_type) = (self.system.clone(), self.actor_type);
             let mut final_state = DropInLoop(Some(FinalState { state: Some(state), ending }));
@@ -556,7 +544,8 @@ impl<S: ActorSystem> Named for CellCore<S> {
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
         // A shutdown waits for this, as for the actor's methods.
-        let counted = self.system.settings().pool.as_ref().map(|pool| pool.delegated.join());
+        let counted =
+            self.system.settings().pool.as_ref().map(|pool| (pool.delegated.join(), pool.delegated_count.clone()));
         drop(self.system.execute(Box::pin(async move {
             rest.await;
             drop(counted);
@@ -577,7 +566,7 @@ impl<S: ActorSystem> Drop for ActorCell<S> {
 /// The rest of an actor without references. Dropping it completes the actor's end.
 struct FinalState<S: ActorSystem> {
     state: Option<Box<CellState<S>>>,
-    /// Set if the end has listeners.
+    /// Set if the end has listeners, or has to wait for tasks.
     ending: Option<CellCore<S>>,
 }
 

@@ -138,7 +138,7 @@ pub(super) fn interleave<S: ActorSystem>(
     let Some(lend) = job.method().and_then(|method| cell.entry(method)?.lend?()) else { no_state() };
     let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(&mut *state.actor), end: None, thread: 0 };
     cell.mailbox.begin_shared(None);
-    // Cloned first, because `stop_if_abandoned` counts on it.
+    // Cloned first, because `pause_if_abandoned` counts on it.
     let cell = cell.clone();
     set.begin(&cell, job);
     if set.is_over() {

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ActorSystem, Arguments, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Local, Method,
-    MethodInfo, Protocol, ProtocolContext, SystemError,
+    MethodInfo, Outcome, Protocol, ProtocolContext, SystemError,
     call::{
         frame::MethodKind,
         parts::{CallParts, Purpose},
@@ -76,6 +76,11 @@ impl<S: ActorSystem> Envelope<S> {
             call.header.deadline.is_some_and(|deadline| deadline <= now)
                 || call.cancel.as_ref().is_some_and(CancelToken::is_cancelled)
         })
+    }
+
+    /// Returns the error for a call that has waited in vain.
+    pub(super) fn deadline_passed(&self) -> Option<SystemError> {
+        Some(self.call()?.header.deadline_passed(Outcome::NotExecuted))
     }
 
     #[inline(always)]

@@ -217,11 +217,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         !self.busy.load(Relaxed) && !self.attention.load(Relaxed)
     }
 
-    /// Returns `true` if all waiting jobs are `of_kind`, which is called under the lock.
-    pub(crate) fn has_only(&self, of_kind: impl Fn(&J) -> bool) -> bool {
-        self.lock().backlog.as_ref().is_none_or(|backlog| backlog.queue.iter().all(|waiting| of_kind(&waiting.job)))
-    }
-
     /// Returns `false` once the present state is about to end.
     pub(crate) fn takes_input(&self) -> bool {
         let inner = self.lock();
@@ -543,6 +538,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Sets aside a job whose condition does not hold. If there is no room, returns this job, or one that `is_over`.
     pub(crate) fn set_aside(&self, job: J, is_over: impl Fn(&J) -> bool) -> Option<J> {
         let mut inner = self.lock();
+        if inner.ended {
+            return Some(job);
+        }
         let aside = &mut inner.backlog().aside;
         let mut over = None;
         if aside.len() >= self.room() && job.may_be_evicted() {

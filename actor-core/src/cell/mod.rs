@@ -16,6 +16,7 @@ mod begin;
 pub(crate) mod delegating;
 pub(crate) mod execute;
 pub(crate) mod implementation;
+pub(crate) mod input_calls;
 pub(crate) mod interleaving;
 mod job;
 pub(crate) mod local_actor;

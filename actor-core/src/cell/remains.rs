@@ -1,6 +1,6 @@
 //! The rule for every end: an actor has ended when all that it owns has been dropped.
 //!
-//! The state is dropped by its holder. Its inputs, timers, tasks and workers run elsewhere, so they are told to end, and the
+//! The state is dropped by its holder. Its inputs, timers, tasks and workers run elsewhere, so they are cancelled, and the
 //! announcement of the end waits for them.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::{
     system::SharedContext,
 };
 
-/// What a dropped state has owned, and may still exist.
+/// The tasks or workers that still exist after a state was dropped.
 pub(crate) enum Remains {
     Nothing,
     /// Set when the last task has been dropped. Inputs, timers and monitors are tasks, too.
@@ -37,7 +37,8 @@ impl Remains {
         };
         let mut announce = Some(announce);
         let announce = DropInLoop(Some(OnDrop(move || announce.take().into_iter().for_each(|announce| announce()))));
-        drop(actor.system.execute(Box::pin(async move {
+        // A shutdown waits for such a task.
+        drop(actor.system.execute_delivery(Box::pin(async move {
             gone.await;
             drop(announce);
         })));

@@ -11,7 +11,7 @@ use std::{
 use actor_wire::{lock, now};
 use tracing::Span;
 
-use super::{ActorCell, JobEnd, JobHead, mailbox::LongRun};
+use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_abandoned, mailbox::LongRun};
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
@@ -260,7 +260,7 @@ impl RunningJob {
             self.took(cell);
         }
         if self.frame.is_input {
-            cell.stop_if_abandoned(&self.frame);
+            pause_if_abandoned(cell, self.frame.kind);
         }
     }
 
@@ -417,7 +417,7 @@ pub(super) struct PendingJob<S: ActorSystem> {
 impl<S: ActorSystem> PendingJob<S> {
     pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Option<Delivering<S>>) -> Self {
         if job.frame.is_input {
-            cell.listeners().pending_inputs.fetch_add(1, Relaxed);
+            cell.input_calls().pending.fetch_add(1, Relaxed);
         }
         Self { cell, job, future, expiry: None }
     }
@@ -464,7 +464,7 @@ impl<S: ActorSystem> Drop for PendingJob<S> {
     fn drop(&mut self) {
         self.abandon();
         if self.job.frame.is_input {
-            self.cell.listeners().pending_inputs.fetch_sub(1, Relaxed);
+            self.cell.input_calls().pending.fetch_sub(1, Relaxed);
         }
     }
 }

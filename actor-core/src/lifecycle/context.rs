@@ -263,6 +263,10 @@ impl<S: ActorSystem> SharedContext<S> {
         children.len() == 1
     }
 
+    pub(crate) fn has_tasks(&self) -> bool {
+        lock(&self.tokens).as_ref().is_some_and(|tokens| !tokens.is_empty())
+    }
+
     pub(crate) fn has_children(&self) -> bool {
         !lock(&self.children).is_empty()
     }

@@ -3,10 +3,7 @@
 use std::{
     collections::BTreeMap,
     pin::Pin,
-    sync::{
-        Mutex, MutexGuard, OnceLock, Weak,
-        atomic::{AtomicBool, AtomicUsize},
-    },
+    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak},
     task::{Context, Poll, Waker, ready},
 };
 
@@ -16,7 +13,7 @@ use tokio::sync::SetOnce;
 use super::link::{ActorEnd, LinkKind};
 use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal, call::cancel::CancelOnDrop,
-    system::SharedContext,
+    cell::input_calls::InputCalls, system::SharedContext,
 };
 
 /// The listeners for an actor's end. Created when the first one appears.
@@ -25,10 +22,7 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) terminated: SetOnce<Terminated>,
     /// The error for callers, if the actor ends because its method under `#[on_start]` has failed.
     pub(crate) start_failure: OnceLock<SystemError>,
-    /// `true` if an input of the present state has made a call.
-    pub(crate) has_inputs: AtomicBool,
-    /// The pending calls of the actor's inputs. Each has a reference to the cell, which must not put off the end.
-    pub(crate) pending_inputs: AtomicUsize,
+    pub(crate) input_calls: OnceLock<Arc<InputCalls>>,
     link_state: Mutex<LinkState<S>>,
 }
 
@@ -202,8 +196,7 @@ impl<S: ActorSystem> Links<S> {
 impl<S: ActorSystem> Default for EndListeners<S> {
     fn default() -> Self {
         let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: Weak::new() });
-        let (has_inputs, pending_inputs) = Default::default();
-        Self { terminated: SetOnce::new(), start_failure: OnceLock::new(), has_inputs, pending_inputs, link_state }
+        Self { terminated: SetOnce::new(), start_failure: OnceLock::new(), input_calls: OnceLock::new(), link_state }
     }
 }
 

@@ -5,7 +5,7 @@ use std::{
     future::poll_fn,
     pin::pin,
     sync::{Arc, Mutex, atomic::Ordering::Relaxed},
-    task::{Context as TaskContext, Poll},
+    task::{Context as TaskContext, Poll, ready},
 };
 
 use actor_wire::lock;
@@ -23,7 +23,7 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    cell::{CellCore, Job, Refused},
+    cell::{CellCore, Job, Refused, input_calls::AtShutdown},
     system::instance::info_of,
 };
 
@@ -38,7 +38,7 @@ impl<A: DistributedActor> Context<A> {
     ///
     /// The stream does not keep the actor alive or an entity loaded. No item is taken once the actor has begun to end, or its
     /// node to shut down. The stream is dropped like a [task](Self::spawn_task), before the actor's end is announced. After a
-    /// restart, the method under `#[on_start]` has to attach a new stream. In a constructor, the actor cannot be called yet.
+    /// restart, the method under `#[on_start]` has to attach a new stream. An input that a constructor starts may never run.
     ///
     /// If the stream or `call` panics, the actor fails.
     ///
@@ -48,13 +48,13 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let (input, end) = (self.input(), Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new()))));
+        let (input, end) = (self.input(true), Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new()))));
         let (feeding, reached) = (input.clone(), end.clone());
         let token = self.spawn_task(input.contain(Box::pin(async move {
             {
                 let mut stream = pin!(stream);
                 while let Some(item) = feeding.take(|cx| stream.as_mut().poll_next(cx)).await? {
-                    feeding.call(|me| call(me, item)).wait().await;
+                    feeding.call(|me| call(me, item)).or_else(|| feeding.lose(info_of!(M, A)))?.wait().await;
                 }
             }
             let calls = lock(&reached).take()?;
@@ -67,6 +67,7 @@ impl<A: DistributedActor> Context<A> {
     /// Calls a method of this actor with the output of a future. The actor takes other calls meanwhile.
     ///
     /// This is [`attach`](Self::attach) for one item. The token drops the future early; dropping the token changes nothing.
+    /// During a shutdown, the output is still taken if a delegated reply or an interleaving method may be waiting for it.
     ///
     #[doc = include_str!("../examples/pipe.md")]
     pub fn pipe<T: Send, M: Method<A>>(
@@ -74,18 +75,18 @@ impl<A: DistributedActor> Context<A> {
         future: impl IntoFuture<Output = T, IntoFuture: Send + 'static>,
         call: impl FnOnce(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> CancelToken {
-        let (input, future) = (self.input(), future.into_future());
+        let (input, future) = (self.input(false), future.into_future());
         self.spawn_task(input.clone().contain(Box::pin(async move {
             let mut future = pin!(future);
             let output = input.take(|cx| future.as_mut().poll(cx)).await?;
-            input.call(|me| call(me, output));
-            None
+            input.call(|me| call(me, output)).or_else(|| input.lose(info_of!(M, A))).map(drop)
         })))
     }
 
-    pub(super) fn input(&self) -> Arc<Input<A::System>> {
-        let core = CellCore::new(self.id.clone(), self.system.clone());
-        Arc::new(Input { core, actor: WeakAnyLocal(self.me.0.clone()), state: self.state_mark() })
+    pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
+        let (core, actor) = (CellCore::new(self.id.clone(), self.system.clone()), WeakAnyLocal(self.me.0.clone()));
+        let at_shutdown = AtShutdown::of(repeats, self.system.settings());
+        Arc::new(Input { core, actor, state: self.state_mark(), at_shutdown })
     }
 }
 
@@ -100,7 +101,7 @@ pub struct Attachment<A: Callable> {
 impl<A: DistributedActor> Attachment<A> {
     /// Calls a method of the actor when the stream has ended, after the call for its last item.
     ///
-    /// The method is not called if the stream is [cancelled](Self::cancel), or if the actor begins to end first.
+    /// The method is not called if the stream is [cancelled](Self::cancel), or if the actor or its node begins to end first.
     ///
     #[doc = include_str!("../examples/attach.md")]
     pub fn on_end<M: Method<A>>(self, call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static) -> Self {
@@ -110,7 +111,7 @@ impl<A: DistributedActor> Attachment<A> {
             drop(end);
         } else {
             drop(end);
-            self.input.is_wanted().then(|| call(&self.input));
+            self.input.wanted().inspect(|_| call(&self.input));
         }
         self
     }
@@ -129,12 +130,13 @@ impl<A: Callable> fmt::Debug for Attachment<A> {
 
 type CallsAtEnd<S> = Vec<Box<dyn FnOnce(&Arc<Input<S>>) + Send>>;
 
-/// The way from an input to the state that it belongs to.
+/// Lets an input call the state that has started it.
 pub(super) struct Input<S: ActorSystem> {
     /// Reports dead letters, even when the cell is gone.
     pub(super) core: CellCore<S>,
     actor: WeakAnyLocal<S>,
     state: StateMark<S>,
+    at_shutdown: AtShutdown,
 }
 
 impl<S: ActorSystem> Input<S> {
@@ -150,11 +152,19 @@ impl<S: ActorSystem> Input<S> {
 
     /// Waits for the next item of `source`. Returns `None` instead of polling it if the actor takes nothing new.
     pub(super) async fn take<T>(&self, mut source: impl FnMut(&mut TaskContext<'_>) -> Poll<T>) -> Option<T> {
-        poll_fn(|cx| if self.is_wanted() { source(cx).map(Some) } else { Poll::Ready(None) }).await
+        poll_fn(|cx| {
+            let Some(calls) = self.wanted().map(|actor| actor.0.input_calls().clone()) else {
+                return Poll::Ready(None);
+            };
+            ready!(calls.poll_resumed(cx.waker()));
+            source(cx).map(Some)
+        })
+        .await
     }
 
-    fn is_wanted(&self) -> bool {
-        self.living().is_some_and(|actor| actor.0.takes_input())
+    /// Returns the actor, if it takes a further item.
+    fn wanted(&self) -> Option<AnyLocal<S>> {
+        self.living().filter(|actor| actor.0.takes_input() && self.at_shutdown.allows(&actor.0))
     }
 
     /// Returns the actor, unless this state has ended.
@@ -162,11 +172,11 @@ impl<S: ActorSystem> Input<S> {
         self.actor.upgrade().filter(|_| !self.state.has_ended())
     }
 
-    /// Queues the call that `call` returns. The result is set when the call has ended.
+    /// Queues the call that `call` returns. The result is set when the call has ended. `None` if the state is gone.
     pub(super) fn call<A: DistributedActor<System = S>, M: Method<A>>(
         self: &Arc<Self>,
         call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A>,
-    ) -> Arc<Latch> {
+    ) -> Option<Arc<Latch>> {
         self.queue(Some(info_of!(M, A)), |actor| {
             let me = ActorRef::<A>::of_local(Local(actor.0.clone(), None));
             let Call { target, args, options, .. } = call(&me);
@@ -180,14 +190,17 @@ impl<S: ActorSystem> Input<S> {
         self: &Arc<Self>,
         method: Option<&'static MethodInfo>,
         job: impl FnOnce(&AnyLocal<S>) -> Option<(Box<Job<S>>, CallOptions)>,
-    ) -> Arc<Latch> {
-        let answer = Answer { input: self.clone(), has_ended: Arc::default(), method };
-        let has_ended = answer.has_ended.clone();
-        match self.living().and_then(|actor| Some((job(&actor)?, actor))) {
-            Some(((job, options), actor)) => answer.send(&actor, job, &options),
-            None => answer.fail(STOPPED),
-        }
-        has_ended
+    ) -> Option<Arc<Latch>> {
+        let (actor, has_ended) = (self.living()?, Arc::<Latch>::default());
+        let (job, options) = job(&actor)?;
+        Answer { input: self.clone(), has_ended: has_ended.clone(), method }.send(&actor, job, &options);
+        Some(has_ended)
+    }
+
+    /// Reports an item whose actor has ended since it was taken.
+    fn lose<T>(&self, method: &'static MethodInfo) -> Option<T> {
+        self.core.dead_letter(Some(method), STOPPED);
+        None
     }
 }
 
@@ -206,8 +219,8 @@ impl<S: ActorSystem> Answer<S> {
             Err(error) => return self.fail(error),
         };
         job.head.call = Some(CallParts::of_call(Arc::new(self), header));
-        actor.listeners().has_inputs.store(true, Relaxed);
-        // Each input has one call at most, which limits their number.
+        actor.input_calls().has_any.store(true, Relaxed);
+        // The mailbox needs no limit for these calls, because each input has at most one.
         let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
         actor.enqueue(job.meant_as(Purpose::Input), mode).map(drop).unwrap_or_else(Refused::fail);
     }
@@ -215,8 +228,8 @@ impl<S: ActorSystem> Answer<S> {
 
 impl<S: ActorSystem> ReplyReceiver for Answer<S> {
     fn begin(&self) -> bool {
-        let has_ended = self.input.state.has_ended();
-        has_ended.then(|| self.fail(STOPPED)).is_none()
+        // An input that was left behind at a restart must not reach the next state.
+        self.input.state.has_ended().then(|| self.fail(STOPPED)).is_none()
     }
 
     fn fail(&self, error: SystemError) {

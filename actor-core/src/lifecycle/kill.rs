@@ -1,6 +1,6 @@
 //! Ends an actor without waiting for its running methods.
 
-use std::future::poll_fn;
+use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
@@ -45,8 +45,8 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
         let gone = self.begin_kill().map(CancelOnDrop);
         async move {
-            let gone = gone?;
-            poll_fn(|cx| if gone.0.poll(cx.waker()) { Ok(()).into() } else { std::task::Poll::Pending }).await
+            gone?.0.or_cancelled(pending::<()>()).await;
+            Ok(())
         }
     }
 

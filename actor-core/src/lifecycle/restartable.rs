@@ -163,6 +163,8 @@ where
     ) -> Result<(), CallError<E, FailureOf<A>>> {
         let context = Context::of_cell(&self.cell);
         let (actor, context) = construct(&self.cell.system, construction, context, self.cell.dispatcher()).await?;
+        // Before the state counts as present, because its constructor may have started inputs.
+        self.cell.mailbox.revive();
         self.restart_state.occupy();
         let job = self.start_job().map(Into::into);
         self.cell.occupy(TypedActor::state(actor, context), job);

@@ -57,10 +57,8 @@ impl<A: ?Sized + Callable> Context<A> {
                 Ok(()) => me.0.stop(),
                 // The panic hook has reported the panic. The actor continues it, and so ends as after any other.
                 Err(text) => {
-                    let payload: Box<dyn Any + Send> = match text {
-                        Some(text) => Box::new(String::from(text)),
-                        None => Box::new(()),
-                    };
+                    let payload =
+                        text.map_or::<Box<dyn Any + Send>, _>(Box::new(()), |text| Box::new(String::from(text)));
                     let panics = async move {
                         if !state.has_ended() {
                             resume_unwind(payload);

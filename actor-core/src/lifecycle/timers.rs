@@ -39,7 +39,7 @@ impl fmt::Debug for Timer {
 impl<A: DistributedActor> Context<A> {
     /// Calls a method of this actor after `delay`. Unlike the closure of [`after`](Self::after), the method may await.
     ///
-    /// The call and the timer behave as described for [`attach`](Self::attach).
+    /// The call and the timer behave as described for [`pipe`](Self::pipe).
     ///
     #[doc = include_str!("../examples/call_every.md")]
     pub fn call_after<M: Method<A>>(
@@ -48,7 +48,7 @@ impl<A: DistributedActor> Context<A> {
         call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
     ) -> Timer {
         let mut call = Some(call);
-        self.timer(delay, None, move |input| Some(input.call(call.take()?)))
+        self.timer(delay, None, move |input| input.call(call.take()?))
     }
 
     /// Calls a method of this actor once every `period`. The first call is one period from now.
@@ -62,7 +62,7 @@ impl<A: DistributedActor> Context<A> {
         period: Duration,
         mut call: impl FnMut(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static,
     ) -> Timer {
-        self.timer(period, Some(period), move |input| Some(input.call(&mut call)))
+        self.timer(period, Some(period), move |input| input.call(&mut call))
     }
 
     /// Runs `run` on the actor's state after `delay`, when the actor's turn comes.
@@ -72,7 +72,7 @@ impl<A: DistributedActor> Context<A> {
     #[doc = include_str!("../examples/after.md")]
     pub fn after(&self, delay: Duration, run: impl FnOnce(&mut A, &Context<A>) + Send + 'static) -> Timer {
         let mut run = Some(run);
-        self.timer(delay, None, move |input| Some(run_on_state(input, run.take()?)))
+        self.timer(delay, None, move |input| run_on_state(input, run.take()?))
     }
 
     /// Runs `run` on the actor's state once every `period`. The first run is one period from now.
@@ -84,7 +84,7 @@ impl<A: DistributedActor> Context<A> {
         let run = Arc::new(Mutex::new(run));
         self.timer(period, Some(period), move |input| {
             let run = run.clone();
-            Some(run_on_state(input, move |actor: &mut A, context| lock(&run)(actor, context)))
+            run_on_state(input, move |actor: &mut A, context| lock(&run)(actor, context))
         })
     }
 
@@ -95,7 +95,7 @@ impl<A: DistributedActor> Context<A> {
         period: Option<Duration>,
         mut tick: impl FnMut(&Arc<Input<A::System>>) -> Option<Arc<Latch>> + Send + 'static,
     ) -> Timer {
-        let (input, mut at) = (self.input(), after(delay));
+        let (input, mut at) = (self.input(period.is_some()), after(delay));
         Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
             loop {
                 input.core.system.sleep_until(at).await;
@@ -110,7 +110,7 @@ impl<A: DistributedActor> Context<A> {
 fn run_on_state<A: DistributedActor>(
     input: &Arc<Input<A::System>>,
     run: impl FnOnce(&mut A, &Context<A>) + Send + 'static,
-) -> Arc<Latch> {
+) -> Option<Arc<Latch>> {
     let job = |actor| Local::<A>(actor, None).job(run, Arc::new(OnFailure(drop)));
     input.queue(None, |actor| Some((job(actor.0.clone()), CallOptions::default())))
 }

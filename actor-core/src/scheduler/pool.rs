@@ -96,6 +96,8 @@ pub(crate) struct Pool {
     pub(crate) parked: ParkedList,
     /// The replies that methods have delegated, for which a shutdown waits.
     pub(crate) delegated: Cohort,
+    /// Cloned by each of these replies, which counts them across cohorts.
+    pub(crate) delegated_count: Arc<()>,
     /// The runtime of the system's tasks, once one of them has run actors.
     pub(crate) runtime: OnceLock<Option<Id>>,
     /// `true` once the system has begun to shut down.

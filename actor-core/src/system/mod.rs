@@ -191,7 +191,7 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         run();
     }
 
-    /// Runs a task that delivers a message, or reports it as a dead letter. A shutdown may wait for such tasks.
+    /// Runs a task that delivers a message, or reports a dead letter or an end. A shutdown may wait for such tasks.
     #[doc(hidden)]
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
         self.execute(task)

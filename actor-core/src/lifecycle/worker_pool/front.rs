@@ -46,29 +46,25 @@ impl<S: ActorSystem> Front<S> {
         *lock(&this.workers) = Arc::downgrade(&workers);
         let state = FrontState { workers: Some(workers.clone()), shared: OnceLock::new() };
         cell.occupy(CellState::new(Box::new(state)), None);
-        workers.start();
-    }
-
-    fn restarts(&self) -> Option<&dyn StateOwner<S>> {
-        Some(self.restart_state.as_deref()?)
+        (0..count).for_each(|worker| workers.replace(worker, None));
     }
 }
 
 impl<S: ActorSystem> StateOwner<S> for Front<S> {
     fn may_return(&self) -> bool {
-        self.restarts().is_some_and(StateOwner::may_return)
+        self.restart_state.as_deref().is_some_and(StateOwner::<S>::may_return)
     }
 
     fn is_supervised(&self) -> bool {
-        self.restarts().is_some_and(StateOwner::is_supervised)
+        self.restart_state.as_deref().is_some_and(StateOwner::<S>::is_supervised)
     }
 
     fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool {
-        self.restarts().is_some_and(|restarts| restarts.state_has_ended(cell, reason))
+        self.restart_state.as_deref().is_some_and(|restarts| restarts.state_has_ended(cell, reason))
     }
 
     fn is_vacant(&self) -> bool {
-        self.restarts().is_some_and(StateOwner::is_vacant)
+        self.restart_state.as_deref().is_some_and(StateOwner::<S>::is_vacant)
     }
 
     fn hides_stop_hook(&self) -> bool {

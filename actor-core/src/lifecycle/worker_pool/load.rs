@@ -1,6 +1,6 @@
 //! What each worker of a pool is doing.
 
-use std::{collections::BTreeSet, ops::Index};
+use std::collections::BTreeSet;
 
 /// What a pool knows of one worker. Jobs that did not come through the pool's queue show only in the worker's mailbox.
 #[derive(Default)]
@@ -14,6 +14,10 @@ pub(super) struct Load {
     coming: usize,
     /// `true` if the present state was handed a job.
     pub(super) has_served: bool,
+    /// The number of the job that it was handed last.
+    pub(super) latest: u64,
+    /// `true` if it has begun a job since it has checked the conditions of the waiting calls.
+    pub(super) has_worked: bool,
 }
 
 #[derive(Default, Clone, Copy, PartialEq)]
@@ -40,7 +44,7 @@ pub(super) enum Hold {
 #[derive(Clone, Copy)]
 pub(super) struct Place {
     pub(super) worker: usize,
-    /// The job's place in the order of the pool. `None` for a probe, which only waits for the worker's own work.
+    /// The job's place in the order of the pool. `None` for a probe, which only waits for the worker.
     pub(super) number: Option<u64>,
     pub(super) hold: Hold,
 }
@@ -50,16 +54,13 @@ impl Load {
         self.claims = self.claims + usize::from(to == Hold::Claim) - usize::from(from == Hold::Claim);
         self.coming = self.coming + usize::from(to == Hold::Coming) - usize::from(from == Hold::Coming);
     }
-
-    pub(super) fn is_available(&self) -> bool {
-        self.life == Life::Started && self.claims == 0
-    }
 }
 
 /// The loads of all workers, with an index, so that a choice takes no longer in a large pool.
 pub(super) struct Loads {
-    all: Vec<Load>,
-    /// The available workers, each after its `running` and `coming`.
+    /// Changed only by [`update`](Self::update).
+    pub(super) all: Vec<Load>,
+    /// The available workers, sorted by their `running` and `coming`.
     available: BTreeSet<(usize, usize, usize)>,
 }
 
@@ -72,7 +73,8 @@ impl Loads {
         let load = &mut self.all[worker];
         self.available.remove(&(load.running, load.coming, worker));
         let result = change(load);
-        self.available.extend(load.is_available().then_some((load.running, load.coming, worker)));
+        let is_available = load.life == Life::Started && load.claims == 0;
+        self.available.extend(is_available.then_some((load.running, load.coming, worker)));
         result
     }
 
@@ -92,13 +94,5 @@ impl Loads {
             Some((_, coming, worker)) => (coming == 0).then_some((worker, Hold::Coming)),
             None => Some((least_loaded, Hold::Claim)),
         }
-    }
-}
-
-impl Index<usize> for Loads {
-    type Output = Load;
-
-    fn index(&self, worker: usize) -> &Load {
-        &self.all[worker]
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeSet, VecDeque},
+    mem,
     sync::Arc,
 };
 
@@ -12,22 +13,24 @@ use crate::{
     cell::{ActorCell, Envelope, Job, mailbox::MailboxItem},
 };
 
+/// The number of work that did not come through the queue. No mark waits for it.
+const OWN_WORK: u64 = u64::MAX;
+
 pub(super) struct Roster<S: ActorSystem> {
     cells: Arc<[Arc<ActorCell<S>>]>,
     pub(super) loads: Loads,
-    /// The numbers of the jobs that were handed out, and have not ended.
-    running: BTreeSet<u64>,
+    /// The jobs that were handed out and have not ended, by their number and their worker.
+    running: BTreeSet<(u64, usize)>,
     next_number: u64,
-    /// The number of probes that have not ended. Calls that have waited for their condition may run meanwhile.
-    probes: usize,
-    /// The free workers check conditions in turn. This one does so now, and those from `unasked` on have not yet.
+    /// The free workers check the conditions of the waiting calls in a *sweep*, one after the other. This one does so now.
     asked: Option<usize>,
-    unasked: usize,
+    /// The present sweep and the next one, each with the number of the job that has caused it, and the next worker to ask.
+    sweeps: [Option<(u64, usize)>; 2],
     /// The workers that have set aside calls of their own, such as those of their inputs.
     with_aside: BTreeSet<usize>,
     /// Marks that have left the queue, each with the number of the job behind it. They hold up no job.
     marks: VecDeque<(u64, Box<Job<S>>)>,
-    /// A worker that is about to become idle, although its mailbox does not show that yet. Forgotten with the lock.
+    /// A worker that is about to become idle, although its mailbox does not show that yet. Reset before the lock is released.
     pub(super) freed: Option<usize>,
     /// The turns that have been counted, with their jobs unless they are probes. They are handed over after the lock.
     pub(super) handovers: Vec<(Place, Option<Box<Job<S>>>)>,
@@ -35,9 +38,9 @@ pub(super) struct Roster<S: ActorSystem> {
 
 impl<S: ActorSystem> Roster<S> {
     pub(super) fn new(cells: Arc<[Arc<ActorCell<S>>]>) -> Self {
-        let (running, next_number, probes, asked, with_aside, marks, freed, handovers) = Default::default();
-        let (loads, unasked) = (Loads::new(cells.len()), cells.len());
-        Self { cells, loads, running, next_number, probes, asked, unasked, with_aside, marks, freed, handovers }
+        let (running, next_number, asked, sweeps, with_aside, marks, freed, handovers) = Default::default();
+        let loads = Loads::new(cells.len());
+        Self { cells, loads, running, next_number, asked, sweeps, with_aside, marks, freed, handovers }
     }
 
     /// Takes the first job of the queue. Returns `false` if there is none, or it has to wait.
@@ -49,7 +52,7 @@ impl<S: ActorSystem> Roster<S> {
             }
             needs_whole = !job.is_shared();
             chosen = if needs_whole {
-                self.free_from(0).map(|worker| (worker, Hold::Claim))
+                self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, Hold::Claim))
             } else {
                 self.loads.for_share(front.mailbox.room(), |worker| self.begins_soon(worker))
             };
@@ -65,26 +68,29 @@ impl<S: ActorSystem> Roster<S> {
             self.marks.push_back((self.next_number, job));
             return true;
         };
-        self.loads.update(worker, |load| {
-            (load.running, load.has_served) = (load.running + 1, true);
-            load.change(Hold::Nothing, hold);
-        });
-        self.handovers.push((Place { worker, number: Some(self.next_number), hold }, Some(job)));
-        self.running.insert(self.next_number);
+        self.add_turn(Place { worker, number: Some(self.next_number), hold }, Some(job));
         self.next_number += 1;
         true
     }
 
     /// Claims a worker until it has done what it is doing now, and has checked the conditions of the waiting calls.
     pub(super) fn probe(&mut self, worker: usize) {
-        self.probes += 1;
-        self.loads.update(worker, |load| load.change(Hold::Nothing, Hold::Claim));
-        self.handovers.push((Place { worker, number: None, hold: Hold::Claim }, None));
+        self.add_turn(Place { worker, number: None, hold: Hold::Claim }, None);
+    }
+
+    fn add_turn(&mut self, place @ Place { worker, number, hold }: Place, job: Option<Box<Job<S>>>) {
+        self.running.extend(number.map(|number| (number, worker)));
+        self.loads.update(worker, |load| {
+            load.change(Hold::Nothing, hold);
+            if let Some(number) = number {
+                (load.running, load.has_served, load.latest) = (load.running + 1, true, number);
+            }
+        });
+        self.handovers.push((place, job));
     }
 
     pub(super) fn end_turn(&mut self, Place { worker, number, hold }: Place) {
-        let is_job = number.is_some_and(|number| self.running.remove(&number));
-        self.probes -= usize::from(!is_job);
+        let is_job = number.is_some_and(|number| self.running.remove(&(number, worker)));
         self.loads.update(worker, |load| {
             load.change(hold, Hold::Nothing);
             load.running -= usize::from(is_job);
@@ -92,42 +98,59 @@ impl<S: ActorSystem> Roster<S> {
         self.freed = (!is_job || self.cells[worker].mailbox.is_empty()).then_some(worker);
     }
 
-    /// Notes that a worker has checked the conditions. If it `has_worked`, it may have changed what the workers share.
-    pub(super) fn has_checked(&mut self, worker: usize, has_worked: bool) {
+    /// Notes that a worker begins a job. It will check the conditions afterwards, so the sweep goes on without it.
+    pub(super) fn begins(&mut self, worker: usize) {
+        self.loads.update(worker, |load| load.has_worked = true);
         self.asked.take_if(|asked| *asked == worker);
-        self.unasked = if has_worked { 0 } else { self.unasked };
+    }
+
+    /// Notes that a worker has checked the conditions, or has ended. `has_found` is `true` if it runs a waiting call now.
+    pub(super) fn has_checked(&mut self, worker: usize, has_found: bool) {
+        let of_sweep = self.asked.take_if(|asked| *asked == worker).and(self.sweeps[0]).map(|(number, _)| number);
+        // Its job may have changed what the workers share.
+        if self.loads.update(worker, |load| mem::take(&mut load.has_worked)) {
+            let cause = if self.loads.all[worker].running > 0 { self.loads.all[worker].latest } else { OWN_WORK };
+            self.sweeps[1] = Some((self.sweeps[1].map_or(cause, |(earlier, _)| earlier.min(cause)), 0));
+        }
+        if has_found && self.loads.all[worker].running == 0 {
+            let number = Some(of_sweep.unwrap_or(OWN_WORK).min(self.next_number));
+            self.add_turn(Place { worker, number, hold: Hold::Claim }, None);
+            self.next_number += 1;
+        }
         self.with_aside.remove(&worker);
         self.with_aside.extend(self.cells[worker].mailbox.has_aside().then_some(worker));
     }
 
-    /// Lets the next free worker check the conditions of the waiting calls. A busy one does that when its job has ended.
-    pub(super) fn ask_next(&mut self, front: &ActorCell<S>) {
-        let is_due = self.asked.is_none() && self.unasked < self.cells.len();
-        if is_due && (!self.with_aside.is_empty() || front.mailbox.has_aside()) {
-            self.asked = self.free_from(self.unasked);
-            self.unasked = self.asked.map_or(self.cells.len(), |worker| worker + 1);
+    /// Lets the next free worker check the conditions. `has_waiting` returns `true` if calls wait in the front's mailbox.
+    pub(super) fn ask_next(&mut self, has_waiting: impl Fn() -> bool) {
+        while self.asked.is_none() && self.sweeps != [None; 2] {
+            let sweep = self.sweeps[0].filter(|_| !self.with_aside.is_empty() || has_waiting());
+            let is_free = |it: &usize| !self.loads.all[*it].has_worked && !self.cells[*it].mailbox.is_stopping();
+            self.asked = sweep.and_then(|(_, next)| self.loads.unused(next).find(is_free));
+            let rest = sweep.zip(self.asked).map(|((number, _), worker)| (number, worker + 1));
+            self.sweeps[0] = rest.or_else(|| self.sweeps[1].take());
             self.asked.into_iter().for_each(|worker| self.probe(worker));
         }
     }
 
-    /// Removes the marks that no job is left before.
+    /// Removes the marks whose earlier jobs have all ended.
     pub(super) fn passed_marks(&mut self) -> Vec<Box<Job<S>>> {
-        let oldest = self.running.first().copied().unwrap_or(u64::MAX);
-        let passed = self.marks.partition_point(|(behind, _)| self.probes == 0 && *behind <= oldest);
+        let passed = self.marks.partition_point(|(behind, _)| *behind <= self.oldest());
         self.marks.drain(..passed).map(|(_, mark)| mark).collect()
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.running.is_empty() && self.probes == 0
+        self.oldest() == OWN_WORK
     }
 
-    fn free_from(&self, first: usize) -> Option<usize> {
-        self.loads.unused(first).find(|worker| self.begins_soon(*worker))
+    fn oldest(&self) -> u64 {
+        let numbers = self.sweeps.iter().flatten().chain(self.running.first()).map(|(number, _)| *number);
+        numbers.min().unwrap_or(OWN_WORK)
     }
 
     fn begins_soon(&self, worker: usize) -> bool {
         let mailbox = &self.cells[worker].mailbox;
-        let is_next = || if self.loads[worker].running == 0 { mailbox.seems_idle() } else { mailbox.is_empty() };
+        let is_next = || if self.loads.all[worker].running == 0 { mailbox.seems_idle() } else { mailbox.is_empty() };
         !mailbox.is_stopping() && (self.freed == Some(worker) || is_next())
     }
 }

@@ -16,7 +16,7 @@ use crate::{
 /// A part of the load of a worker. Dropping this frees the worker, however its job has ended.
 pub(super) struct Turn<S: ActorSystem> {
     workers: Arc<Workers<S>>,
-    /// What the worker's load counts already. `None` if another turn stands for the job.
+    /// What the worker's load counts already. `None` for a job that needs no turn of its own.
     place: Option<Place>,
     is_shared: bool,
     /// `true` while a job has not returned.
@@ -35,8 +35,8 @@ impl<S: ActorSystem> Turn<S> {
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
-    /// Runs the method. The workers must leave their system a thread, unless they share the one of a dispatcher.
-    fn compute(&self, run: &mut dyn FnMut()) {
+    /// Runs user code. The workers must leave their system a thread, unless they share the one of a dispatcher.
+    pub(super) fn compute(&self, run: &mut dyn FnMut()) {
         let worker = &self.workers.cells[0];
         if worker.dispatcher().is_some() { run() } else { worker.system.compute(may_be_long(), run) }
     }

@@ -2,15 +2,12 @@
 
 use std::{
     mem,
-    sync::{
-        Arc, Mutex, MutexGuard, Weak,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+    sync::{Arc, Mutex, MutexGuard, Weak},
     task::{Poll, Waker},
     time::Duration,
 };
 
-use actor_wire::{after, lock, store_waker, wake};
+use actor_wire::{after, lock, store_waker, try_lock, wake};
 
 use super::{
     load::{Life, Place},
@@ -87,12 +84,7 @@ impl<S: ActorSystem> Workers<S> {
         let this = Arc::new_cyclic(|workers| {
             let cell = |worker| {
                 let (core, options) = (factory.core(&front.system), cell_options(dispatcher.cloned()));
-                let owner = Arc::new(WorkerOwner {
-                    workers: workers.clone(),
-                    worker,
-                    has_conditions,
-                    has_worked: false.into(),
-                });
+                let owner = Arc::new(WorkerOwner { workers: workers.clone(), worker, has_conditions });
                 ActorCell::spawn(core, factory.worker_type(), options, Some(owner), &mut |_| None)
             };
             let cells: Arc<[_]> = (0..count).map(cell).collect();
@@ -103,12 +95,8 @@ impl<S: ActorSystem> Workers<S> {
         this
     }
 
-    pub(super) fn start(self: &Arc<Self>) {
-        (0..self.cells.len()).for_each(|worker| self.replace(worker, None));
-    }
-
     /// Gives a vacant worker a state, on a task of its own.
-    fn replace(self: &Arc<Self>, worker: usize, pause: Option<Duration>) {
+    pub(super) fn replace(self: &Arc<Self>, worker: usize, pause: Option<Duration>) {
         let (this, cell) = (Arc::downgrade(self), &self.cells[worker]);
         let pause = pause.map(|pause| cell.system.sleep_until(after(pause)));
         cell.run_task(Box::pin(async move {
@@ -127,7 +115,9 @@ impl<S: ActorSystem> Workers<S> {
         // From here on, the end of the pool waits for the new state.
         state.roster.loads.update(worker, |load| (load.life, load.has_served) = (Life::Starting, false));
         drop(state);
-        let made = match as_method(|| catch_panic(|| self.factory.state(cell))) {
+        let (turn, mut made) = (Turn::new(self, None), Err(None));
+        turn.compute(&mut || made = as_method(|| catch_panic(|| self.factory.state(cell))));
+        let made = match made {
             Ok(made) => made,
             Err(text) => {
                 self.fail(&ExitReason::new(Exit::Panicked, cell.describe_panic("the factory", text)));
@@ -135,7 +125,7 @@ impl<S: ActorSystem> Workers<S> {
             }
         };
         let this = self.clone();
-        cell.occupy(made, Some(self.factory.start_job(Box::new(move || this.has_started(worker))).into()));
+        cell.occupy(made, Some(turn.around(self.factory.start_job(Box::new(move || this.has_started(worker)))).into()));
         // A new state forgets the requests to stop that have come before it.
         let stop = self.state().stop;
         if stop != Stop::No {
@@ -160,7 +150,8 @@ impl<S: ActorSystem> Workers<S> {
         }
         let (life, has_served) = state.roster.loads.update(worker, |load| (mem::take(&mut load.life), load.has_served));
         state.started -= usize::from(life == Life::Started);
-        drop(state);
+        state.roster.has_checked(worker, false);
+        self.hand_out(state);
         if life == Life::Starting && !reason.is_normal() && reason.exit() != Exit::Killed {
             self.fail(reason);
         } else {
@@ -184,7 +175,7 @@ impl<S: ActorSystem> Workers<S> {
             return;
         }
         let is_first = mem::replace(&mut state.stop, stop) == Stop::No;
-        let lives = Vec::from_iter((0..self.cells.len()).map(|worker| state.roster.loads[worker].life));
+        let lives = Vec::from_iter((0..self.cells.len()).map(|worker| state.roster.loads.all[worker].life));
         drop(state);
         for (cell, life) in self.cells.iter().zip(lives) {
             match life {
@@ -237,15 +228,16 @@ impl<S: ActorSystem> Workers<S> {
         let PoolState { roster, serving, stop, .. } = &mut *state;
         if *stop == Stop::No {
             while serving.is_some() && !front.mailbox.is_stopping() && roster.take_job(front) {}
-            roster.ask_next(front);
+            // A worker that checks has taken the waiting calls out of the mailbox.
+            roster.ask_next(|| try_lock(&self.checking).is_none_or(|_alone| front.mailbox.has_aside()));
         }
         roster.freed = None;
         let served = serving.as_ref().filter(|_| roster.is_idle() && front.mailbox.is_empty()).cloned();
         let (handovers, passed) = (mem::take(&mut roster.handovers), roster.passed_marks());
-        let (is_idle, goes_on) = (serving.is_none(), *stop == Stop::No);
+        let (seems_idle, goes_on) = (serving.is_none() && !roster.is_idle(), *stop == Stop::No);
         drop(state);
-        // A pool whose workers may run its calls has to be busy.
-        if is_idle && goes_on && !handovers.is_empty() {
+        // A worker has begun a call that was waiting. The front has to be busy, so that an end waits for that call.
+        if seems_idle && goes_on && !handovers.is_empty() {
             front.notify(Job::mark(()));
         }
         handovers.into_iter().filter(|_| goes_on).for_each(|(place, job)| self.hand_over(front, place, job));
@@ -285,8 +277,6 @@ struct WorkerOwner<S: ActorSystem> {
     workers: Weak<Workers<S>>,
     worker: usize,
     has_conditions: bool,
-    /// `true` if the worker has run more than marks since it has checked the conditions.
-    has_worked: AtomicBool,
 }
 
 impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
@@ -303,7 +293,7 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     }
 
     fn is_vacant(&self) -> bool {
-        self.workers.upgrade().is_some_and(|workers| workers.state().roster.loads[self.worker].life == Life::Vacant)
+        self.workers.upgrade().is_some_and(|workers| workers.state().roster.loads.all[self.worker].life == Life::Vacant)
     }
 
     fn takes_input(&self) -> bool {
@@ -318,20 +308,17 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         let workers = self.workers.upgrade()?;
         let front = workers.front.upgrade().filter(|front| !front.0.mailbox.is_stopping())?;
         let alone = lock(&workers.checking);
-        let job = front.0.mailbox.take_aside(is_ready);
+        let job = front.0.take_wanted(is_ready);
         drop(alone);
-        workers.change(|roster| {
-            roster.has_checked(self.worker, self.has_worked.swap(false, Relaxed));
-            if job.is_some() && roster.loads[self.worker].is_available() {
-                roster.probe(self.worker);
-            }
-        });
+        workers.change(|roster| roster.has_checked(self.worker, job.is_some()));
         let Envelope::Job(job) = job? else { return None };
         Some(Turn::new(&workers, None).around(job).into())
     }
 
     fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {
-        self.has_worked.fetch_or(state.first.as_ref().is_some_and(|job| job.purpose() != Purpose::Mark), Relaxed);
+        if state.first.as_ref().is_some_and(|job| job.purpose() != Purpose::Mark) {
+            self.workers.upgrade().inspect(|workers| workers.change(|roster| roster.begins(self.worker)));
+        }
         Ok(state)
     }
 }
