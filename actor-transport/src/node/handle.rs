@@ -129,10 +129,11 @@ impl Node {
     ///   after 100 ms. If `factory` panics, or the method under `#[on_start]` fails, the whole pool fails with that reason.
     /// - **A full queue** acts like a full mailbox: calls and casts wait, and `send` fails with `Overloaded`.
     /// - **`when`.** The call waits in the pool until its condition holds for a worker that is free. While calls wait, the free
-    ///   workers check again after each method of any worker, which costs more in a large pool.
-    /// - **Threads.** If a call would take the last thread of the runtime for long, another thread is added meanwhile. That can
-    ///   fail to happen if methods that were short so far become slow on all threads at once. It does not apply to the calls of a
-    ///   worker's own inputs.
+    ///   workers check again after each method of any worker, which costs more in a large pool. Two workers may both find a
+    ///   shared condition true, before either has run its method.
+    /// - **Threads.** If a call would take the last thread of the runtime, a thread is added for it, up to 128 for a node. So
+    ///   connections stay up while the workers compute. No thread is added for the calls of a worker's own inputs. On a runtime
+    ///   with one worker thread, none is added for a method that has been short so far.
     /// - **Ends.** `stop`, `stop_after_queue`, `kill`, a shutdown and the drop of the last reference act on all workers.
     ///
     /// A worker that awaits a call of its own pool needs another worker to be free. Otherwise the call fails at its deadline,

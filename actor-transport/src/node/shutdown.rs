@@ -91,8 +91,8 @@ impl Inner {
         drop((ending, actors));
         leaving::part(&relayed, deadline).await;
         leaving::part(&direct, deadline).await;
-        leaving::await_reports(self).await;
         let _ = ended.await;
+        leaving::await_reports(self).await;
     }
 
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.

@@ -1,47 +1,58 @@
 //! Keeps one thread of the runtime for connections and timers, while the workers of pools compute on all cores.
 
 use std::{
-    sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
+    hint::spin_loop,
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
     time::{Duration, Instant},
 };
 
 use actor_wire::OnDrop;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// If the methods on all other threads have run for this long, the next one may take long, too.
-const LONG: Duration = Duration::from_micros(100);
+/// How long a short method waits for another one to leave its thread. That is about what an added thread costs.
+const WAIT_TIME_MAX: Duration = Duration::from_micros(20);
+/// Added threads are tokio's threads for blocking work, of which there are 512 by default. Files and names need some, too.
+const ADDED_MAX: usize = 128;
 
-/// The threads of a runtime on which workers of pools run a method.
+/// Counts the threads on which workers of pools run a method.
 pub(super) struct SpareThread {
-    /// 0 if the runtime cannot replace a thread.
+    /// The threads of the runtime, or 0 if it cannot add one.
     threads: usize,
     taken: AtomicUsize,
-    origin: Instant,
-    /// When the latest method began, in microseconds since `origin`.
-    latest: AtomicU64,
+    added: AtomicUsize,
 }
 
 impl SpareThread {
     pub(super) fn of(runtime: &Handle) -> Self {
         let has_workers = runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
         let threads = if has_workers { runtime.metrics().num_workers() } else { 0 };
-        Self { threads, taken: AtomicUsize::new(0), origin: Instant::now(), latest: AtomicU64::new(0) }
+        Self { threads, taken: AtomicUsize::new(0), added: AtomicUsize::new(0) }
     }
 
-    /// Calls `run`. If that could take the last thread of `runtime` for long, another thread takes the place of this one.
+    /// Calls `run`. If that would take the last thread of `runtime`, another thread takes the place of this one.
     pub(super) fn compute(&self, runtime: &Handle, may_be_long: bool, run: &mut dyn FnMut()) {
-        if self.threads == 0 {
+        // With one thread, each short call would move to another one.
+        if self.threads == 0 || (self.threads == 1 && !may_be_long) {
             return run();
         }
-        let began = u64::try_from(self.origin.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let since_latest = Duration::from_micros(began.saturating_sub(self.latest.swap(began, Relaxed)));
-        let others = self.taken.fetch_add(1, Relaxed);
-        let taken = OnDrop(|| _ = self.taken.fetch_sub(1, Relaxed));
-        if others + 1 < self.threads || !(may_be_long || (others > 0 && since_latest > LONG)) {
-            return run();
+        let mut began = None;
+        loop {
+            if let Some(_taken) = count(&self.taken, self.threads - 1) {
+                return run();
+            }
+            if may_be_long || began.get_or_insert_with(Instant::now).elapsed() > WAIT_TIME_MAX {
+                break;
+            }
+            spin_loop();
         }
-        drop(taken);
+        let Some(_added) = count(&self.added, ADDED_MAX) else { return run() };
         // Within `block_on`, the method has a budget, as it has on any task.
         tokio::task::block_in_place(|| runtime.block_on(async { run() }));
     }
+}
+
+/// Adds one to `counter` until the result is dropped, unless it has reached `max`.
+fn count(counter: &AtomicUsize, max: usize) -> Option<OnDrop<impl FnMut()>> {
+    counter.fetch_update(Relaxed, Relaxed, |count| (count < max).then_some(count + 1)).ok()?;
+    Some(OnDrop(|| _ = counter.fetch_sub(1, Relaxed)))
 }
