@@ -11,7 +11,7 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorRef, Context, Limits, Node, Overflow, SpawnOptions, Terminated, distributed_actor,
+    ActorRef, Context, Delegated, Limits, Node, Overflow, SpawnOptions, Terminated, distributed_actor,
     supervision::{Backoff, Child, Strategy, Supervisor},
 };
 use futures::{StreamExt, future::join_all, stream};
@@ -52,6 +52,34 @@ impl Owner {
     async fn work(&mut self, millis: u64) {
         sleep(Duration::from_millis(millis)).await;
         self.done.fetch_add(1, SeqCst);
+    }
+
+    #[distributed]
+    async fn step(&mut self, left: u32, #[ctx] ctx: &Context<Self>) {
+        self.work(100).await;
+        if left > 1 {
+            ctx.actor_ref().step(left - 1).send().unwrap();
+        }
+    }
+
+    #[distributed]
+    async fn again(&mut self, #[ctx] ctx: &Context<Self>) {
+        ctx.call_after(SECOND, |me| me.again());
+        self.work(1200).await;
+    }
+
+    #[distributed]
+    fn flushed(&mut self, #[ctx] ctx: &Context<Self>) -> Delegated<bool> {
+        let (flush, flushed) = oneshot::channel();
+        ctx.after(SECOND, move |_, _| _ = flush.send(()));
+        Delegated::new(async { flushed.await.is_ok() })
+    }
+
+    #[distributed(spawn)]
+    async fn create(#[ctx] ctx: &Context<Self>) -> Self {
+        ctx.call_every(SECOND, |me| me.work(0));
+        sleep(2 * SECOND).await;
+        owner(ctx.get(), |_| ())
     }
 
     #[distributed]
@@ -103,6 +131,17 @@ async fn the_port_of_an_attached_listener_is_free_at_each_restart() {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_timer_of_a_slow_constructor_runs_after_a_restart() {
+    let done = Arc::new(AtomicU32::new(0));
+    let node = Node::builder().provide(done.clone()).start().await.unwrap();
+    let tree = Supervisor::builder(Strategy::OneForOne).child(Child::new("it", Owner::spawn_create()));
+    let tree = tree.start(&node).await.unwrap();
+    tree.child::<Owner>("it").unwrap().crash().await.unwrap_err();
+    sleep(10 * SECOND).await;
+    assert!(done.load(SeqCst) >= 7);
+}
+
 /// Takes a moment to be dropped, so that an end which does not wait for that comes first.
 struct SlowDrop(Arc<AtomicBool>);
 
@@ -138,6 +177,19 @@ async fn another_node_hears_of_the_end_when_the_stream_is_gone() {
         assert!(is_dropped.load(SeqCst), "{is_pool} {is_kill}");
         near.terminated().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_shutdown_waits_for_the_tasks_of_an_actor_without_references() {
+    let (node, is_dropped) = (node().await, Arc::new(AtomicBool::new(false)));
+    let held = SlowDrop(is_dropped.clone());
+    let task = async move {
+        let _held = held;
+        std::future::pending().await
+    };
+    node.spawn(owner(&Arc::default(), |ctx| drop(ctx.spawn_task(task)))).ping().await.unwrap();
+    node.shutdown().await;
+    assert!(is_dropped.load(SeqCst));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -183,21 +235,51 @@ async fn timers_that_overlap_run_while_there_is_a_reference_and_no_longer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn inputs_go_on_while_accepted_messages_keep_an_actor_alive() {
-    let (node, ticks) = (node().await, Arc::new(AtomicU32::new(0)));
-    let counted = ticks.clone();
-    let actor = node.spawn(owner(&Arc::default(), |ctx| {
-        ctx.every(SECOND, move |_, ctx| {
-            if counted.fetch_add(1, SeqCst) < 4 {
-                ctx.actor_ref().work(1500).send().unwrap();
-            }
-        });
-    }));
-    actor.work(1500).send().unwrap();
+async fn the_messages_of_a_timer_do_not_keep_an_actor_alive() {
+    let (node, done) = (node().await, Arc::default());
+    let sends = |_: &mut Owner, ctx: &Context<Owner>| ctx.actor_ref().work(1200).send().unwrap();
+    let actor = node.spawn(owner(&done, move |ctx| drop([(); 2].map(|()| ctx.every(SECOND, sends)))));
+    sleep(SECOND * 3 / 2).await;
     let ended = actor.terminated();
     drop(actor);
-    ended.await;
-    assert_eq!((ticks.load(SeqCst), node.dead_letters()), (5, 0));
+    timeout(LONG, ended).await.unwrap();
+    assert_eq!((done.load(SeqCst), node.dead_letters()), (4, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn inputs_go_on_while_accepted_work_or_a_new_reference_keeps_an_actor_alive() {
+    let (node, done, ticks) = (node().await, Arc::default(), Arc::new(AtomicU32::new(0)));
+    let counted = ticks.clone();
+    let actor = node.spawn(owner(&done, |ctx| drop(ctx.every(SECOND, move |_, _| _ = counted.fetch_add(1, SeqCst)))));
+    actor.step(100).send().unwrap();
+    let weak = actor.downgrade();
+    drop(actor);
+    sleep(SECOND * 17 / 2).await;
+    let actor = weak.upgrade().unwrap();
+    sleep(12 * SECOND).await;
+    actor.ping().await.unwrap();
+    assert_eq!((done.load(SeqCst), ticks.load(SeqCst), node.dead_letters()), (100, 20, 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_answers_a_call_that_waits_for_a_timer() {
+    let node = node().await;
+    let actor = node.spawn(owner(&Arc::default(), |_| ()));
+    let (began, shutdown) = (Instant::now(), async {
+        sleep(SECOND / 2).await;
+        node.shutdown().await;
+    });
+    assert_eq!(tokio::join!(actor.flushed(), shutdown).0, Ok(true));
+    assert_eq!(began.elapsed().as_secs(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn timers_that_start_the_next_one_do_not_prolong_a_shutdown() {
+    let node = node().await;
+    let _actor =
+        node.spawn(owner(&Arc::default(), |ctx| drop([(); 2].map(|()| ctx.call_after(SECOND, |me| me.again())))));
+    sleep(5 * SECOND).await;
+    timeout(4 * SECOND, node.shutdown()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -242,7 +324,7 @@ async fn a_weak_reference_is_upgraded_across_a_restart_and_not_after_the_end() {
     assert!(actor.downgrade().upgrade().is_none());
 }
 
-/// A worker whose methods block until `released` is closed, once `blocks` is set.
+/// A worker whose methods can block until `released` is unlocked.
 struct Computer {
     began: tokio::sync::mpsc::UnboundedSender<()>,
     released: Arc<std::sync::RwLock<()>>,
@@ -267,7 +349,9 @@ impl Computer {
 
 #[test]
 fn a_node_answers_while_the_workers_of_a_pool_take_all_its_threads() {
-    for (threads, is_async, is_warm) in [(4, false, false), (4, true, false), (4, false, true), (1, false, false)] {
+    for (threads, is_async, is_warm) in
+        [(4, false, false), (4, true, false), (4, false, true), (2, false, true), (1, false, false)]
+    {
         let of_server = Builder::new_multi_thread().worker_threads(threads).enable_all().build().unwrap();
         let server = of_server.block_on(Node::builder().listen("tcp://127.0.0.1:0").start()).unwrap();
         let ((began, mut have_begun), gate) = (tokio::sync::mpsc::unbounded_channel(), Arc::default());

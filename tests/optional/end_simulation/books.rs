@@ -74,10 +74,13 @@ pub(super) struct Owned {
 impl Owned {
     /// Notes that an input has taken an item, and returns that.
     pub(super) fn take(&self) -> Self {
-        let mut counts = self.books.counts();
-        counts.accepted += 1;
-        counts.lives[self.life].taken_late.iter_mut().for_each(|late| *late += 1);
-        drop(counts);
+        self.books.counts().lives[self.life].taken_late.iter_mut().for_each(|late| *late += 1);
+        self.accept()
+    }
+
+    /// Returns an item that the state may still take when it has begun to end.
+    pub(super) fn accept(&self) -> Self {
+        self.books.counts().accepted += 1;
         self.clone()
     }
 

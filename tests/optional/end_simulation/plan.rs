@@ -137,6 +137,10 @@ impl Plan {
         (self.streams + self.timers + self.futures) * self.states()
     }
 
+    pub(super) fn has_delegated(&self) -> bool {
+        self.method == Method::Delegated || self.backlog > 1
+    }
+
     /// Returns `true` if the end concerns only one worker.
     pub(super) fn ends_one_worker(&self) -> bool {
         self.states() > 1 && matches!(self.end, End::Fail | End::Panic | End::Link)
