@@ -72,6 +72,11 @@ impl Owner {
     fn flushed(&mut self, #[ctx] ctx: &Context<Self>) -> Delegated<bool> {
         let (flush, flushed) = oneshot::channel();
         ctx.after(SECOND, move |_, _| _ = flush.send(()));
+        self.reply_after(flushed)
+    }
+
+    #[local]
+    fn reply_after(&mut self, flushed: oneshot::Receiver<()>) -> Delegated<bool> {
         Delegated::new(async { flushed.await.is_ok() })
     }
 
@@ -271,6 +276,58 @@ async fn a_shutdown_answers_a_call_that_waits_for_a_timer() {
     });
     assert_eq!(tokio::join!(actor.flushed(), shutdown).0, Ok(true));
     assert_eq!(began.elapsed().as_secs(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timer_that_is_due_during_a_shutdown_runs_when_a_reply_waits_for_it() {
+    let (node, (flush, flushed)) = (node().await, oneshot::channel());
+    let actor = node.spawn(owner(&Arc::default(), |ctx| drop(ctx.after(SECOND, |_, _| _ = flush.send(())))));
+    actor.work(2000).send().unwrap();
+    let (began, shutdown) = (Instant::now(), async {
+        sleep(SECOND / 2).await;
+        node.shutdown().await;
+    });
+    assert_eq!(tokio::join!(actor.reply_after(flushed), shutdown).0, Ok(true));
+    assert_eq!(began.elapsed().as_secs(), 2);
+}
+
+/// Its timers overlap for long, and one of them waits for a stream.
+struct Beater(tokio::sync::Notify);
+
+#[distributed_actor(reentrant)]
+impl Beater {
+    #[on_start]
+    fn start(&mut self, #[ctx] ctx: &Context<Self>) {
+        ctx.call_every(SECOND, |me| me.beat());
+        ctx.call_every(7 * SECOND, |me| me.work());
+        ctx.call_every(40 * SECOND, |me| me.work());
+        ctx.attach(stream::repeat(()).then(|()| sleep(5 * SECOND)), |me, ()| me.answer());
+    }
+
+    #[local]
+    async fn beat(&self) {
+        self.0.notified().await;
+    }
+
+    #[local]
+    fn answer(&self) {
+        self.0.notify_waiters();
+    }
+
+    #[local]
+    async fn work(&self) {
+        sleep(60 * SECOND).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reentrant_actor_ends_although_its_inputs_wait_for_each_other() {
+    let node = node().await;
+    let actor = node.spawn(Beater(tokio::sync::Notify::new()));
+    sleep(50 * SECOND).await;
+    let ended = actor.terminated();
+    drop(actor);
+    timeout(3600 * SECOND, ended).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]

@@ -184,11 +184,6 @@ pub fn in_method() -> bool {
     MODE.get().has(IN_METHOD)
 }
 
-/// Returns `true` if this thread runs the call of an input.
-pub(crate) fn in_input() -> bool {
-    MODE.get().has(HAS_FRAME) && CURRENT.with(|current| current.frame.is_input)
-}
-
 /// Returns the trace of the running method.
 pub(crate) fn current_trace() -> Option<TraceParent> {
     if MODE.get().has(HAS_TRACE) { CURRENT.with(|current| current.frame.scope()?.trace()) } else { None }

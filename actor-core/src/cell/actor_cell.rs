@@ -544,8 +544,7 @@ impl<S: ActorSystem> Named for CellCore<S> {
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
         // A shutdown waits for this, as for the actor's methods.
-        let counted =
-            self.system.settings().pool.as_ref().map(|pool| (pool.delegated.join(), pool.delegated_count.clone()));
+        let counted = self.system.settings().pool.as_ref().map(|pool| pool.delegated.add());
         drop(self.system.execute(Box::pin(async move {
             rest.await;
             drop(counted);

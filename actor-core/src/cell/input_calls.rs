@@ -1,4 +1,4 @@
-//! Keeps the calls of an actor's own inputs from putting off its end, or the shutdown of its system.
+//! Keeps the calls of an actor's own inputs from keeping it alive.
 //!
 //! An actor without references ends when it becomes idle, because its activity holds the cell. Inputs that overlap would never
 //! let it become idle. So they pause if only their calls refer to the cell. They go on if the actor is still there afterwards.
@@ -7,7 +7,7 @@ use std::{
     mem,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering::Relaxed},
     },
     task::{Poll, Waker},
     time::Duration,
@@ -17,46 +17,17 @@ use actor_wire::{OnDrop, after, lock};
 
 use super::{ActorCell, Job};
 use crate::{
-    ActorSystem, Settings,
-    call::frame::{MethodKind, in_input},
+    ActorSystem, WeakAnyLocal,
+    call::{cancel::Latch, frame::MethodKind},
+    lifecycle::hooks::within_limit,
 };
 
 /// Time for an activity to let go of the cell, after its last job.
 const RELEASE_TIME: Duration = Duration::from_millis(1);
-
-/// Whether an input goes on while its system shuts down.
-#[derive(Clone, Copy)]
-pub(crate) enum AtShutdown {
-    Stops,
-    /// It has one item, for which an accepted call may wait.
-    GoesOnIfAwaited,
-    /// It has one item, and is a part of the accepted work.
-    GoesOn,
-}
-
-impl AtShutdown {
-    /// Returns the value for an input that starts now.
-    pub(crate) fn of(repeats: bool, settings: &Settings) -> Self {
-        match settings.is_leaving() {
-            // An input that starts the next one repeats, too.
-            is_leaving if repeats || (is_leaving && in_input()) => Self::Stops,
-            false => Self::GoesOnIfAwaited,
-            true => Self::GoesOn,
-        }
-    }
-
-    /// Returns `true` if the input may take an item now.
-    pub(crate) fn allows<S: ActorSystem>(self, cell: &ActorCell<S>) -> bool {
-        let settings = cell.system.settings();
-        let has_delegated = || settings.pool.as_ref().is_some_and(|pool| Arc::strong_count(&pool.delegated_count) > 1);
-        match self {
-            _ if !settings.is_leaving() => true,
-            Self::Stops => false,
-            Self::GoesOnIfAwaited => has_delegated() || cell.mailbox.interleaves(),
-            Self::GoesOn => true,
-        }
-    }
-}
+/// How long the inputs of a reentrant actor pause at first.
+const FIRST_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Time between checks whether the calls of inputs still interleave.
+const PENDING_POLL: Duration = Duration::from_millis(10);
 
 /// What a cell knows of the calls of its inputs.
 #[derive(Default)]
@@ -65,6 +36,8 @@ pub(crate) struct InputCalls {
     pub(crate) has_any: AtomicBool,
     /// The calls that wait for something. Each has a reference to the cell.
     pub(super) pending: AtomicUsize,
+    /// How often a pause has been given up. Each time, the next one may last twice as long.
+    given_up: AtomicU32,
     /// The number of pauses, and the inputs that wait for their end.
     pauses: Mutex<(usize, Vec<Waker>)>,
 }
@@ -96,12 +69,36 @@ pub(super) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: Meth
         return;
     }
     lock(&calls.pauses).0 += 1;
-    let (calls, system) = (calls.clone(), cell.system.clone());
-    cell.notify(Job::mark(OnDrop(move || {
-        let (calls, clock) = (Arc::clone(&calls), system.clone());
-        drop(system.execute(Box::pin(async move {
-            clock.sleep_until(after(RELEASE_TIME)).await;
-            calls.end_pause();
-        })));
+    let (calls, system, is_reentrant) = (calls.clone(), cell.system.clone(), cell.actor_type.is_reentrant);
+    let (passed, actor) = (Arc::<Latch>::default(), cell.weak());
+    if !is_reentrant {
+        let passed = passed.clone();
+        cell.notify(Job::mark(OnDrop(move || passed.set())));
+    }
+    drop(cell.system.execute(Box::pin(async move {
+        if is_reentrant {
+            await_interleaving(&system, &calls, actor).await
+        } else {
+            passed.wait().await
+        }
+        system.sleep_until(after(RELEASE_TIME)).await;
+        calls.end_pause();
     })));
+}
+
+/// A mark would hold up later calls of a reentrant actor. And a pending call may be waiting for a paused input, so this gives up.
+async fn await_interleaving<S: ActorSystem>(system: &S, calls: &InputCalls, actor: WeakAnyLocal<S>) {
+    let ended = async {
+        while calls.pending.load(Relaxed) > 0 {
+            system.sleep_until(after(PENDING_POLL)).await;
+        }
+        if let Some(actor) = actor.upgrade() {
+            actor.next_turn().await;
+        }
+    };
+    let given_up = calls.given_up.load(Relaxed);
+    let limit = FIRST_PAUSE_MAX.saturating_mul(2_u32.saturating_pow(given_up));
+    if within_limit(system, limit, ended).await.is_none() {
+        calls.given_up.fetch_max(given_up + 1, Relaxed);
+    }
 }

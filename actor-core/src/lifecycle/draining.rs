@@ -110,7 +110,7 @@ pub struct Drain<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Drain<S> {
-    /// From now on, the inputs of all actors take nothing new.
+    /// From now on, inputs take nothing new, except for a single item that a delegated reply may wait for.
     #[must_use]
     pub fn new(system: S) -> Self {
         system.settings().pool.iter().for_each(|pool| pool.is_leaving.store(true, Relaxed));
@@ -128,7 +128,8 @@ impl<S: ActorSystem> Drain<S> {
         let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
         for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
-            let marks: Vec<_> = plain().filter_map(|actor| actor.passed()).chain(pool.delegated.close()).collect();
+            let marks: Vec<_> =
+                plain().filter_map(|actor| actor.passed()).chain(pool.delegated.cohort.close()).collect();
             // A message may have gone from an actor that was not looked at yet to one that was.
             let is_quiet = marks.is_empty() && pool.is_idle();
             if mem::replace(&mut was_quiet, is_quiet) && is_quiet {

@@ -23,7 +23,7 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
-    cell::{CellCore, Job, Refused, input_calls::AtShutdown},
+    cell::{CellCore, Job, Refused},
     system::instance::info_of,
 };
 
@@ -36,9 +36,9 @@ impl<A: DistributedActor> Context<A> {
     /// unless `call` sets one, its result is dropped, and it becomes a dead letter if it fails. A full mailbox accepts it,
     /// and never evicts it. Use [`Attachment::on_end`] to learn that the stream has ended.
     ///
-    /// The stream does not keep the actor alive or an entity loaded. No item is taken once the actor has begun to end, or its
-    /// node to shut down. The stream is dropped like a [task](Self::spawn_task), before the actor's end is announced. After a
-    /// restart, the method under `#[on_start]` has to attach a new stream. An input that a constructor starts may never run.
+    /// The stream does not keep the actor alive or an entity loaded, although a chain of messages that its calls start does. No
+    /// item is taken once the actor has begun to end, or its node to shut down. The stream is dropped like a
+    /// [task](Self::spawn_task). Attach it under `#[on_start]`, which runs again after a restart, and not in a constructor.
     ///
     /// If the stream or `call` panics, the actor fails.
     ///
@@ -67,7 +67,7 @@ impl<A: DistributedActor> Context<A> {
     /// Calls a method of this actor with the output of a future. The actor takes other calls meanwhile.
     ///
     /// This is [`attach`](Self::attach) for one item. The token drops the future early; dropping the token changes nothing.
-    /// During a shutdown, the output is still taken if a delegated reply or an interleaving method may be waiting for it.
+    /// During a shutdown, the future is polled only while a [delegated](crate::Delegated) reply is pending, which may need it.
     ///
     #[doc = include_str!("../examples/pipe.md")]
     pub fn pipe<T: Send, M: Method<A>>(
@@ -85,8 +85,7 @@ impl<A: DistributedActor> Context<A> {
 
     pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
         let (core, actor) = (CellCore::new(self.id.clone(), self.system.clone()), WeakAnyLocal(self.me.0.clone()));
-        let at_shutdown = AtShutdown::of(repeats, self.system.settings());
-        Arc::new(Input { core, actor, state: self.state_mark(), at_shutdown })
+        Arc::new(Input { core, actor, state: self.state_mark(), repeats })
     }
 }
 
@@ -105,14 +104,10 @@ impl<A: DistributedActor> Attachment<A> {
     ///
     #[doc = include_str!("../examples/attach.md")]
     pub fn on_end<M: Method<A>>(self, call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static) -> Self {
-        let (call, mut end) = (|input: &Arc<Input<A::System>>| drop(input.call(call)), lock(&self.end));
-        if let Some(calls) = &mut *end {
-            calls.push(Box::new(call));
-            drop(end);
-        } else {
-            drop(end);
-            self.input.wanted().inspect(|_| call(&self.input));
-        }
+        let mut calls: CallsAtEnd<A::System> = vec![Box::new(|input| drop(input.call(call)))];
+        lock(&self.end).iter_mut().for_each(|at_end| at_end.append(&mut calls));
+        // The call is still here if the stream has ended already.
+        calls.into_iter().filter(|_| self.input.wanted().is_some()).for_each(|call| call(&self.input));
         self
     }
 
@@ -136,7 +131,7 @@ pub(super) struct Input<S: ActorSystem> {
     pub(super) core: CellCore<S>,
     actor: WeakAnyLocal<S>,
     state: StateMark<S>,
-    at_shutdown: AtShutdown,
+    repeats: bool,
 }
 
 impl<S: ActorSystem> Input<S> {
@@ -153,10 +148,12 @@ impl<S: ActorSystem> Input<S> {
     /// Waits for the next item of `source`. Returns `None` instead of polling it if the actor takes nothing new.
     pub(super) async fn take<T>(&self, mut source: impl FnMut(&mut TaskContext<'_>) -> Poll<T>) -> Option<T> {
         poll_fn(|cx| {
-            let Some(calls) = self.wanted().map(|actor| actor.0.input_calls().clone()) else {
-                return Poll::Ready(None);
-            };
-            ready!(calls.poll_resumed(cx.waker()));
+            let Some(AnyLocal(actor)) = self.wanted() else { return Poll::Ready(None) };
+            if let Some(pool) = actor.system.settings().leaving() {
+                ready!(pool.delegated.poll_any(cx.waker()));
+            }
+            ready!(actor.input_calls().poll_resumed(cx.waker()));
+            drop(actor);
             source(cx).map(Some)
         })
         .await
@@ -164,7 +161,8 @@ impl<S: ActorSystem> Input<S> {
 
     /// Returns the actor, if it takes a further item.
     fn wanted(&self) -> Option<AnyLocal<S>> {
-        self.living().filter(|actor| actor.0.takes_input() && self.at_shutdown.allows(&actor.0))
+        let is_over = self.repeats && self.core.system.settings().leaving().is_some();
+        self.living().filter(|actor| !is_over && actor.0.takes_input())
     }
 
     /// Returns the actor, unless this state has ended.

@@ -4,6 +4,7 @@ pub(crate) mod abandon;
 pub(crate) mod budget;
 pub(crate) mod coarse_clock;
 pub(crate) mod cohort;
+pub(crate) mod delegations;
 pub(crate) mod dispatcher;
 pub(crate) mod estimate;
 pub(crate) mod future_set;

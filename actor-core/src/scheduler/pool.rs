@@ -18,7 +18,7 @@ use std::{
 use actor_wire::lock;
 use tokio::runtime::Id;
 
-use super::{cohort::Cohort, parking::ParkedList, shelf::Shelf, turns::UNKNOWN_NANOS};
+use super::{delegations::Delegations, parking::ParkedList, shelf::Shelf, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
@@ -95,9 +95,7 @@ pub(crate) struct Pool {
     pub(crate) waiting: AtomicBool,
     pub(crate) parked: ParkedList,
     /// The replies that methods have delegated, for which a shutdown waits.
-    pub(crate) delegated: Cohort,
-    /// Cloned by each of these replies, which counts them across cohorts.
-    pub(crate) delegated_count: Arc<()>,
+    pub(crate) delegated: Delegations,
     /// The runtime of the system's tasks, once one of them has run actors.
     pub(crate) runtime: OnceLock<Option<Id>>,
     /// `true` once the system has begun to shut down.

@@ -103,9 +103,9 @@ impl Settings {
         self
     }
 
-    /// Returns `true` once the system has begun to shut down.
-    pub(crate) fn is_leaving(&self) -> bool {
-        self.pool.as_ref().is_some_and(|pool| pool.is_leaving.load(Relaxed))
+    /// Returns the system's pool, once the system has begun to shut down.
+    pub(crate) fn leaving(&self) -> Option<&Pool> {
+        self.pool.as_deref().filter(|pool| pool.is_leaving.load(Relaxed))
     }
 
     /// Returns `true` once the system waits for its actors, in order to shut down.

@@ -131,9 +131,9 @@ impl Node {
     /// - **`when`.** The call waits in the pool until its condition holds for a worker that is free. While calls wait, the free
     ///   workers check again after each method of any worker, which costs more in a large pool. Two workers may both find a
     ///   shared condition true, before either has run its method.
-    /// - **Threads.** If a call would take the last thread of the runtime, a thread is added for it, up to 128 for a node. So
-    ///   connections stay up while the workers compute. No thread is added for the calls of a worker's own inputs. On a runtime
-    ///   with one worker thread, none is added for a method that has been short so far.
+    /// - **Threads.** The calls of a node's pools leave one thread of the runtime free, so connections stay up while the workers
+    ///   compute. For that, the node adds up to 128 threads. It does not count other code that blocks, such as a worker's own
+    ///   inputs. On a runtime with one worker thread, it adds none for a method that has been short so far.
     /// - **Ends.** `stop`, `stop_after_queue`, `kill`, a shutdown and the drop of the last reference act on all workers.
     ///
     /// A worker that awaits a call of its own pool needs another worker to be free. Otherwise the call fails at its deadline,

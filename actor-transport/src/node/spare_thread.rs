@@ -11,7 +11,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// How long a short method waits for another one to leave its thread. That is about what an added thread costs.
 const WAIT_TIME_MAX: Duration = Duration::from_micros(20);
-/// Added threads are tokio's threads for blocking work, of which there are 512 by default. Files and names need some, too.
+/// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
 const ADDED_MAX: usize = 128;
 
 /// Counts the threads on which workers of pools run a method.

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::{
     books::{Books, Owned},
-    plan::{End, Method, Shape},
+    plan::{End, Method},
 };
 
 /// What a run does with an actor of any shape.
@@ -78,9 +78,8 @@ macro_rules! subject {
                 for (owned, units) in vec![owned.clone(); plan.futures].into_iter().zip([2, 5, 100_000]) {
                     let future = async move {
                         sleep(plan.time(units)).await;
-                        // At a shutdown, a pending call may be waiting for this.
-                        let may_be_awaited = plan.shape == Shape::Reentrant || plan.has_delegated();
-                        if plan.end == End::Shutdown && may_be_awaited { owned.accept() } else { owned.take() }
+                        // At a shutdown, a delegated reply may be waiting for this.
+                        if plan.end == End::Shutdown && plan.has_delegated() { owned.accept() } else { owned.take() }
                     };
                     ctx.pipe(future, |me, taken| me.work(item(taken)));
                 }

@@ -25,11 +25,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         sharing.calls.extend(call);
     }
 
-    /// Returns `true` if methods interleave.
-    pub(crate) fn interleaves(&self) -> bool {
-        self.lock().sharing().is_some()
-    }
-
     /// Returns `true` if methods interleave, and no job waits to begin.
     pub(crate) fn only_interleaves(&self) -> bool {
         self.lock().backlog.as_ref().is_some_and(|backlog| backlog.sharing.is_some() && backlog.queue.is_empty())

@@ -71,10 +71,10 @@ impl Loads {
 
     pub(super) fn update<R>(&mut self, worker: usize, change: impl FnOnce(&mut Load) -> R) -> R {
         let load = &mut self.all[worker];
-        self.available.remove(&(load.running, load.coming, worker));
+        let key = |it: &Load| (it.life == Life::Started && it.claims == 0).then_some((it.running, it.coming, worker));
+        key(load).inspect(|key| _ = self.available.remove(key));
         let result = change(load);
-        let is_available = load.life == Life::Started && load.claims == 0;
-        self.available.extend(is_available.then_some((load.running, load.coming, worker)));
+        self.available.extend(key(load));
         result
     }
 

@@ -13,7 +13,7 @@ use crate::{
     cell::{ActorCell, Envelope, Job, mailbox::MailboxItem},
 };
 
-/// The number of work that did not come through the queue. No mark waits for it.
+/// Stands for the number of a job that did not come through the queue. No mark waits for such a job.
 const OWN_WORK: u64 = u64::MAX;
 
 pub(super) struct Roster<S: ActorSystem> {
