@@ -141,7 +141,7 @@ impl Process {
         self.deliver(Letter::new(ENDED.key, (who, how)));
     }
 
-    /// Drops the function before the end is announced. A supervisor can then start it again.
+    /// Makes a shutdown drop the function together with the hooks of other actors, so that its last messages are delivered.
     #[on_stop]
     async fn stop(&mut self) {
         if let Some(Running { task, ended, .. }) = &mut self.running {
