@@ -64,6 +64,18 @@ impl Subject {
     }
 }
 
+struct Worker;
+
+#[distributed_actor]
+impl Worker {
+    #[distributed]
+    async fn work(&mut self, hangs: bool) {
+        if hangs {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct Order {
     id: u64,
@@ -138,6 +150,8 @@ async fn run(row: String, operations: u64) {
                 assert_eq!(node.spawn(Subject::default()).add(1).await.unwrap(), 1);
             }
         }
+        "count-pool-300" => pool(&node, 300, operations).await,
+        "count-pool-3000" => pool(&node, 3000, operations).await,
         "count-remote" => remote!(1, |actor| actor.add(1)),
         "count-remote-64" => remote!(64, |actor| actor.add(1)),
         "count-remote-waiting" => remote!(64, |actor| actor.add_async(1, true)),
@@ -154,6 +168,17 @@ async fn ring(node: &Node, hops: u64) {
     }
     members[0].pass(hops).cast().await.unwrap();
     ARRIVED.notified().await;
+}
+
+/// Calls a pool in which all workers but one are busy.
+async fn pool(node: &Node, workers: usize, calls: u64) {
+    let pool = node.spawn_pool(workers, || Worker);
+    for _ in 1..workers {
+        pool.work(true).cast().await.unwrap();
+    }
+    for _ in 0..calls {
+        pool.work(false).await.unwrap();
+    }
 }
 
 /// Spawns actors on `server`, and returns another node's references to them.
