@@ -131,7 +131,7 @@ impl Thread {
 /// Returns `true` if this thread still runs tasks. After `block_in_place`, tokio uses it for `spawn_blocking` instead.
 ///
 /// Only a worker puts off the wake of a task that yields.
-fn is_worker() -> bool {
+pub(super) fn is_worker() -> bool {
     struct Woken(AtomicBool);
     impl Wake for Woken {
         fn wake(self: Arc<Self>) {

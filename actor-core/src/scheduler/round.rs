@@ -20,6 +20,7 @@ use std::{
     pin::Pin,
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
     task::{Context, Poll, Waker},
+    time::Duration,
 };
 
 use actor_wire::now;
@@ -27,7 +28,7 @@ use actor_wire::now;
 use super::{
     abandon::abandon,
     budget::has_budget_remaining,
-    inline::{begin_to_run, key},
+    inline::{begin_to_run, is_worker, key},
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
@@ -49,6 +50,9 @@ const WAITED_SHARE: u32 = 3;
 /// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
 /// thread, and another thread begins the round.
 const COMING_MAX: usize = 64;
+/// How long a round goes on after `block_in_place` has given its thread's tasks to another one. It holds up no task then, and
+/// a yield would move it to another thread.
+const APART_MAX: Duration = Duration::from_millis(50);
 
 thread_local! {
     /// The [`key`] of the system whose round runs on this thread; 0 for none.
@@ -377,7 +381,8 @@ impl<S: ActorSystem> Round<S> {
             }
             (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
-            if has_time {
+            let is_apart = || self.system.settings().pool.is_some() && workers() > 1 && !is_worker();
+            if has_time || (looked - began < APART_MAX && is_apart()) {
                 continue;
             }
             return backlog < BACKLOG_MIN && with_ready(|queue| self.pool.merge(queue));
