@@ -114,8 +114,15 @@ fn listening(address: Arc<Mutex<SocketAddr>>, refused: Arc<AtomicU32>) -> Owner 
     Owner { at_start: Some(at_start), done: Arc::default() }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn the_port_of_an_attached_listener_is_free_at_each_restart() {
+#[test]
+fn the_port_of_an_attached_listener_is_free_at_each_restart() {
+    // A child process of another test would have a copy of the listener while it starts.
+    actor_testkit::in_own_process(|| {
+        Builder::new_multi_thread().worker_threads(4).enable_all().build().unwrap().block_on(restart_listeners());
+    });
+}
+
+async fn restart_listeners() {
     for is_pool in [false, true] {
         let (node, refused) = (node().await, Arc::new(AtomicU32::new(0)));
         let (address, counted) = (Arc::new(Mutex::new(([127, 0, 0, 1], 0).into())), refused.clone());

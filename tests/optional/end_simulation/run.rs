@@ -171,7 +171,7 @@ async fn end<A: Subject>(
             killed.await.unwrap();
             books.expect_dropped(lives, "`kill` returned");
         }
-        End::Fail | End::Panic => drop(A::act(me, Some(books.plan.end), other).await),
+        End::Fail | End::Panic => A::act(me, Some(books.plan.end), other).await,
         End::FailedStart => {}
         End::Link => ActorRef::kill(other).await.unwrap(),
         End::LastReference => *actor = None,

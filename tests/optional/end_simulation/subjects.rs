@@ -179,6 +179,8 @@ subject!(
 
 subject!(Reentrant, [reentrant], [], [],);
 
+type InOther = Box<dyn FnOnce(&Context<Other>) + Send>;
+
 /// A child, a linked actor or a monitor.
 #[derive(Default)]
 pub(super) struct Other {
@@ -193,7 +195,7 @@ impl Other {
     }
 
     #[local]
-    pub(super) fn run(&mut self, run: Box<dyn FnOnce(&Context<Other>) + Send>, #[ctx] ctx: &Context<Self>) {
+    pub(super) fn run(&mut self, run: InOther, #[ctx] ctx: &Context<Self>) {
         run(ctx);
     }
 
