@@ -30,7 +30,7 @@ spec:
   template:
     metadata: { labels: { app: orders } }
     spec:
-      # 5 s before SIGTERM, at most 44 s for the shutdown, and a margin.
+      # 5 s before SIGTERM, at most 45 s for the shutdown, and a margin.
       terminationGracePeriodSeconds: 60
       securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000, seccompProfile: { type: RuntimeDefault } }
       containers:
