@@ -7,6 +7,7 @@ mod rules;
 mod traffic;
 mod world;
 
+pub(crate) use self::plan::one_of;
 use self::{plan::Plan, world::World};
 
 #[test]

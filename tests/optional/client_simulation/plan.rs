@@ -151,6 +151,6 @@ impl Event {
     }
 }
 
-pub(super) fn one_of<T: Copy>(random: &mut Random, all: &[T]) -> T {
+pub(crate) fn one_of<T: Copy>(random: &mut Random, all: &[T]) -> T {
     all[random.below(all.len())]
 }

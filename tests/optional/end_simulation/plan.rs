@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::random::Random;
+use crate::{client_simulation::one_of, random::Random};
 
 pub(super) const WORKERS: usize = 3;
 
@@ -151,8 +151,4 @@ impl Plan {
         let has_owner = matches!(self.kind, Kind::Supervised | Kind::SupervisedPool | Kind::Entity);
         has_owner || self.ends_one_worker()
     }
-}
-
-fn one_of<T: Copy>(random: &mut Random, all: &[T]) -> T {
-    all[random.below(all.len())]
 }
