@@ -104,6 +104,25 @@ async fn a_name_is_found_that_comes_with_a_change_of_the_host_or_behind_a_load_b
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_host_with_two_servers_is_not_taken_for_a_load_balancer() {
+    let (switch, [a, b, _]) = (Switch::default(), SERVERS);
+    (switch.wiring().latency, switch.wiring().host) = (10 * MS, vec![a, b]);
+    let ((server, _), _other, client) = (switch.server(a).await, switch.server(b).await, switch.client().await);
+    let worker: ActorRef<Worker> = client.lookup(HOST, "worker").await.unwrap();
+    server.shutdown().await;
+    sleep(SECOND).await;
+    switch.wiring().attempts = 0;
+    // Only the second server answers at first, and then both do.
+    let (seen, _successor) = tokio::join!(worker.seen().into_future(), async {
+        sleep(50 * MS).await;
+        switch.server(a).await
+    });
+    assert!(matches!(system(seen), SystemError::NodeReplaced { .. }));
+    // Eight dials to each IP address, and two to the address that the node has announced.
+    assert_eq!(switch.wiring().attempts, 2 * 8 + 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn services_share_the_dials_to_an_address() {
     for (address, attempts_max) in [("switch://dead", 20), (SILENT, 1), ("switch://a", 1), (PROXY, 3)] {
         let switch = Switch::default();

@@ -156,18 +156,23 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
         Ownership::OfMember | Ownership::Announced => ANSWERS_AT_OWN_ADDRESS,
         Ownership::Unknown => ANSWERS_AT_ANY_ADDRESS,
     };
-    let (mut other, mut attempts) = (None, 0);
+    let (mut earlier, mut attempts) = (Vec::new(), 0);
     loop {
-        let attempt = connect(inner, endpoint, Some(node), sessions).await;
+        let mut answers = Vec::new();
+        let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), sessions, &mut answers));
+        let attempt = connecting.await;
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
             Err(Failure::Replaced(new)) => *new,
             Err(_) => return attempt,
         };
-        if other.replace(answered).is_some_and(|before| before != answered) {
+        answers.push(answered);
+        // A host may have a server at each IP address. Only behind a load balancer do they take turns.
+        if earlier.iter().any(|other| !answers.contains(other)) {
             inner.connector.known_at.set_shared(address);
         }
+        earlier = answers;
         let attempts_max =
             if inner.connector.known_at.is_shared(address) { BALANCED_ATTEMPTS_MAX } else { answers_max };
         if answered == node || attempts >= attempts_max || now() >= until {
@@ -384,17 +389,19 @@ pub(super) fn connect<'a>(
     expected: Option<NodeId>,
     sessions: u64,
 ) -> Connecting<'a> {
-    Box::pin(try_sockets(inner, endpoint, expected, sessions))
+    Box::pin(async move { try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await })
 }
 
 /// Boxed, so that the code that drops a handshake is not compiled into each future that waits for one.
 type Connecting<'a> = BoxFuture<'a, Result<Connected, Failure>>;
 
+/// Tries each IP address of an endpoint. If all fail, adds the nodes that have answered there to `others`.
 async fn try_sockets(
     inner: &Arc<Inner>,
     Endpoint { address, socket }: &Endpoint,
     expected: Option<NodeId>,
     sessions: u64,
+    others: &mut Vec<NodeId>,
 ) -> Result<Connected, Failure> {
     let time = inner.limits.dial_time_max;
     let until = later(now(), time).into();
@@ -447,6 +454,11 @@ async fn try_sockets(
     // Even the last address gets half of the time.
     let head_start = HEAD_START.min(time / 2 / u32::try_from(attempts.len()).unwrap_or(u32::MAX));
     first_success(attempts, head_start).await.map_err(|failures| {
+        for failure in &failures {
+            if let Failure::Replaced(other) = failure {
+                others.push(*other);
+            }
+        }
         let telling = failures.into_iter().min_by_key(|failure| match failure {
             Failure::Duplicate => 0,
             Failure::Refused(_) => 1,
