@@ -7,6 +7,7 @@ use distributed_actor::Outcome;
 use super::{
     plan::{Event, MS, Plan, Reference, Way},
     traffic::{History, Kind, Request},
+    world::SERVERS,
 };
 
 /// Returns the rule that a run has broken, with its evidence.
@@ -124,5 +125,10 @@ fn connections_are_bounded(plan: &Plan, history: &History) -> Verdict {
     let attempts_max = 8 + for_event * plan.events.len() + per_second * history.time.as_secs() as usize;
     holds(has_dead_end || history.idle_attempts == 0, || format!("{} dials without a request", history.idle_attempts))?;
     holds(history.attempts <= attempts_max, || format!("{} dials in {:?}", history.attempts, history.time))?;
-    holds(matches!(history.connections, [0..=3, 0]), || format!("open connections: {:?}", history.connections))
+    // Each server has one session. A dial may be under way beside them, and a slow one tries all servers of a host at once.
+    let is_host = matches!(plan.way, Way::Host | Way::HostWithOneName | Way::HostWithSilent);
+    let for_dial = if is_host { SERVERS.len() } else { 1 };
+    let [busy, idle, in_the_end] = history.connections;
+    let is_bounded = busy <= SERVERS.len() + for_dial && idle <= SERVERS.len() && in_the_end == 0;
+    holds(is_bounded, || format!("open connections: {:?}", history.connections))
 }

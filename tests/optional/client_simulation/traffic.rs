@@ -53,8 +53,8 @@ pub(super) struct History {
     /// The dials in a minute without requests, once the last search has had time to end.
     pub(super) idle_attempts: usize,
     pub(super) time: Duration,
-    /// The open connections: before the client's shutdown, and in the end.
-    pub(super) connections: [usize; 2],
+    /// The open connections: after the last request, after the idle minute (0 without one), and in the end.
+    pub(super) connections: [usize; 3],
 }
 
 pub(super) async fn run(world: &World) -> History {
@@ -90,12 +90,13 @@ pub(super) async fn run(world: &World) -> History {
     }
     let attempts = world.switch.wiring().attempts;
     let (time, open) = (begun.elapsed(), world.switch.connections());
-    let mut idle_attempts = 0;
+    let (mut idle_attempts, mut idle_open) = (0, 0);
     if !plan.leaves_early {
         sleep(RECOVERY_TIME).await;
         let before = world.switch.wiring().attempts;
         sleep(LONG_TIMEOUT).await;
         idle_attempts = world.switch.wiring().attempts - before;
+        idle_open = world.switch.connections();
     }
     client.shutdown().await;
     let letters = client.dead_letters();
@@ -110,7 +111,7 @@ pub(super) async fn run(world: &World) -> History {
         has_recovered,
         attempts,
         time,
-        connections: [open, world.switch.connections()],
+        connections: [open, idle_open, world.switch.connections()],
     }
 }
 
