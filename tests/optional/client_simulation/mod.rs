@@ -12,7 +12,21 @@ use self::{plan::Plan, world::World};
 
 #[test]
 fn messages_run_once_and_in_order_and_calls_succeed_again() {
-    let broken = actor_testkit::seeds(1500).filter_map(|seed| {
+    check(actor_testkit::seeds(1500));
+}
+
+#[test]
+fn a_slow_dial_to_a_host_keeps_connections_bounded() {
+    check([1_683_096_170]);
+}
+
+#[test]
+fn a_restart_behind_a_host_name_keeps_dials_bounded() {
+    check([1_683_096_346]);
+}
+
+fn check(seeds: impl IntoIterator<Item = u64>) {
+    let broken = seeds.into_iter().filter_map(|seed| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let plan = Plan::draw(seed);
         let history = runtime.block_on(async { traffic::run(&World::start(&plan).await).await });
