@@ -157,6 +157,7 @@ pub mod __macro {
         },
         system::{
             FindProtocols, LendOf, Message, Open,
+            answer::{Answer, Declares, MaybeFuture, NotFuture, answer},
             assertions::{
                 Carried, Check, Checked, CodecOf, ContextParameter, PutDistributedOnTheMethod, ReentrantState,
                 RequirementIn, SharedState, assert_new_name, assert_only_impl, assert_own_impl, assert_state, copied,

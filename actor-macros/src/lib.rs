@@ -94,6 +94,9 @@ use proc_macro::TokenStream;
 /// supertraits. `reentrant` on the impl lets its methods with `&self` interleave. An impl without the attribute is that
 /// of an ordinary trait: it can be called directly, but not through a reference.
 ///
+/// An impl may write `fn` for an `async fn` of the protocol, unless that method has an attribute macro. Called directly, it
+/// runs at once, and returns a future that is ready.
+///
 /// A protocol may be generic, as in `trait Subscriber<E>`. The macro adds `Send + 'static` to its type parameters. An
 /// actor may implement several instances. Their methods have different names on the wire, which contain the paths of the
 /// type arguments, so a type that moves or is renamed makes another instance. An impl for all instances, such as

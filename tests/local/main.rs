@@ -26,6 +26,7 @@ mod macro_surface;
 mod mailbox;
 mod one_way;
 mod order;
+mod plain_for_async;
 mod protocol_instances;
 mod protocols;
 mod reentrancy;

@@ -1,6 +1,7 @@
 //! The trait of actor systems. The files beside this one define what it names: actors, their handles, and their methods.
 
 mod actor;
+pub(crate) mod answer;
 pub(crate) mod any_result;
 pub(crate) mod assertions;
 pub(crate) mod bare;

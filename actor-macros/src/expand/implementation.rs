@@ -6,13 +6,14 @@ use quote::{ToTokens, quote, quote_spanned};
 use syn::ItemImpl;
 
 use super::{
-    chain,
+    answer, chain,
     common::{allow, support, system},
     numbers::{self, Series},
 };
 use crate::{model::Implementation, tokens};
 
-pub(crate) fn expand(item: &ItemImpl, implementation: &Implementation) -> TokenStream {
+pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> TokenStream {
+    answer::adapt(&mut item, implementation);
     let (condition, allow) = (&implementation.condition, allow());
     let implements = implements(implementation);
     let rest =

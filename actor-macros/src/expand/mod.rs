@@ -1,6 +1,7 @@
 //! Generates code from the model.
 
 mod actor;
+mod answer;
 mod assertions;
 mod borrowing;
 mod chain;
@@ -41,7 +42,7 @@ pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> Toke
     let expansion = match parsed {
         Ok(Item::Impl(item)) if item.trait_.is_none() => inherent(item, options, &mut errors),
         Ok(Item::Impl(mut item)) => match parse::implementation(&mut item, options, &mut errors) {
-            Some(implementation) => implementation::expand(&item, &implementation),
+            Some(implementation) => implementation::expand(item, &implementation),
             None => item.into_token_stream(),
         },
         Ok(Item::Trait(mut item)) => match parse::protocol(&mut item, options, &mut errors) {

@@ -12,7 +12,7 @@ use syn::{
 };
 
 use super::{
-    borrowing, chain,
+    answer, borrowing, chain,
     common::{Common, Names, allow},
     generic, instance, method, proxy, reply, table,
 };
@@ -51,7 +51,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let (view, probes) = (view(&common, &supertraits), &supertraits.probes);
     let (instance, upcast) = (instance::declaration(&common), upcast(&common, &any_object));
     let unbounded = instance::unbounded(&common.of_codec);
-    let reachable = supertraits.reachable(&implementor);
+    let (reachable, answers) = (supertraits.reachable(&implementor), answer::declarations(&item, &common));
     let (declared, _, bounds) = reachable.split_for_impl();
     quote! {
         #item
@@ -81,6 +81,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
             #list
             #object_impl
             #upcast
+            #answers
 
             #[automatically_derived]
             impl #unbounded #support::IsProtocol for dyn #ident {}
