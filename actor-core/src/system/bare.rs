@@ -11,6 +11,14 @@ use super::chain::{Chain, Slot};
 use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Proxy, Target};
 
 /// An actor without methods of its own.
+// rustc names this trait for any type that is not `Callable`, because of the impl below.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a distributed actor",
+    label = "needs an actor, or `dyn` and a protocol",
+    note = "if `{Self}` is a type of yours, put `#[distributed_actor]` on its impl",
+    note = "to take any actor that implements a protocol, write `ActorRef<dyn Protocol>` in place of a type parameter; \
+            callers convert their references with `.into()`"
+)]
 pub trait BareActor: Send + Sized + 'static {
     /// The system that the actor's references and calls go through.
     type System: ActorSystem;

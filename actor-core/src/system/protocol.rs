@@ -46,7 +46,9 @@ pub trait SupertraitOf<P: ?Sized + Callable>:
 #[diagnostic::on_unimplemented(
     message = "`{Self}` has no impl of the protocol `{P}` under `#[distributed_actor]`",
     label = "put `#[distributed_actor]` on the impl of this trait for `{Self}`",
-    note = "without the attribute, the impl can only be called directly, not through a reference"
+    note = "without the attribute, the impl can only be called directly, not through a reference",
+    note = "to take any actor that implements a protocol, write `ActorRef<dyn Protocol>` in place of a type parameter; \
+            callers convert their references with `.into()`"
 )]
 #[doc(hidden)]
 pub trait Implements<P: ?Sized>: Sized {
