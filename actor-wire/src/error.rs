@@ -2,6 +2,7 @@
 
 use std::{
     any::Any,
+    error::Error,
     fmt::{self, Debug, Display},
     time::Duration,
 };
@@ -16,7 +17,8 @@ use crate::NodeId;
 /// actor system.
 ///
 /// `E` needs only `Display` and `Debug`, so that `?` also works with `Result<T, String>`. So this error has no
-/// `source`. Its text includes the causes of an error that prints them with `{:#}`, as `anyhow::Error` does.
+/// `source`, and `?` loses the causes of `E`. [`with_causes`](Self::with_causes) keeps them. The text of this error includes
+/// the causes of an error that prints them with `{:#}`, as `anyhow::Error` does.
 ///
 /// A method may return the `CallError` of a call that it has made. Its caller gets that as [`Actor`](Self::Actor), and
 /// never with the outcome [`NotExecuted`](Outcome::NotExecuted), because the method has run. [`flatten`](Self::flatten)
@@ -32,6 +34,28 @@ pub enum CallError<E = Never, F = SystemError> {
     Actor(E),
     /// The transport or the runtime failed. [`SystemFailure::outcome`] tells whether the method ran.
     System(F),
+}
+
+impl<E, F> CallError<E, F> {
+    /// Returns an error with the same text, whose `source` is that of the method's error or the system's.
+    ///
+    /// Use it before `?` in a function that returns `anyhow::Error` or `Box<dyn Error>`.
+    ///
+    #[doc = include_str!("examples/with_causes.md")]
+    pub fn with_causes(self) -> impl Error + Send + Sync + 'static
+    where
+        E: Into<Box<dyn Error + Send + Sync>>,
+        F: Into<Box<dyn Error + Send + Sync>>,
+    {
+        #[derive(Debug, thiserror::Error)]
+        #[error(transparent)]
+        struct WithCauses(Box<dyn Error + Send + Sync>);
+
+        WithCauses(match self {
+            Self::Actor(error) => error.into(),
+            Self::System(error) => error.into(),
+        })
+    }
 }
 
 impl<E, F> CallError<CallError<E, F>, F> {
@@ -81,7 +105,7 @@ impl<E: Display, F: Display> Display for CallError<E, F> {
     }
 }
 
-impl<E: Display + Debug, F: Display + Debug> std::error::Error for CallError<E, F> {}
+impl<E: Display + Debug, F: Display + Debug> Error for CallError<E, F> {}
 
 /// Lets `?` convert a system error to the error of a call.
 impl<E, F> From<F> for CallError<E, F> {
@@ -119,7 +143,7 @@ pub enum Outcome {
 ///
 /// The local runtime reports its own failures (a stopped actor, a deadlock, ..) as a [`SystemError`]. The error type of
 /// every system can be made from it.
-pub trait SystemFailure: std::error::Error + From<SystemError> + Send + Sync + 'static {
+pub trait SystemFailure: Error + From<SystemError> + Send + Sync + 'static {
     /// Tells whether the call ran.
     fn outcome(&self) -> Outcome;
 }
