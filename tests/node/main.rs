@@ -13,6 +13,7 @@ mod switch;
 
 mod actor_hooks;
 mod admission;
+mod alive;
 mod authority;
 mod calls;
 mod contract;

@@ -4,6 +4,7 @@ use std::{
     borrow::Borrow,
     fmt, mem,
     pin::{Pin, pin},
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
     task::{Context as TaskContext, Poll, ready},
     time::{Duration, Instant},
 };
@@ -24,7 +25,7 @@ use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
     call::{CallOptions, has_budget, record, refused},
-    cell::{ActorCell, Job, Ticket},
+    cell::{ActorCell, Job, Refused, Ticket},
     system::{instance::info_of, local_method::not_encoded, method::types_of, report},
 };
 
@@ -93,6 +94,9 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// [`SystemError::Overloaded`] if the actor's mailbox is full. Inside a method of an actor, messages are accepted
     /// beyond that: see [`Cast`]. So are all messages to a supervised actor, an entity, or an actor with a dispatcher or
     /// `local_only`, unless that has an [`Overflow`](crate::Overflow) policy.
+    ///
+    /// The first such refusal of an actor logs a warning. To have none, give the actor an
+    /// [`unbounded_mailbox`](crate::SpawnOptions::unbounded_mailbox).
     ///
     #[doc = include_str!("../examples/send.md")]
     #[inline]
@@ -224,7 +228,11 @@ fn send_job<M: Method<A>, A: ?Sized + Callable>(
     mut options: CallOptions,
 ) -> Result<(), FailureOf<A>> {
     let Some(local) = target.as_local() else {
-        return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(target.system(), target.id());
+        return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(
+            target.system(),
+            target.id(),
+            target.has_refused(),
+        );
     };
     local.0.note_call(info_of!(M, A));
     let parts = CallParts::of_message(options.open_one_way(target.system())?);
@@ -233,9 +241,22 @@ fn send_job<M: Method<A>, A: ?Sized + Callable>(
 
 #[inline(never)]
 fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<(), S::Error> {
-    cell.enqueue(message, EnqueueMode { inline: false, full: when_full() })
-        .map(drop)
-        .map_err(|refused| refused.error.into())
+    let Err(Refused { error, .. }) = cell.enqueue(message, EnqueueMode { inline: false, full: when_full() }) else {
+        return Ok(());
+    };
+    if matches!(error, SystemError::Overloaded { .. }) && cell.mailbox.note_refusal() {
+        warn_of_refusal(&format_args!("`{}` ({})", (cell.actor_type.name)(), cell.id), &error);
+    }
+    Err(error.into())
+}
+
+/// The result of `send` is often ignored, so the message would be lost in silence.
+#[cold]
+fn warn_of_refusal(actor: &dyn fmt::Display, error: &SystemError) {
+    tracing::warn!(
+        target: "distributed_actor",
+        "`send` to actor {actor} was refused, and further refusals are not logged: {error}; `cast().await` waits for room"
+    );
 }
 
 /// Returns what happens to a message that cannot wait.
@@ -313,10 +334,15 @@ impl<S: ActorSystem> RemoteMessage<S> {
 
     /// Sends without waiting. A message that cannot leave at once waits in the system's own queue, which has a limit. If
     /// it fails there, it becomes a dead letter.
-    fn send(self, system: &S, id: &S::ActorId) -> Result<(), S::Error> {
+    fn send(self, system: &S, id: &S::ActorId, has_refused: Option<&AtomicBool>) -> Result<(), S::Error> {
         let method = self.method;
         let mut sending = self.cast(system.unguarded(), id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
+            if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)
+                && has_refused.is_some_and(|has_refused| !has_refused.swap(true, Relaxed))
+            {
+                warn_of_refusal(&format_args!("`{}` ({id})", method.actor()), &error);
+            }
             return sent;
         }
         let (sender, id) = (system.unguarded(), id.clone());

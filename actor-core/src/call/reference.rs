@@ -7,16 +7,19 @@ use std::{
     marker::PhantomData,
     ops::Deref,
     pin::Pin,
+    sync::Mutex,
     task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::now_or_never;
+use actor_wire::{lock, now_or_never};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use tokio::task::coop::unconstrained;
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
-    Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal, lifecycle::end_listeners::Ended,
-    system::protocol::SupertraitOf,
+    Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    lifecycle::end_listeners::Ended,
+    system::{TargetPlace, protocol::SupertraitOf},
 };
 
 /// A reference to an actor, on this node or another one.
@@ -165,6 +168,37 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             Some(local) => Termination { ended: Ended::Waiting(local.0.ended()) },
             None => watched(target),
         }
+    }
+
+    /// Returns `true` if the actor may still take calls. Never waits.
+    ///
+    /// - **An actor of this node** is alive until it panics or is asked to stop. One that its supervisor restarts stays alive.
+    /// - **An actor of another node** is alive until [`terminated`](Self::terminated) would complete: it has ended, or the
+    ///   connection to its node was lost. The first call of this function begins that watch for this reference and its clones.
+    ///   So it returns `true` until the answer has arrived, and after that follows the actor with the delay of the network.
+    /// - **A service or an entity** is always alive, because the next call finds it again.
+    ///
+    /// The actor may end right afterwards, so a call can fail all the same. This is an associated function, so that it hides no
+    /// method of the actor.
+    ///
+    #[doc = include_str!("../examples/is_alive.md")]
+    pub fn is_alive(this: &Self) -> bool
+    where
+        A: 'static,
+    {
+        let remote = match &this.target().0 {
+            TargetPlace::Local(local) => return local.0.may_return() || local.0.mailbox.takes_input(),
+            TargetPlace::Remote(remote) => remote,
+        };
+        let watch = remote.watch.get_or_init(|| {
+            let (id, system) = (&remote.id, &remote.system);
+            let ended = (remote.home.is_none() && system.hold_name(id).is_none()).then(|| this.terminated())?;
+            // That is the answer of a system without watches.
+            let is_unknown =
+                matches!(ended.ended, Ended::Known(Terminated::NoSuchActor)) && system.resolve::<A>(id).is_ok();
+            (!is_unknown).then(|| Box::new(Mutex::new(ended)))
+        });
+        watch.as_ref().is_none_or(|ended| now_or_never(unconstrained(&mut *lock(ended))).is_none())
     }
 
     /// Returns the actor's local handle, if it lives on this system. For implementers of actor systems.

@@ -1,6 +1,9 @@
 //! The target of a proxy's calls.
 
-use std::{fmt, sync::Arc};
+use std::{
+    fmt,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use crate::{
     ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, Presence, Protocol, Target,
@@ -14,13 +17,7 @@ impl<A: ?Sized + Callable> Target<A> {
             return Self(TargetPlace::Local(local));
         };
         let (id, system) = (local.0.id.clone(), local.0.system.clone());
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget {
-            id,
-            system,
-            hold: None,
-            home: Some((local, presence)),
-            credential: None,
-        })))
+        Self::elsewhere(id, system, None, Some((local, presence)), None)
     }
 
     /// Creates the target for an actor that never moves to another node.
@@ -31,12 +28,24 @@ impl<A: ?Sized + Callable> Target<A> {
 
     pub(crate) fn remote(id: IdOf<A>, system: A::System) -> Self {
         let hold = system.hold(&id);
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home: None, credential: None })))
+        Self::elsewhere(id, system, hold, None, None)
     }
 
     /// Creates a target that the system knows nothing of, for a [`Trial`](crate::Trial).
     pub(crate) fn inert(id: IdOf<A>, system: A::System) -> Self {
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold: None, home: None, credential: None })))
+        Self::elsewhere(id, system, None, None, None)
+    }
+
+    /// Creates a target whose calls may have to go through the system.
+    pub(crate) fn elsewhere(
+        id: IdOf<A>,
+        system: A::System,
+        hold: Option<Hold>,
+        home: Option<(Local<A>, Arc<Presence>)>,
+        credential: Option<Credential>,
+    ) -> Self {
+        let (watch, has_refused) = Default::default();
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, watch, has_refused })))
     }
 
     /// Returns the target with another credential. One that is always local needs none.
@@ -44,18 +53,24 @@ impl<A: ?Sized + Callable> Target<A> {
         let (TargetPlace::Remote(remote), Some(_)) = (&self.0, &credential) else { return self };
         let (id, system, hold, home) =
             (remote.id.clone(), remote.system.clone(), remote.hold.clone(), remote.home.clone());
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential })))
+        Self::elsewhere(id, system, hold, home, credential)
     }
 
     /// Returns the target with another handle of a system. One that is always local stays as it is.
     pub(crate) fn with_system(&self, system: A::System) -> Self {
         let TargetPlace::Remote(remote) = &self.0 else { return self.clone() };
         let (id, home, credential) = (remote.id.clone(), remote.home.clone(), remote.credential.clone());
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { hold: system.hold(&id), id, system, home, credential })))
+        let hold = system.hold(&id);
+        Self::elsewhere(id, system, hold, home, credential)
     }
 
     pub(crate) fn credential(&self) -> Option<&Credential> {
         self.callee().credential
+    }
+
+    /// Returns what is set once a message was refused on its way to another node.
+    pub(crate) fn has_refused(&self) -> Option<&AtomicBool> {
+        if let TargetPlace::Remote(remote) = &self.0 { Some(&remote.has_refused) } else { None }
     }
 
     pub(crate) fn id(&self) -> &IdOf<A> {
@@ -191,7 +206,7 @@ impl<P: ?Sized + Callable> Target<P> {
         home: Option<(Local<Q>, Arc<Presence>)>,
     ) -> Target<Q> {
         let (id, system, credential) = (self.id().clone(), self.system().clone(), self.credential().cloned());
-        Target(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential })))
+        Target::elsewhere(id, system, hold, home, credential)
     }
 }
 

@@ -145,6 +145,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 ended: false,
                 closed: false,
                 stops_input: false,
+                has_refused: false,
                 tickets: 0,
                 backlog: None,
             }),
@@ -226,6 +227,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Notes that the present state is about to end.
     pub(crate) fn stop_input(&self) {
         self.lock().stops_input = true;
+    }
+
+    /// Notes that a message was refused for lack of room. Returns `true` the first time.
+    pub(crate) fn note_refusal(&self) -> bool {
+        !std::mem::replace(&mut self.lock().has_refused, true)
     }
 
     /// Returns `true` if the actor has ended.

@@ -24,7 +24,7 @@ use crate::{
     WeakLocal,
     call::local_only::check_encodable,
     system::instance::info_of,
-    system::{RemoteTarget, TargetPlace, method::types_of},
+    system::{TargetPlace, method::types_of},
 };
 
 /// An actor system that has entities.
@@ -88,8 +88,7 @@ impl<A: DistributedActor> Context<A> {
         let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(true))));
         let (id, system) = (actor.id().clone(), self.system.clone());
         let service = Service { address: PostAddress::service(name), _hold: system.hold(&id) };
-        let target = RemoteTarget { id, system, hold: Some(Arc::new(service)), home, credential: None };
-        ActorRef::from_target(Target(TargetPlace::Remote(Arc::new(target))))
+        ActorRef::from_target(Target::elsewhere(id, system, Some(Arc::new(service)), home, None))
     }
 
     /// Saves a call with the change of the running method, and sends it when that change is durable.

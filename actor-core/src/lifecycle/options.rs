@@ -40,6 +40,15 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         self
     }
 
+    /// Lets any number of messages wait for the actor, so that `send` is never refused for lack of room.
+    ///
+    /// Nothing then slows down a sender that is faster than the actor, and its messages can use up all memory. This replaces
+    /// [`mailbox`](Self::mailbox). For all actors of a node, use `NodeBuilder::unbounded_mailboxes`.
+    #[must_use]
+    pub fn unbounded_mailbox(self) -> Self {
+        self.mailbox(u32::MAX)
+    }
+
     /// Sets what happens to a message if the mailbox is full.
     #[must_use]
     pub fn overflow(mut self, overflow: Overflow<A>) -> Self {

@@ -4,7 +4,7 @@
 
 use std::{
     any::Any,
-    sync::{Arc, Mutex, OnceLock, Weak},
+    sync::{Arc, Mutex, OnceLock, Weak, atomic::AtomicBool},
 };
 
 use crate::{
@@ -68,6 +68,10 @@ pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
     /// The local handle of an actor that can move, and may run here at times.
     pub(crate) home: Option<(Local<A>, Arc<Presence>)>,
     pub(crate) credential: Option<crate::Credential>,
+    /// Begun by the first [`is_alive`](crate::ActorRef::is_alive). `None` if the system cannot tell.
+    pub(crate) watch: OnceLock<Option<Box<Mutex<crate::Termination>>>>,
+    /// Set once a refused message was logged.
+    pub(crate) has_refused: AtomicBool,
 }
 
 /// A reference to an actor in this process. Keeps the actor alive.

@@ -42,6 +42,7 @@ pub struct NodeBuilder {
     pub(crate) sources: Vec<(Address, String)>,
     pub(crate) transports: Vec<Arc<dyn Transport>>,
     pub(crate) plaintext: bool,
+    pub(crate) has_unbounded_mailboxes: bool,
     pub(crate) joining: Joining,
     pub(crate) wrap_task: Option<WrapTask>,
     #[cfg(feature = "entities")]
@@ -167,7 +168,20 @@ impl NodeBuilder {
         self
     }
 
-    /// Sets the timeout of calls that do not set their own. The default is 10 s.
+    /// Lets any number of messages wait for each actor, as in actix, unless the actor is spawned with a limit of its own.
+    ///
+    /// This takes the place of [`Limits::mailbox_length_max`]. Nothing then slows down a local sender that is faster than an
+    /// actor. What waits for a connection, or has come from other nodes, keeps its limits.
+    #[must_use]
+    pub fn unbounded_mailboxes(mut self) -> Self {
+        self.has_unbounded_mailboxes = true;
+        self
+    }
+
+    /// Sets the timeout of calls that do not set their own. The default is 10 s, and `Duration::MAX` means none.
+    ///
+    /// This sets [`Limits::call_deadline`], and [`Limits::call_deadline_max`] follows it. Another node ends a call after its own
+    /// `call_deadline_max`, so set a timeout of more than an hour on both nodes.
     #[must_use]
     pub fn call_timeout(mut self, timeout: Duration) -> Self {
         self.node.limits.call_deadline = timeout;

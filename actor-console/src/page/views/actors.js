@@ -5,6 +5,9 @@ import { clock, count, duration, method, plural, short } from "../format.js";
 import { actorLink, actorPlace, bar, callerParts, empty, entityTable, nodeLink, panel, table } from "../parts.js";
 import { get } from "../server.js";
 
+// The length that a mailbox without a limit reports.
+const UNBOUNDED = 2 ** 32 - 1;
+
 const TYPES_MAX = 100;
 
 export async function load(to) {
@@ -63,7 +66,7 @@ function one(cluster, id, actor) {
       panel(null, null, h("div", { class: "body" }, h("dl", { class: "facts" },
         fact("Runs", summary.running ? summary.running.method : "nothing now"),
         summary.running && fact("For", h("span", { class: summary.running.running_seconds > 1 && "warn" }, duration(summary.running.running_seconds))),
-        fact("Queue", `${count(summary.queue)} of ${count(room)}`, bar(full, full >= 1 ? "bad" : full > 0.5 ? "warn" : "")),
+        fact("Queue", room === UNBOUNDED ? count(summary.queue) : `${count(summary.queue)} of ${count(room)}`, bar(full, full >= 1 ? "bad" : full > 0.5 ? "warn" : "")),
         fact("Type", h("span", { class: "mono" }, summary.actor_type)), fact("Id", h("span", { class: "mono" }, id))))),
       summary.problem && panel(null, null, h("div", { class: "body warn" }, summary.problem)),
       h("div", { class: "columns start" },
