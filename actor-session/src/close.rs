@@ -35,7 +35,7 @@ pub enum CloseReason {
         of: &'static str,
     },
     /// The peer has more calls in flight than was agreed.
-    #[error("the peer has more calls in flight than the limit of {limit}")]
+    #[error("the peer has more calls in flight than the limit of {limit} (see `Limits::calls_in_flight_max`)")]
     TooManyCalls {
         /// The agreed limit.
         limit: u32,
@@ -59,7 +59,9 @@ pub enum CloseReason {
     },
     /// The peer announced a cast or a reply that is longer than agreed. A call that is too long is answered with an
     /// error instead.
-    #[error("the peer announced a message of {length} bytes, and the limit is {limit}")]
+    #[error(
+        "the peer announced a message of {length} bytes, and the limit is {limit} (see `Limits::message_length_max`)"
+    )]
     MessageLength {
         /// The announced length, in bytes.
         length: u64,
@@ -67,19 +69,19 @@ pub enum CloseReason {
         limit: u64,
     },
     /// The peer watches more actors than allowed.
-    #[error("the peer watches more than {limit} actors")]
+    #[error("the peer watches more than {limit} actors (see `Limits::watches_max`)")]
     TooManyWatches {
         /// The limit.
         limit: usize,
     },
     /// The peer has opened more streams of items than was agreed.
-    #[error("the peer has more streams open than the {limit} that were agreed")]
+    #[error("the peer has more streams open than the {limit} that were agreed (see `Limits::streams_max`)")]
     TooManyStreams {
         /// The agreed limit.
         limit: u32,
     },
     /// The peer sent too many frames that are harmless but make no sense.
-    #[error("the peer sent more than {limit} invalid frames, the last one {last}")]
+    #[error("the peer sent more than {limit} invalid frames, the last one {last} (see `Limits::anomalies_max`)")]
     TooManyAnomalies {
         /// The number of such frames that are tolerated.
         limit: u32,
@@ -87,10 +89,12 @@ pub enum CloseReason {
         last: &'static str,
     },
     /// The peer does not read the replies that it asked for.
-    #[error("the peer does not read its replies")]
+    #[error("the peer does not read its replies (see `Limits::message_stall_max`)")]
     Unread,
     /// The node has no memory left for messages from peers, and this peer uses more of it than others.
-    #[error("the node has no memory left for the methods that the peer has defined")]
+    #[error(
+        "the node has no memory left for the methods that the peer has defined (see `Limits::inbound_bytes_per_node_max`)"
+    )]
     NoMemory,
     /// The peer closed the connection.
     #[error("the peer closed the connection: {0}")]
@@ -99,19 +103,21 @@ pub enum CloseReason {
     #[error("this node closed the connection: {0}")]
     OwnGoodbye(Goodbye),
     /// The peer sent nothing for too long.
-    #[error("the peer was silent for {ms} ms")]
+    #[error("the peer was silent for {ms} ms (see `Limits::silence_max`)")]
     Silent {
         /// The duration, in milliseconds.
         ms: u64,
     },
     /// The transport accepted no bytes for too long, or the peer did not confirm their arrival.
-    #[error("the connection accepted no bytes for {ms} ms")]
+    #[error("the connection accepted no bytes for {ms} ms (see `Limits::write_stall_max`)")]
     WriteStalled {
         /// The duration, in milliseconds.
         ms: u64,
     },
     /// The peer sent part of a message and did not continue it for too long.
-    #[error("the peer sent only part of a message, and then nothing more of it for {ms} ms")]
+    #[error(
+        "the peer sent only part of a message, and then nothing more of it for {ms} ms (see `Limits::message_stall_max`)"
+    )]
     MessageStalled {
         /// The duration, in milliseconds.
         ms: u64,

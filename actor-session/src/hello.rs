@@ -105,11 +105,11 @@ pub mod feature {
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
 
-    /// Returns the features of a node with these limits. Only the default limit on inbound bytes has a reserve.
+    /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve.
     #[doc(hidden)]
     #[must_use]
     pub fn of(limits: &Limits) -> u64 {
-        if limits.inbound_bytes_max == Limits::default().inbound_bytes_max { ALL } else { ALL & !RESERVE }
+        if limits.inbound_bytes_max >= Limits::default().inbound_bytes_max { ALL } else { ALL & !RESERVE }
     }
 }
 
@@ -194,6 +194,7 @@ impl Default for Announced {
 
 impl Announced {
     pub(crate) fn of(limits: &Limits) -> Self {
+        let limits = limits.effective();
         Self {
             message_length_max: limits.message_length_max,
             chunk_length_max: limits.chunk_length_max,

@@ -8,7 +8,11 @@ const MIB: u64 = 1024 * KIB;
 /// The limits of a node. Every queue, table and retry has one.
 ///
 /// Start from [`Limits::default`] and change fields. The node checks the result with [`validate`](Self::validate) when
-/// it is built.
+/// it is built. An error that a limit causes names its field.
+///
+/// Raising one limit is enough: those that depend on it *follow*, as their descriptions say. A limit that you have lowered below
+/// its default stays as it is, and the node does not start if it contradicts another one. A limit for all peers together does
+/// not follow the number that one peer may have.
 ///
 /// Two peers must agree on the limits marked *announced*. Each sends its own in the handshake, and the smaller value
 /// applies to both directions of the connection.
@@ -21,10 +25,11 @@ pub struct Limits {
     /// for their turn. Default: 256.
     pub handshakes_pending_max: usize,
     /// Maximum time for one attempt to reach a peer: name resolution, connection and handshake. Default: 5 s.
+    /// Follows `handshake_time_max`.
     pub dial_time_max: Duration,
     /// Pause after the first failed attempt to reach a peer. It doubles with each further failure. Default: 50 ms.
     pub backoff_min: Duration,
-    /// Longest pause between attempts to reach a peer. Default: 5 s.
+    /// Longest pause between attempts to reach a peer. Default: 5 s. Follows `backoff_min`.
     pub backoff_max: Duration,
     /// Maximum number of connections per listener. Default: 4,096.
     ///
@@ -33,7 +38,7 @@ pub struct Limits {
     /// Maximum number of connections from one remote address or, with IPv6, from one /64 network. Default: 64.
     ///
     /// `NodeBuilder::trusted_proxy` exempts an address. Clients on the same machine, over loopback or a Unix socket, are
-    /// exempt unless you change this limit.
+    /// exempt unless you lower this limit.
     pub connections_per_address_max: usize,
 
     /// Maximum length of the encoded arguments or result of one call, without headers, in bytes. *Announced.*
@@ -43,14 +48,15 @@ pub struct Limits {
     /// chunks. *Announced.* Default: 16 KiB; from 1 KiB to 1 MiB.
     pub chunk_length_max: u32,
     /// Maximum size of the messages that a connection has received for this node and that are not consumed yet, in
-    /// bytes. One half is for calls and casts, the other for replies. *Announced.* Default: 16 MiB; at least twice
-    /// `message_length_max`.
+    /// bytes. One half is for calls and casts, the other for replies. *Announced.* Default: 16 MiB. Follows
+    /// `message_length_max`, so that each half holds one message and 1 MiB more.
     ///
-    /// Each half also limits what one round trip carries. Unless you change this limit on either node, each half grows to
-    /// at most 24 MiB on a link that carries several mebibytes in a round trip. To fill an even longer link, set the limit
-    /// on both nodes to three times the bytes that you keep in flight, and raise `inbound_bytes_per_node_max` with it.
+    /// Each half also limits what one round trip carries. Unless you lower this limit on either node, each half grows by up
+    /// to 16 MiB on a link that carries several mebibytes in a round trip. To fill an even longer link, set the limit on both
+    /// nodes to three times the bytes that you keep in flight.
     pub inbound_bytes_max: u64,
-    /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB.
+    /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB. Follows four times
+    /// `inbound_bytes_max` and `stream_bytes_max`.
     ///
     /// This counts partial messages, and the decoded arguments of calls and casts until their methods have returned.
     /// Beyond half of the limit, the peers that hold the most are refused with `Overloaded`.
@@ -81,12 +87,13 @@ pub struct Limits {
     /// `Overloaded`. Default: 65,536.
     pub calls_waiting_max: usize,
     /// Maximum size of the messages of these waiting calls and casts together, in bytes. Further ones fail with
-    /// `Overloaded`. Default: 64 MiB.
+    /// `Overloaded`. Default: 64 MiB. Follows four times `message_length_max`.
     pub calls_waiting_bytes_max: u64,
     /// Maximum size of the replies that wait on this node for a peer to take them, in bytes. Further replies are
-    /// replaced by the error `ReplyTooLarge`. Default: 64 MiB.
+    /// replaced by the error `ReplyTooLarge`. Default: 64 MiB. Follows four times `message_length_max`.
     pub replies_waiting_bytes_max: u64,
-    /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 128 MiB.
+    /// Maximum memory for data that waits to be sent, on all connections together, in bytes. Default: 128 MiB. Follows twice
+    /// each of the two limits above.
     ///
     /// Beyond half of the limit, calls and casts to the nodes with the most waiting data fail with `Overloaded`, and
     /// replies to them are replaced by the error `ReplyTooLarge`.
@@ -124,6 +131,7 @@ pub struct Limits {
     /// Deadline of calls that set none. Default: 10 s.
     pub call_deadline: Duration,
     /// Longest deadline of a call. Longer ones are shortened to it, whether set here or by a peer. Default: 1 h.
+    /// Follows `call_deadline`.
     pub call_deadline_max: Duration,
     /// Maximum time for a method under `#[on_start]` or `#[on_stop]`. Default: 10 s.
     pub hook_time_max: Duration,
@@ -143,8 +151,9 @@ pub struct Limits {
     /// times as long. Calls, streams, watches, owned actors and membership in a cluster all depend on their connection.
     pub ping_interval: Duration,
     /// Time of silence after which a peer is considered lost. Any byte received is a sign of life. Default: 5 s.
+    /// Follows `ping_interval`, with one second for the answer.
     pub silence_max: Duration,
-    /// Maximum time without progress of a message. Default: 30 s.
+    /// Maximum time without progress of a message. Default: 30 s. Follows `silence_max`.
     ///
     /// The node disconnects a peer that has sent a part of a message and then nothing more of it for this long. The
     /// same applies to a peer that takes none of the replies that wait for it.
@@ -153,7 +162,7 @@ pub struct Limits {
     /// the error `Deadline`. It applies to streams between nodes, in both directions. Default: unlimited.
     pub stream_idle_max: Duration,
     /// Maximum time for which the transport may accept none of the pending bytes, or its flush may not wake the node.
-    /// After that, the connection ends. Default: 5 s.
+    /// After that, the connection ends. Default: 5 s. Follows `silence_max`.
     pub write_stall_max: Duration,
     /// Time that a peer has to reconnect after its connection was lost. Until then, the actors that it holds references
     /// to stay alive. Default: 15 s.
@@ -201,12 +210,45 @@ impl Limits {
     /// ```
     #[must_use]
     pub fn peer_memory_max(&self) -> u64 {
-        let system_messages = (self.system_messages_max as u64).saturating_mul(self.chunk_length_max.into());
-        (self.connections_per_listener_max as u64)
+        let limits = self.effective();
+        let system_messages = (limits.system_messages_max as u64).saturating_mul(limits.chunk_length_max.into());
+        (limits.connections_per_listener_max as u64)
             .saturating_mul(Self::CONNECTION_BYTES_MOST)
-            .saturating_add(self.inbound_bytes_per_node_max)
-            .saturating_add(self.outbound_bytes_per_node_max)
+            .saturating_add(limits.inbound_bytes_per_node_max)
+            .saturating_add(limits.outbound_bytes_per_node_max)
             .saturating_add(system_messages)
+    }
+
+    /// Returns these limits after each one that was not lowered has followed those that it depends on.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn effective(&self) -> Self {
+        let (mut limits, default) = (self.clone(), Self::default());
+        macro_rules! follow {
+            ($field:ident, $least:expr) => {
+                if limits.$field >= default.$field {
+                    limits.$field = limits.$field.max($least);
+                }
+            };
+        }
+        let message = self.message_length_max;
+        // Without room beside the longest message, credit would have to be returned for each short one.
+        follow!(inbound_bytes_max, message.saturating_add(MIB).saturating_mul(2));
+        // A connection can count on half of a node's memory, and holds a message beside its decoded value.
+        follow!(inbound_bytes_per_node_max, limits.inbound_bytes_max.max(self.stream_bytes_max).saturating_mul(4));
+        follow!(calls_waiting_bytes_max, message.saturating_mul(4));
+        follow!(replies_waiting_bytes_max, message.saturating_mul(4));
+        let waiting = limits.calls_waiting_bytes_max.max(limits.replies_waiting_bytes_max).max(message);
+        follow!(outbound_bytes_per_node_max, waiting.saturating_mul(2));
+        follow!(dial_time_max, self.handshake_time_max);
+        follow!(backoff_max, self.backoff_min);
+        follow!(call_deadline_max, self.call_deadline);
+        limits.ping_interval = self.ping_interval.min(actor_wire::FOR_EVER);
+        follow!(silence_max, limits.ping_interval.saturating_add(Duration::from_secs(1)));
+        // A peer that is frozen also stops reading, and stops in the middle of a message.
+        follow!(write_stall_max, limits.silence_max);
+        follow!(message_stall_max, limits.silence_max);
+        limits
     }
 
     /// Checks that the limits are valid and consistent with each other.
@@ -214,6 +256,10 @@ impl Limits {
     /// # Errors
     /// Returns the first invalid limit found, with the reason.
     pub fn validate(&self) -> Result<(), LimitsError> {
+        self.effective().check()
+    }
+
+    fn check(&self) -> Result<(), LimitsError> {
         let most = |limit, value: u64, least: u64, most: u64| {
             if (least..=most).contains(&value) {
                 Ok(())
@@ -387,6 +433,7 @@ mod tests {
     #[test]
     fn the_default_limits_fit_together() {
         assert_eq!(Limits::default().validate(), Ok(()));
+        assert_eq!(Limits::default().effective(), Limits::default());
     }
 
     #[test]
@@ -403,10 +450,10 @@ mod tests {
         assert!(matches!(too_long.validate(), Err(LimitsError::OutOfRange { limit: "message_length_max", .. })));
         let too_short = Limits { chunk_length_max: 1023, ..Limits::default() };
         assert!(matches!(too_short.validate(), Err(LimitsError::OutOfRange { limit: "chunk_length_max", .. })));
-        let silent = Limits { ping_interval: Duration::from_secs(5), ..Limits::default() };
+        let silent = Limits { silence_max: Duration::from_secs(1), ..Limits::default() };
         assert!(matches!(silent.validate(), Err(LimitsError::Order { .. })));
         assert_eq!(silent.validate().unwrap_err().to_string(), "`ping_interval` must be below `silence_max`");
-        let patient = Limits { call_deadline: Duration::from_secs(3601), ..Limits::default() };
+        let patient = Limits { call_deadline_max: Duration::from_secs(9), ..Limits::default() };
         let said = patient.validate().unwrap_err().to_string();
         assert_eq!(said, "`call_deadline` must not be above `call_deadline_max`");
         let hasty = Limits { dial_time_max: Duration::ZERO, ..Limits::default() };

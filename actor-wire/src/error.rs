@@ -221,13 +221,16 @@ pub enum SystemError {
         chain: Vec<String>,
     },
     /// More calls are nested than the limit allows. Not executed.
-    #[error("more than {limit} calls are nested; is this a loop?")]
+    #[error("more than {limit} calls are nested; is this a loop? (see `Limits::call_chain_length_max`)")]
     ChainTooLong {
         /// The limit on this node.
         limit: u32,
     },
     /// The encoded arguments are longer than a message may be. Not executed.
-    #[error("the arguments take {length} bytes, and the limit of a message is {limit}")]
+    #[error(
+        "the arguments take {length} bytes, and the limit of a message is {limit} (raise `Limits::message_length_max` on \
+         both nodes)"
+    )]
     MessageTooLarge {
         /// Length of the encoded arguments, in bytes.
         length: u64,
@@ -300,7 +303,7 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The deadline of the call passed.
-    #[error("no reply within {} ms ({})", .after.as_millis(), outcome_in_words(*.outcome))]
+    #[error("no reply within {} ms ({}){}", .after.as_millis(), outcome_in_words(*.outcome), limits_of_deadline(*.after))]
     Deadline {
         /// The time that the call was given.
         after: Duration,
@@ -316,7 +319,7 @@ pub enum SystemError {
     /// The connection to the node was lost while the call was in flight. The method may have run.
     #[error("{0}")]
     Network(NetworkError),
-    /// The method panicked; its actor has ended. Executed.
+    /// The method panicked. Its actor has ended, unless each call has a clone of it. Executed.
     #[error("`{method}` panicked{}", .message.as_deref().map(|text| format!(": {text}")).unwrap_or_default())]
     Panicked {
         /// The method's mangled name.
@@ -333,7 +336,11 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The encoded result is longer than a message may be, or cannot be encoded at all. Executed.
-    #[error("the result takes {length} bytes, but there is room for only {limit}")]
+    #[error(
+        "the result takes {length} bytes, but there is room for only {limit} (raise `Limits::message_length_max` on both \
+         nodes; if that allows more, see `replies_waiting_bytes_max`, `outbound_bytes_per_node_max` and \
+         `inbound_bytes_per_node_max`)"
+    )]
     ReplyTooLarge {
         /// Length of the encoded result, in bytes.
         length: u64,
@@ -494,6 +501,14 @@ fn unless_explained(actor: &str) -> &'static str {
     }
     ": it has ended or never existed (an actor ends once the last reference to it was dropped, unless `retain` or \
      `register` keeps it)"
+}
+
+/// Returns the limits that may have set a deadline. The wire has no field for which one it was, and none is usually that short.
+fn limits_of_deadline(after: Duration) -> &'static str {
+    if after < Duration::from_secs(1) {
+        return "";
+    }
+    "; see `call_timeout`, and `Limits::call_deadline`, `call_deadline_max` and `stream_idle_max`"
 }
 
 fn bad_address(address: &str, why: &str) -> String {

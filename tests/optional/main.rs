@@ -21,6 +21,7 @@ mod contract_protobuf;
 mod end_simulation;
 mod frozen_owner;
 mod handshakes;
+mod limits;
 mod macro_errors;
 mod nats;
 mod owned;

@@ -26,8 +26,11 @@ use crate::{
 impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// Limits how long the call may take, counted from its first poll.
     ///
-    /// The limit is at most 1 h. Without it, the system's default applies (10 s), or 1 h if the method takes a
-    /// `Streaming`. A call made by a method never gets more time than that method has left.
+    /// Without this, the system's default applies (10 s), or 1 h if the method takes a `Streaming`. A call made by a method
+    /// never gets more time than that method has left.
+    ///
+    /// A timeout above `Limits::call_deadline_max` (1 h) is shortened to that, and the node warns of it once. The actor's node
+    /// shortens it to its own limit, too.
     ///
     #[doc = include_str!("../examples/timeout.md")]
     pub fn timeout(mut self, timeout: Duration) -> Self {
@@ -122,7 +125,7 @@ impl CallOptions {
         let settings = system.settings();
         let parent = CallScope::current();
         let now = now();
-        let mut timeout = self.timeout.unwrap_or(settings.call_timeout).min(settings.call_timeout_max).min(FOR_EVER);
+        let mut timeout = settings.shorten(self.timeout.unwrap_or(settings.call_timeout));
         if let Some(inherited) = parent.as_ref().and_then(CallScope::deadline) {
             timeout = timeout.min(inherited.saturating_duration_since(now));
         }
@@ -211,7 +214,7 @@ impl CallOptions {
         };
         let mut header = Header { timeout: FOR_EVER, deadline: None, parent, rare: self.rare_fields(trace) };
         if let Some(timeout) = self.timeout {
-            header.timeout = timeout.min(system.settings().call_timeout_max).min(FOR_EVER);
+            header.timeout = system.settings().shorten(timeout);
             if header.timeout.is_zero() {
                 return Err(header.deadline_passed(Outcome::NotExecuted));
             }

@@ -291,6 +291,12 @@ impl<S: ActorSystem> ActorCell<S> {
 
     fn too_many(&self) -> ExitReason {
         let limit = self.system.settings().links_max;
-        ExitReason::new(Exit::Linked, format_args!("actor {} has reached its limit of {limit} links", self.id))
+        ExitReason::new(
+            Exit::Linked,
+            format_args!(
+                "actor {} has reached its limit of {limit} links (see `Limits::links_per_actor_max`)",
+                self.id
+            ),
+        )
     }
 }

@@ -102,6 +102,8 @@ pub(crate) struct Pool {
     pub(crate) is_leaving: AtomicBool,
     /// `true` once the system waits for its actors, in order to shut down.
     pub(crate) is_draining: AtomicBool,
+    /// Set once the system has warned of a timeout that is too long.
+    pub(crate) has_shortened: AtomicBool,
 }
 
 /// Invariant: while work waits here, a round runs or is about to.

@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use actor_wire::FOR_EVER;
+
 use crate::{TracePropagator, call::trace::spans_are_wanted, scheduler::pool::Pool};
 
 /// Limits and timeouts of the local runtime.
@@ -101,6 +103,26 @@ impl Settings {
         self.provided.retain(|Provided(earlier)| !earlier.is::<T>());
         self.provided.push(Provided(Arc::new(value)));
         self
+    }
+
+    /// Returns the timeout that a call gets for the one that it has asked for.
+    #[inline]
+    pub(crate) fn shorten(&self, timeout: Duration) -> Duration {
+        let timeout = timeout.min(FOR_EVER);
+        if timeout <= self.call_timeout_max { timeout } else { self.shortened(timeout) }
+    }
+
+    #[cold]
+    fn shortened(&self, timeout: Duration) -> Duration {
+        let limit = self.call_timeout_max;
+        if self.pool.as_ref().is_some_and(|pool| !pool.has_shortened.swap(true, Relaxed)) {
+            tracing::warn!(
+                target: "distributed_actor",
+                "a timeout of {timeout:?} was shortened to {limit:?}; to allow more, raise `Limits::call_deadline_max` on the \
+                 nodes of the caller and of the actor"
+            );
+        }
+        limit
     }
 
     /// Returns the system's pool, once the system has begun to shut down.

@@ -35,7 +35,9 @@ impl Session {
         match self.links.watch(instance, self.limits.watches_max) {
             Verdict::Tell => self.say(&Frame::Watch { instance }),
             Verdict::TooMany => {
-                return Err(SystemError::Overloaded { what: "too many actors of the node are watched".into() });
+                return Err(SystemError::Overloaded {
+                    what: "too many actors of the node are watched (see `Limits::watches_max`)".into(),
+                });
             }
             Verdict::Ignore | Verdict::Anomaly => {}
         }

@@ -305,7 +305,9 @@ impl Session {
     /// Fails if the names of the methods that the peer has defined are so long that only the end of the session frees
     /// enough memory. The owner then proceeds as for [`receive`](Self::receive).
     pub fn refuse_incomplete(&mut self) -> Result<(), CloseReason> {
-        let error = SystemError::Overloaded { what: "the node's limit for bytes of messages is reached".into() };
+        let error = SystemError::Overloaded {
+            what: "the node's limit for bytes of messages is reached (see `Limits::inbound_bytes_per_node_max`)".into(),
+        };
         let calls: Vec<_> = self.inbound.incomplete().map(|(id, _)| id).collect();
         for id in calls {
             self.refuse_rest(id, &error);

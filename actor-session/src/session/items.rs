@@ -475,7 +475,9 @@ impl Session {
 
     fn too_many_streams(&self) -> SystemError {
         let limit = self.agreed.streams_max;
-        let what = format!("{limit} streams are open on the connection, which is the limit").into();
+        let what =
+            format!("{limit} streams are open on the connection, which is the limit (see `Limits::streams_max`)")
+                .into();
         SystemError::Overloaded { what }
     }
 }

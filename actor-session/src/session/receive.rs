@@ -176,7 +176,7 @@ impl Session {
                 if self.unconfirmed.has_casts_on_first_stream() {
                     self.measure_round_trip(now);
                 }
-                if is_usual { Ok(()) } else { self.anomaly("pings too often") }
+                if is_usual { Ok(()) } else { self.anomaly("pings too often for `pings_per_second_max`") }
             }
             Frame::Pong => {
                 let timed = self.keepalive.as_ref().and_then(Keepalive::only_ping);
@@ -193,14 +193,20 @@ impl Session {
             Frame::Schema { structure, is_answer, schema } => self.receive_schema(structure, is_answer, schema),
             Frame::Introduce { node, addresses } => {
                 let addresses = addresses.into_iter().map(String::from).collect();
-                self.receive_hearsay(now, Event::Introduced { node, addresses }, "introductions too often")
+                self.receive_hearsay(
+                    now,
+                    Event::Introduced { node, addresses },
+                    "introductions too often for `hearsay_per_second_max`",
+                )
             }
             Frame::System(payload) if payload.len() > self.agreed.chunk_length_max as usize => {
                 Err(FrameError::Malformed { kind: 19, field: "length" }.into())
             }
-            Frame::System(payload) => {
-                self.receive_hearsay(now, Event::System(batch.slice_ref(payload)), "system messages too often")
-            }
+            Frame::System(payload) => self.receive_hearsay(
+                now,
+                Event::System(batch.slice_ref(payload)),
+                "system messages too often for `hearsay_per_second_max`",
+            ),
             Frame::Watch { instance } => {
                 let verdict = self.links.receive_watch(instance, self.limits.watches_max);
                 self.judge(verdict, Event::Watch { instance }, "a second watch of the same actor")

@@ -144,7 +144,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Replaces the default limits.
+    /// Replaces all limits, also a [`call_timeout`](Self::call_timeout) that was set before.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/limits.md"))]
     #[must_use]

@@ -23,7 +23,7 @@ use crate::{
         own_runtime::OwnRuntime,
         runtimes::Runtimes,
     },
-    protocol::CLUSTER_NAME_LENGTH_MAX,
+    protocol::{CLUSTER_NAME_LENGTH_MAX, limits::LimitsError},
     transport::TransportError,
 };
 
@@ -57,7 +57,11 @@ impl NodeBuilder {
     }
 
     async fn begin(mut self) -> Result<Node, SystemError> {
-        self.node.limits.validate().map_err(|error| SystemError::BadLimits { why: error.to_string().into() })?;
+        self.node.limits.validate().map_err(|error| bad_limits(&error))?;
+        self.node.limits = self.node.limits.effective();
+        if self.has_unbounded_mailboxes {
+            self.node.limits.mailbox_length_max = u32::MAX;
+        }
         let transports = Transports::new(mem::take(&mut self.transports));
         if let Some(name) =
             self.node.connector.cluster_name.as_ref().filter(|name| !CLUSTER_NAME_LENGTHS.contains(&name.len()))
@@ -124,6 +128,15 @@ impl NodeBuilder {
         }
         Ok(Node::guarded(inner))
     }
+}
+
+fn bad_limits(error: &LimitsError) -> SystemError {
+    let is_of_timeout = matches!(
+        error,
+        LimitsError::Zero { limit: "call_deadline" } | LimitsError::Order { less: "call_deadline", .. }
+    );
+    let origin = if is_of_timeout { " (`call_timeout` sets `call_deadline`)" } else { "" };
+    SystemError::BadLimits { why: format!("{error}{origin}").into() }
 }
 
 /// Returns the extensions of a node. Their hooks are called in this order.

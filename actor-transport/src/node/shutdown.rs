@@ -99,6 +99,12 @@ impl Inner {
     async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) -> Instant {
         let _ = tokio::time::timeout_at(deadline.into(), await_promises(self)).await;
         self.drain(deadline, actors, Link::serves_calls).await;
+        let time = self.limits.drain_time_max;
+        if now() >= deadline && !time.is_zero() {
+            tracing::warn!(
+                "the shutdown stops waiting for accepted calls and messages after `Limits::drain_time_max` ({time:?})"
+            );
+        }
         let end = deadline.max(later(now(), SAVE_TIME_MIN));
         let is_saved = tokio::time::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
         // Streams end before the actors do, which may feed them. Entities need not wait for that to move on.

@@ -50,6 +50,8 @@ struct QueueState {
     stage: QueueStage,
     messages: VecDeque<(NodeId, Bytes)>,
     by_peer: HashMap<NodeId, usize>,
+    /// `true` once a dropped message was logged.
+    has_dropped: bool,
     /// The latest news about the connection to each peer.
     connections: HashMap<NodeId, Option<SystemError>>,
     /// The peers in `connections`, in the order of their first news.
@@ -81,6 +83,12 @@ impl MembershipQueue {
         }
         let of_peer = state.by_peer.get(&from).copied().unwrap_or(0);
         if of_peer >= limits.system_messages_per_peer_max || state.messages.len() >= limits.system_messages_max {
+            if !std::mem::replace(&mut state.has_dropped, true) {
+                drop(state);
+                tracing::warn!(
+                    "dropping messages of the membership (see `Limits::system_messages_per_peer_max` and `system_messages_max`)"
+                );
+            }
             return;
         }
         state.by_peer.insert(from, of_peer + 1);

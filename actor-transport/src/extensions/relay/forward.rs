@@ -84,7 +84,9 @@ fn pass_on(link: &Link, next: &Arc<Link>, packet: Packet, rest: Bytes, reply: Re
     let place = link.state::<PacketsInFlight>();
     // The link has a clone, too.
     if Arc::strong_count(&place) - 1 > link.inner.limits.relayed_per_peer_max {
-        let what = format!("node {} relays too much through this node", link.peer()).into();
+        let what =
+            format!("node {} relays too much through this node (see `Limits::relayed_per_peer_max`)", link.peer())
+                .into();
         return reply.send(Err(SystemError::Overloaded { what }));
     }
     let answer = send_packet(next, packet, rest);

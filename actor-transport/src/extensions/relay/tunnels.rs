@@ -51,7 +51,10 @@ impl Tunnels {
     ) -> Result<mpsc::Receiver<IncomingPacket>, SystemError> {
         let mut tunnels = lock(&self.0);
         if tunnels.len() >= limit {
-            return Err(SystemError::Overloaded { what: format!("{limit} connections through other nodes").into() });
+            return Err(SystemError::Overloaded {
+                what: format!("{limit} connections through other nodes (see `Limits::connections_per_listener_max`)")
+                    .into(),
+            });
         }
         let (incoming, receiver) = mpsc::channel(PACKETS_MAX);
         tunnels.insert((end.to, end.number), TunnelEntry { end: end.clone(), incoming });

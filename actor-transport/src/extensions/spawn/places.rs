@@ -87,7 +87,11 @@ impl Places {
         if taken >= limits.spawned_per_peer_max {
             let gone = self.accounts.get(account).and_then(|account| self.gone(account, is_connected));
 
-            let refused = || full(format!("remote spawn limit reached ({taken} actors started by {account})"));
+            let refused = || {
+                full(format!(
+                    "remote spawn limit reached ({taken} actors started by {account}; see `Limits::spawned_per_peer_max`)"
+                ))
+            };
             return gone.ok_or_else(refused).map(Some);
         }
         if self.places < limits.spawned_max {
@@ -100,7 +104,10 @@ impl Places {
             .max()
             .map(|(_, gone)| gone);
 
-        gone.ok_or_else(|| full(format!("remote spawn limit reached ({} actors)", self.places))).map(Some)
+        gone.ok_or_else(|| {
+            full(format!("remote spawn limit reached ({} actors; see `Limits::spawned_max`)", self.places))
+        })
+        .map(Some)
     }
 
     /// Returns the oldest actor of one of the account's nodes that is not connected.

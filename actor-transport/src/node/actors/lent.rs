@@ -83,10 +83,13 @@ impl LentActors {
             }
             if loans.len() >= limits.references_per_peer_max {
                 let limit = limits.references_per_peer_max;
-                return Err(format!("node {peer} holds references to {limit} actors, which is the limit").into());
+                return Err(format!("node {peer} holds references to {limit} actors, which is the limit (see `Limits::references_per_peer_max`)").into());
             }
             if *count >= limits.references_max {
-                return Err(format!("other nodes hold references to {count} actors, which is the limit").into());
+                return Err(format!(
+                    "other nodes hold references to {count} actors, which is the limit (see `Limits::references_max`)"
+                )
+                .into());
             }
             loans.insert(id, Loan { keep, references: 1, check_at });
             *count += 1;

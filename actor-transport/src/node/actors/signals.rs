@@ -151,7 +151,9 @@ pub(super) fn link_signal(
 fn admit(link: &Link) -> Result<(), SystemError> {
     [&LINK.permission, &STOP.permission, &WATCH].into_iter().try_for_each(|needed| needed.check(link))?;
     if link.watches.waiting() >= link.inner.limits.watches_max {
-        return Err(SystemError::Overloaded { what: "too many actors of the node are linked".into() });
+        return Err(SystemError::Overloaded {
+            what: "too many actors of the node are linked (see `Limits::watches_max`)".into(),
+        });
     }
     Ok(())
 }

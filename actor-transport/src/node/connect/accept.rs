@@ -300,13 +300,13 @@ struct ConnectionSlot {
 impl OpenConnections {
     fn new(inner: &Inner, address: &Address) -> Self {
         let limit = inner.limits.connections_per_address_max;
-        // The clients on this machine are not one stranger, unless the user has set a limit.
-        let is_default = limit == Limits::default().connections_per_address_max;
+        // The clients on this machine are not one stranger, unless the user has lowered the limit.
+        let is_lowered = limit < Limits::default().connections_per_address_max;
         Self {
             in_all_max: inner.limits.connections_per_listener_max,
-            per_network_max: if is_default && inner.is_local(address) { usize::MAX } else { limit },
+            per_network_max: if !is_lowered && inner.is_local(address) { usize::MAX } else { limit },
             unlimited: inner.connector.trusted_proxies.clone(),
-            spares_loopback: is_default,
+            spares_loopback: !is_lowered,
             state: Mutex::default(),
         }
     }

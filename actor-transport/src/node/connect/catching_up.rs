@@ -89,7 +89,7 @@ impl Inner {
             let mut waiting = lock(&state.waiting);
             if waiting.by_number.len() >= self.limits.calls_waiting_max {
                 return Err(SystemError::Overloaded {
-                    what: "too many calls wait until the runtime runs again".into(),
+                    what: "too many calls wait until the runtime runs again (see `Limits::calls_waiting_max`)".into(),
                 });
             }
             waiting.last_number += 1;

@@ -378,7 +378,7 @@ pub(super) async fn greet_over(
 }
 
 fn silent_for(time: Duration) -> Failure {
-    Failure::Other(format!("no reply within {} ms", time.as_millis()))
+    Failure::Other(format!("no reply within {} ms (see `Limits::dial_time_max`)", time.as_millis()))
 }
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions

@@ -111,7 +111,7 @@ impl fmt::Display for RefusedReason {
             Self::RejectedByPeer(reject @ Reject::TooManyConnections) => write!(f, "refused by the peer: {reject} ({CURE})"),
             Self::Rejected(reject) => write!(f, "refused the peer: {reject}"),
             Self::RejectedByPeer(reject) => write!(f, "refused by the peer: {reject}"),
-            Self::TimedOut => f.write_str("no handshake in time"),
+            Self::TimedOut => f.write_str("no handshake in time (see `Limits::handshake_time_max`)"),
             Self::Displaced => f.write_str("too many pending handshakes from this network (see `handshakes_pending_max` and `connections_per_listener_max` in `Limits`)"),
             Self::Broken(why) => f.write_str(why),
         }

@@ -36,7 +36,9 @@ pub(in crate::codec) enum Fault {
          `Limits::decode_heap_base_bytes` and `decode_heap_per_message_byte`)"
     )]
     TooMuchHeap { left: usize },
-    #[error("the value needs {0} more bytes of memory than are left for data from other nodes")]
+    #[error(
+        "the value needs {0} more bytes of memory than are left for data from other nodes (see `Limits::inbound_bytes_per_node_max`)"
+    )]
     NoMemory(usize),
     #[error("the type's `Deserialize` left {0} elements unread")]
     Unread(usize),
