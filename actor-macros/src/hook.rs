@@ -1,6 +1,6 @@
 //! Hooks: methods that the runtime calls, for example at the start and the end of their actor.
 
-use syn::{Attribute, FnArg, ImplItemFn, ReceiverKind, ReturnType, Type};
+use syn::{Attribute, FnArg, Ident, ImplItemFn, ReceiverKind, ReturnType, Type};
 
 use crate::{
     attr,
@@ -70,8 +70,10 @@ fn read(
 ) -> Option<Hook> {
     let signature = &function.sig;
     let name = when.attribute();
-    if !matches!(attribute.meta, syn::Meta::Path(_)) {
-        errors.at(attribute, format!("`#[{name}]` takes no options"));
+    let is_always = when == When::Stop && attribute.parse_args::<Ident>().is_ok_and(|option| option == "always");
+    if !is_always && !matches!(attribute.meta, syn::Meta::Path(_)) {
+        let options = if when == When::Stop { "only the option `always`" } else { "no options" };
+        errors.at(attribute, format!("`#[{name}]` takes {options}"));
     }
     if !signature.generics.params.is_empty() {
         errors.at(&signature.generics, format!("a method under `#[{name}]` cannot be generic"));
@@ -100,5 +102,11 @@ fn read(
     if arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count() > most {
         errors.at(&signature.inputs, format!("`#[{name}]` takes {expected}"));
     }
-    Some(Hook { when, ident: signature.ident.clone(), asynchronous: signature.asyncness.is_some(), arguments })
+    Some(Hook {
+        when,
+        ident: signature.ident.clone(),
+        asynchronous: signature.asyncness.is_some(),
+        is_always,
+        arguments,
+    })
 }

@@ -175,7 +175,9 @@ use proc_macro::TokenStream;
 #[doc = include_str!("hooks.md")]
 ///
 /// A hook may be async, and may take `#[ctx] ctx: &Context<Self>`. `#[on_start]` and `#[on_stop]` have 10 s each.
-/// `#[on_stop]` does not run after a panic, or if the actor is stopped without waiting.
+///
+/// `#[on_stop]` does not run after a panic, a failed start or a kill. `#[on_stop(always)]` runs once in these cases, too, when the
+/// state may be half changed. After a kill, it runs only up to its first await. It does not run if the runtime ends first.
 ///
 #[doc = include_str!("reentrant.md")]
 #[proc_macro_attribute]

@@ -61,6 +61,8 @@ pub(crate) struct Hook {
     pub(crate) when: When,
     pub(crate) ident: Ident,
     pub(crate) asynchronous: bool,
+    /// `true` under `#[on_stop(always)]`.
+    pub(crate) is_always: bool,
     pub(crate) arguments: Vec<HookArgument>,
 }
 

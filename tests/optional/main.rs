@@ -29,6 +29,7 @@ mod peer;
 mod processes;
 mod quic;
 mod slow_parts;
+mod stop_always;
 mod tls;
 mod together;
 mod types;

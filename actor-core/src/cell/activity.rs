@@ -374,8 +374,7 @@ impl<S: ActorSystem> ActorCell<S> {
         turn.waits_for(
             None,
             Box::pin(async move {
-                hooks::stop(&cell.system, cell.actor_type, &mut state, &|waker| cell.mailbox.poll_stop_now(waker))
-                    .await;
+                hooks::stop(&cell, cell.actor_type, &mut state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
                 (state, JobEnd::StoppedNow)
             }),
         )

@@ -227,6 +227,10 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Ends the actor: fails the waiting jobs, and drops the state. When all that it has owned is gone, gives the id back and
     /// announces the end. If its owner can give the actor another state, only this one ends.
     pub(crate) fn finish(&self, mut state: Option<Box<CellState<S>>>, how: Terminated) {
+        if let Some(state) = state.take_if(|state| self.actor_type.stops_always && !state.shared().has_run_stop_hook())
+        {
+            return hooks::stop_anyway(self.arc(), state, how);
+        }
         self.mailbox.method_has_ended();
         let own_reason = state.as_ref().and_then(|state| state.exit_reason());
         let mut links = self.listeners.get().map(|listeners| listeners.end(None));
@@ -284,7 +288,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Leaves the arguments of waiting messages to the mailbox, which outlives the state.
-    pub(super) fn return_messages(&self, state: &mut CellState<S>) {
+    pub(crate) fn return_messages(&self, state: &mut CellState<S>) {
         if std::mem::take(&mut state.packed) > 0 {
             self.mailbox.with_packed(|queued| state.actor.return_messages(queued));
         }
@@ -349,11 +353,11 @@ impl<S: ActorSystem> ActorCell<S> {
         let is_awaited = self.listeners.get().is_some() || state.actor.shared().get().is_some_and(|it| it.has_tasks());
         let ending = if is_awaited { Some(self.core.clone()) } else { None };
         if self.has_on_stop() {
-            let (system, actor_type) = (self.system.clone(), self.actor_type);
+            let (core, actor_type) = (CellCore::new(self.id.clone(), self.system.clone()), self.actor_type);
             let mut final_state = DropInLoop(Some(FinalState { state: Some(state), ending }));
             let stopped = async move {
                 if let Some(FinalState { state: Some(state), .. }) = &mut final_state.0 {
-                    hooks::stop(&system, actor_type, state, &|_| false).await;
+                    hooks::stop(&core, actor_type, state, &|_| false).await;
                 }
                 drop(final_state);
             };

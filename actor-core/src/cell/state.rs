@@ -82,6 +82,8 @@ pub(crate) struct ActorType<S: ActorSystem> {
     /// Returns the future of the next message, which calls an `async fn`. `None` if the actor has no such method.
     pub(crate) begin_message: Option<BeginMessage<S>>,
     pub(crate) on_stop: Option<StopHook<S>>,
+    /// `true` under `#[on_stop(always)]`.
+    pub(crate) stops_always: bool,
     /// What the actor has chosen for methods whose callers give up: see [`Settings::completes`](crate::Settings::completes).
     pub(crate) completes: Option<bool>,
     pub(crate) has_conditions: bool,

@@ -33,10 +33,11 @@ impl<A: DistributedActor> TypedActor<A> {
         protocols: Implementation::<A>::all,
         begin_message: if MethodKinds::of(A::METHODS).has_async { Some(Self::begin_message) } else { None },
         on_stop: if A::HAS_ON_STOP { Some(Self::on_stop) } else { None },
+        stops_always: A::STOPS_ALWAYS,
         completes: A::__COMPLETES,
         has_conditions: A::HAS_CONDITIONS,
         is_reentrant: A::IS_REENTRANT,
-        needs_drop: mem::needs_drop::<A>(),
+        needs_drop: mem::needs_drop::<A>() || A::STOPS_ALWAYS,
     };
 
     /// Creates the state of a cell, in the memory of an ended actor if there is one.

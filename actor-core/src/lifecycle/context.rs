@@ -234,6 +234,7 @@ impl<S: ActorSystem> Default for SharedContext<S> {
         Self {
             children: Mutex::default(),
             exit: Mutex::default(),
+            stop_hook: OnceLock::new(),
             wants_restart: Mutex::default(),
             tokens: Mutex::new(Some(Vec::new())),
             tasks: Cohort::default(),
@@ -265,6 +266,10 @@ impl<S: ActorSystem> SharedContext<S> {
 
     pub(crate) fn has_tasks(&self) -> bool {
         lock(&self.tokens).as_ref().is_some_and(|tokens| !tokens.is_empty())
+    }
+
+    pub(crate) fn has_run_stop_hook(&self) -> bool {
+        self.stop_hook.get().is_some()
     }
 
     pub(crate) fn has_children(&self) -> bool {

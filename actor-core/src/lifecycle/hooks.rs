@@ -4,19 +4,22 @@ use std::{
     error::Error,
     fmt,
     future::poll_fn,
+    mem,
     pin::pin,
+    sync::Arc,
     task::{Poll, Waker},
     time::Duration,
 };
 
-use actor_wire::{OnDrop, after, drop_safely};
+use actor_wire::{OnDrop, after, drop_safely, now_or_never};
 
 use super::context::panicked_in;
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, WeakLocal,
+    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Terminated,
+    WeakLocal,
     call::{deadline::poll_expired, frame::as_method},
     catch_panic,
-    cell::{ActorType, CellState, Job, access::TypedActor},
+    cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
 };
 
 /// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.
@@ -97,11 +100,14 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
         }
     });
     let started = within_limit(context.system(), limit, named(ON_START, context, actor.__on_start(context))).await;
-    std::mem::forget(unless_returned);
+    mem::forget(unless_returned);
     let reason = match started {
         Some(Ok(())) => return true,
         Some(Err(reason)) => reason,
-        None => ExitReason::new(Exit::StartFailed, format_args!("it did not start within {} ms", limit.as_millis())),
+        None => ExitReason::new(
+            Exit::StartFailed,
+            format_args!("it did not start within {} ms (see `Limits::hook_time_max`)", limit.as_millis()),
+        ),
     };
     note_start_failure(context, &reason);
     context.end(reason);
@@ -114,29 +120,73 @@ fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
     }
 }
 
-/// Runs the stop hook of an actor that was asked to stop, until `given_up` returns `true`. An actor that could not
-/// start has nothing to stop.
+/// Runs the stop hook until `given_up` returns `true`. Without `always`, an actor that could not start has nothing to stop.
 pub(crate) async fn stop<S: ActorSystem>(
-    system: &S,
+    actor: &CellCore<S>,
     actor_type: &ActorType<S>,
     state: &mut CellState<S>,
     given_up: &(dyn Fn(&Waker) -> bool + Sync),
 ) {
     let reason = state.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
-    let Some(on_stop) = actor_type.on_stop.filter(|_| reason.exit() != Exit::StartFailed) else { return };
+    let mut has_to_begin = actor_type.stops_always;
+    if has_to_begin {
+        state.shared().stop_hook.get_or_init(|| ());
+    }
+    let Some(on_stop) = actor_type.on_stop.filter(|_| has_to_begin || reason.exit() != Exit::StartFailed) else {
+        return;
+    };
     let mut hook = on_stop(&mut *state.actor, &reason);
     let contained = poll_fn(|cx| {
-        if given_up(cx.waker()) {
-            return Poll::Ready(());
-        }
+        let is_given_up = given_up(cx.waker());
         // The panic hook has reported a panic; the actor ends all the same.
         let mut polled = Poll::Ready(());
-        drop(as_method(|| catch_panic(|| polled = hook.as_mut().poll(cx))));
-        polled
+        if mem::take(&mut has_to_begin) || !is_given_up {
+            drop(as_method(|| catch_panic(|| polled = hook.as_mut().poll(cx))));
+        }
+        if is_given_up { Poll::Ready(()) } else { polled }
     });
-    within_limit(system, system.settings().hook_time_max, contained).await;
+    let limit = actor.system.settings().hook_time_max;
+    if within_limit(&actor.system, limit, contained).await.is_none() {
+        tracing::warn!(
+            target: "distributed_actor",
+            "the method of actor {} under `#[on_stop]` was cut short after `hook_time_max` ({limit:?})",
+            actor.id
+        );
+    }
     // Dropping an unfinished hook may panic, too.
     drop_safely(hook);
+}
+
+/// Runs the method under `#[on_stop(always)]` of an actor that does not stop in order, and then ends the actor.
+#[cold]
+pub(crate) fn stop_anyway<S: ActorSystem>(cell: Arc<ActorCell<S>>, mut state: Box<CellState<S>>, how: Terminated) {
+    /// Ends the actor, also if its runtime ends before the hook does.
+    struct Ending<S: ActorSystem>(Arc<ActorCell<S>>, Option<Box<CellState<S>>>, Terminated);
+    impl<S: ActorSystem> Drop for Ending<S> {
+        fn drop(&mut self) {
+            self.0.finish(self.1.take(), self.2.clone());
+        }
+    }
+
+    cell.return_messages(&mut state);
+    cell.mailbox.stop_input();
+    if !cell.may_return() {
+        cell.refuse_waiting();
+    }
+    let outside = cell.listeners.get().and_then(|listeners| listeners.link_state().links.outside_reason());
+    if let Some(reason) = outside.or_else(|| (how != Terminated::Stopped).then(|| ExitReason::from(&how))) {
+        state.shared().note_exit(reason);
+    }
+    let mut ending = Ending(cell.clone(), Some(state), how);
+    let mut stopping: BoxFuture<'static, ()> = Box::pin(async move {
+        if let Ending(cell, Some(state), _) = &mut ending {
+            stop(cell, cell.actor_type, state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
+        }
+    });
+    // A hook without an await needs no task, and so runs even while the runtime shuts down.
+    if now_or_never(stopping.as_mut()).is_none() {
+        cell.run_task(stopping);
+    }
 }
 
 impl<A: DistributedActor> Context<A> {
@@ -178,7 +228,7 @@ pub(crate) async fn named<A: DistributedActor, T>(
     poll_fn(|cx| {
         let unless_done = OnDrop(|| context.panics_in(hook));
         let polled = run.as_mut().poll(cx);
-        std::mem::forget(unless_done);
+        mem::forget(unless_done);
         polled
     })
     .await

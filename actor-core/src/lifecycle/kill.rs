@@ -9,7 +9,9 @@ use crate::{
 };
 
 impl<A: ?Sized + Callable> ActorRef<A> {
-    /// Ends the actor at the next await of its running method, even if that hangs. Skips the method under `#[on_stop]`.
+    /// Ends the actor at the next await of its running method, even if that hangs.
+    ///
+    /// The method under `#[on_stop]` is skipped. One under `#[on_stop(always)]` runs up to its first await.
     ///
     /// The running calls and the queued ones fail with `ActorStopped`. This also cuts short a `complete` method. The exit
     /// reason is [`Killed`](crate::Exit::Killed), which counts as a failure for linked actors and for supervisors.

@@ -98,6 +98,9 @@ pub trait DistributedActor: Callable<Context = Context<Self>> + Sized + 'static 
     /// `true` if the actor has a method under `#[on_stop]`.
     #[doc(hidden)]
     const HAS_ON_STOP: bool = false;
+    /// `true` if that is under `#[on_stop(always)]`.
+    #[doc(hidden)]
+    const STOPS_ALWAYS: bool = false;
 
     /// `true` if the actor has a method under `#[on_reminder]`.
     #[doc(hidden)]

@@ -42,6 +42,8 @@ pub(crate) struct SharedContext<S: ActorSystem> {
     pub(crate) children: Mutex<Vec<AnyLocal<S>>>,
     /// The exit reason, if the actor ends itself.
     pub(crate) exit: Mutex<Option<ExitReason>>,
+    /// Set when the method under `#[on_stop]` begins.
+    pub(crate) stop_hook: OnceLock<()>,
     /// The last value passed to `want_restart`.
     pub(crate) wants_restart: Mutex<Option<bool>>,
     /// The tokens of the actor's tasks. `None` once the state has ended.

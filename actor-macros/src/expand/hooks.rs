@@ -48,7 +48,7 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
             (quote!(__on_reminder), Some(quote!(HAS_ON_REMINDER)), quote!(, __name: &'__call ::core::primitive::str,))
         }
     };
-    let flag = flag.map(|flag| quote!(const #flag: ::core::primitive::bool = true;));
+    let flags = flag.into_iter().chain(hook.is_always.then(|| quote!(STOPS_ALWAYS)));
     let (output, call) = if hook.when == When::Start {
         let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user);
         (quote!(::core::result::Result<(), #support::ExitReason>), quote!(#outcome(#call)))
@@ -57,7 +57,7 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     };
     let future = future(&output, user, user);
     quote! {
-        #flag
+        #(const #flags: ::core::primitive::bool = true;)*
         fn #name<'__call>(&'__call mut self, __context: &'__call #support::Context<Self> #parameters) -> #future {
             async move { #call }
         }

@@ -45,6 +45,7 @@ impl<A: DistributedActor> WorkerFactory<A> {
     const FRONT: &'static ActorType<A::System> = &ActorType {
         begin_message: None,
         on_stop: Some(stop_workers),
+        stops_always: false,
         has_conditions: false,
         is_reentrant: false,
         needs_drop: true,
