@@ -91,7 +91,7 @@ pub use self::{
     lifecycle::{
         draining::{Drain, stop_parents_first},
         reserved::reserve,
-        worker_pool::WorkerFactory,
+        worker_pool::{WorkerFactory, cloning::spawn_cloned},
     },
     scheduler::{
         coarse_clock::advance_coarse_clock,

@@ -9,6 +9,7 @@ mod isolated;
 
 mod cancelling;
 mod chain;
+mod cloned;
 mod conditions;
 mod deadlines;
 mod delegated;

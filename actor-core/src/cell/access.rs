@@ -7,7 +7,7 @@ use actor_wire::drop_safely;
 use super::{AnyActor, CellState};
 use crate::{ActorSystem, CallScope, Callable, Context};
 
-/// The one implementation of [`AnyActor`].
+/// The [`AnyActor`] that holds a user's value.
 pub(crate) struct TypedActor<A: Callable> {
     /// `None` while no actor uses the memory, and while methods that interleave share the state.
     pub(crate) parts: Option<(A, Context<A>)>,
@@ -74,6 +74,8 @@ thread_local! {
 pub(crate) struct Held<S: ActorSystem>(Option<Box<CellState<S>>>);
 
 impl<S: ActorSystem> Held<S> {
+    pub(crate) const EMPTY: Self = Self(None);
+
     #[inline]
     pub(crate) fn new(state: Box<CellState<S>>) -> Self {
         Self(Some(state))
@@ -83,6 +85,11 @@ impl<S: ActorSystem> Held<S> {
     pub(crate) fn actor(&mut self) -> &mut dyn AnyActor<S> {
         let Some(state) = &mut self.0 else { no_state() };
         &mut *state.actor
+    }
+
+    /// Returns the state, instead of leaving it to [`Returning`].
+    pub(crate) fn into_state(mut self) -> Option<Box<CellState<S>>> {
+        self.0.take()
     }
 }
 

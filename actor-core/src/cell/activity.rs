@@ -10,9 +10,11 @@ use actor_wire::{drop_safely, now};
 
 use super::{
     ActorCell, CellState, Envelope, Job, JobEnd, JobHead, MessageInfo, NextMessage, PendingMethod,
+    admission::MAILBOX_LIMIT,
     begin::Ran,
     interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
+    ready::key_after_await,
     running_job::RunningJob,
 };
 use crate::{
@@ -38,9 +40,9 @@ const SHORT_TO_LONG: usize = 8;
 pub(super) struct TurnEnd<S: ActorSystem> {
     /// About how long the turn took.
     pub(super) nanos: u32,
-    /// Set if work is pending, with its method if that has the actor to itself. Otherwise the actor is idle, has ended, or
+    /// Set if work is pending, with the key under which it is timed if it may go on in rounds. Otherwise the actor is idle, has ended, or
     /// waits for its next turn.
-    pub(super) pending: Option<(Option<&'static MethodInfo>, PendingMethod<S>)>,
+    pub(super) pending: Option<(Option<u64>, PendingMethod<S>)>,
 }
 
 /// What an actor has done since other actors of its thread have run.
@@ -63,8 +65,8 @@ impl Turn {
         TurnEnd { nanos: self.nanos, pending: None }
     }
 
-    fn waits_for<S: ActorSystem>(self, method: Option<&'static MethodInfo>, rest: PendingMethod<S>) -> TurnEnd<S> {
-        TurnEnd { nanos: self.nanos, pending: Some((method, rest)) }
+    fn waits_for<S: ActorSystem>(self, key: Option<u64>, rest: PendingMethod<S>) -> TurnEnd<S> {
+        TurnEnd { nanos: self.nanos, pending: Some((key, rest)) }
     }
 }
 
@@ -107,7 +109,7 @@ impl<S: ActorSystem> ActorCell<S> {
                     Ok(state) => state,
                     Err(first) => {
                         self.mailbox.put_back(&mut taken);
-                        return turn.waits_for(None, first);
+                        return turn.waits_for(owner.key_of_preparing(), first);
                     }
                 };
             }
@@ -119,7 +121,7 @@ impl<S: ActorSystem> ActorCell<S> {
                     self.mailbox.put_back(&mut taken);
                     return match ran {
                         Ok((state, end)) => self.end(state, &end, turn),
-                        Err(rest) => turn.waits_for(method, rest),
+                        Err(rest) => turn.waits_for(method.map(key_after_await), rest),
                     };
                 }
             };
@@ -290,14 +292,14 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns a job that was set aside and whose condition holds now.
     #[inline(never)]
-    fn take_ready(&self, state: &mut CellState<S>) -> Option<Envelope<S>> {
+    pub(crate) fn take_ready(&self, state: &mut CellState<S>) -> Option<Envelope<S>> {
         let mut is_ready = |job: &Envelope<S>| !self.mailbox.is_stopping() && self.is_ready(state, job);
         self.mailbox.take_aside(&mut is_ready).or_else(|| self.owner()?.take_ready(&mut is_ready))
     }
 
     /// Returns the job if it can run. Otherwise sets it aside until the condition of its method holds.
     #[inline(never)]
-    fn unless_set_aside(&self, state: &mut CellState<S>, job: Envelope<S>) -> Option<Envelope<S>> {
+    pub(crate) fn unless_set_aside(&self, state: &mut CellState<S>, job: Envelope<S>) -> Option<Envelope<S>> {
         if self.is_ready(state, &job) {
             return Some(job);
         }
@@ -324,12 +326,17 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn set_aside(&self, job: Envelope<S>) {
         let now = now();
         if let Some(refused) = self.mailbox.set_aside(job, |job| job.is_over(now)) {
-            let what = format!("too many calls of actor {} wait for their condition", self.id).into();
+            let what = format!("too many calls of actor {} wait for their condition ({MAILBOX_LIMIT})", self.id).into();
             self.refuse(
                 refused,
                 if self.mailbox.has_ended() { self.stopped() } else { SystemError::Overloaded { what } },
             );
         }
+    }
+
+    /// Returns `true` if calls of this method wait for a condition.
+    pub(crate) fn has_condition(&self, method: Option<&'static MethodInfo>) -> bool {
+        method.and_then(|method| self.entry(method)?.ready).is_some()
     }
 
     /// Returns `true` if the condition of the job's method holds. A condition that panics holds: the method then runs, and

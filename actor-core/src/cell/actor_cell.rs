@@ -167,6 +167,12 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref()?.owner.as_deref()
     }
 
+    /// See [`StateOwner::is_part`].
+    #[inline]
+    pub(super) fn is_part(&self) -> bool {
+        self.owner().is_some_and(|owner| owner.is_part())
+    }
+
     /// Returns the owner if it has to see each job.
     #[inline]
     pub(super) fn owner_of_jobs(&self) -> Option<&dyn StateOwner<S>> {
@@ -276,13 +282,20 @@ impl<S: ActorSystem> ActorCell<S> {
     fn gone(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
         // A worker of a pool may have put calls back that wait for their condition.
         self.refuse_waiting();
-        self.system.resign_id(&self.id);
+        self.resign_id();
         self.announce(end, links);
+    }
+
+    #[inline]
+    fn resign_id(&self) {
+        if !self.is_part() {
+            self.system.resign_id(&self.id);
+        }
     }
 
     /// Records the end of the actor, or of one of its states.
     fn note_end(&self, reason: &ExitReason) {
-        if let Some(statistics) = self.system.statistics() {
+        if let Some(statistics) = self.system.statistics().filter(|_| !self.is_part()) {
             statistics.ended(&self.id, (self.actor_type.name)(), reason);
         }
     }
@@ -295,7 +308,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Drops the state of an actor whose pending work was given up.
-    pub(super) fn discard(&self, mut state: Box<CellState<S>>) {
+    pub(crate) fn discard(&self, mut state: Box<CellState<S>>) {
         self.return_messages(&mut state);
         CellState::end(Some(state));
     }
@@ -349,7 +362,7 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             return;
         };
-        self.system.resign_id(&self.id);
+        self.resign_id();
         let is_awaited = self.listeners.get().is_some() || state.actor.shared().get().is_some_and(|it| it.has_tasks());
         let ending = if is_awaited { Some(self.core.clone()) } else { None };
         if self.has_on_stop() {

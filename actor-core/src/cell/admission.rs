@@ -9,7 +9,7 @@ use super::{
     ActorCell, AnyActor, CellState, Envelope, Job, JobEnd, Refused, WorkPart,
     interleaving::PendingSet,
     mailbox::{PackedMessages, Pushed, Sent},
-    ready::{start, suspend},
+    ready::{key_after_await, start, suspend},
     running_job::RunningJob,
 };
 use crate::{
@@ -34,6 +34,10 @@ use crate::{
 
 /// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
 const REDIRECTS_MAX: u8 = 8;
+
+/// Names the settings of a mailbox's capacity, for errors.
+pub(super) const MAILBOX_LIMIT: &str =
+    "see `SpawnOptions::mailbox`, `unbounded_mailbox` and `Limits::mailbox_length_max`";
 
 /// The result of queueing a job: its ticket if it waits, and `None` if it runs or has run.
 pub(crate) type Enqueued<S> = Result<Option<Ticket<S>>, Refused>;
@@ -171,7 +175,7 @@ impl<S: ActorSystem> ActorCell<S> {
         match self.begin_async(state, &mut job, &mut attempt) {
             Ok((state, JobEnd::Done)) => self.give_back(state),
             Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-            Err(rest) => suspend(self.arc(), Some(method), rest),
+            Err(rest) => suspend(self.arc(), Some(key_after_await(method)), rest),
         }
         Some(attempt.polled)
     }
@@ -316,7 +320,9 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Applies the actor's policy to a job that found the mailbox full.
     fn overflowed(&self, mut job: Envelope<S>) -> Enqueued<S> {
-        let full = || SystemError::Overloaded { what: format!("the mailbox of actor {} is full", self.id).into() };
+        let full = || SystemError::Overloaded {
+            what: format!("the mailbox of actor {} is full ({MAILBOX_LIMIT})", self.id).into(),
+        };
         let action = match (self.rare.as_ref().and_then(|rare| rare.options.overflow.as_ref()), &mut job) {
             // A function that panics has not decided.
             (Some(policy), Envelope::Job(job)) => {

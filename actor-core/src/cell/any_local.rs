@@ -10,6 +10,7 @@ use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
     call::{enqueue::Stop, scope::Named},
+    cell::ActorCell,
     lifecycle::end_listeners::Ended,
 };
 
@@ -53,7 +54,9 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// With `waiting_max` 0, neither these nor the links are listed.
     #[must_use]
     pub fn look(&self, waiting_max: usize) -> ActorState<S::ActorId> {
-        let mut state = self.0.mailbox.look(waiting_max, &|| self.0.is_busy().then(|| self.0.methods()));
+        let look = |cell: &ActorCell<S>, max| cell.mailbox.look(max, &|| cell.is_busy().then(|| cell.methods()));
+        let mut state = look(&self.0, waiting_max);
+        self.busy_parts().iter().for_each(|part| state.running.append(&mut look(part, 0).running));
         if let Some(listeners) = self.0.listeners.get().filter(|_| waiting_max > 0) {
             state.links = listeners.link_state().links.entries.keys().cloned().collect();
         }
@@ -63,7 +66,11 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Returns `true` if calls wait for the actor, or one of its methods waits for something or blocks.
     #[must_use]
     pub fn may_be_stuck(&self) -> bool {
-        self.0.mailbox.may_be_stuck()
+        self.0.mailbox.may_be_stuck() || self.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
+    }
+
+    fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
+        self.0.owner().map(|owner| owner.busy_parts()).unwrap_or_default()
     }
 
     /// Runs a method like [`execute_distributed_target`], for a caller that has looked up the method already.

@@ -62,7 +62,7 @@ impl InputCalls {
 /// If the actor has no references, pauses its inputs until the jobs that are queued now have run. Called by its
 /// activity, when the call of an input ends.
 #[cold]
-pub(super) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: MethodKind) {
+pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: MethodKind) {
     // The activity has one reference, and `Interleaving` another one.
     let (calls, of_activity) = (cell.input_calls(), 1 + usize::from(kind == MethodKind::Shared));
     if cell.me.strong_count() != of_activity + calls.pending.load(Relaxed) {

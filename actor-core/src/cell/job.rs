@@ -61,7 +61,7 @@ impl<S: ActorSystem> Envelope<S> {
     }
 
     pub(crate) fn purpose(&self) -> Purpose {
-        self.call().map_or(Purpose::Work, |call| call.purpose)
+        if let Self::Job(job) = self { job.purpose() } else { Purpose::Work }
     }
 
     /// Returns the call that this one descends from.
@@ -246,6 +246,10 @@ impl<S: ActorSystem> Job<S> {
         begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
     ) -> Box<Self> {
         Self::begin(begin, Arc::new(OnFailure(drop))).meant_as(Purpose::Hook)
+    }
+
+    pub(crate) fn purpose(&self) -> Purpose {
+        self.head.call.as_ref().map_or(Purpose::Work, |call| call.purpose)
     }
 
     /// Sets what a job is for that is not a method call.

@@ -34,9 +34,9 @@ impl<S: ActorSystem> Ready for CellState<S> {
             return UNKNOWN_NANOS;
         };
         let TurnEnd { nanos, pending } = cell.work(self, false);
-        if let Some((method, rest)) = pending {
+        if let Some((key, rest)) = pending {
             // The method may wait for an actor that is ready, too. So it is polled again after the ready actors.
-            Suspended::new(cell, method, rest).reschedule();
+            Suspended::new(cell, key, rest).reschedule();
         } else if let Some(mut cell) = Arc::into_inner(cell) {
             cell.end_unreferenced(true);
         }
@@ -65,21 +65,22 @@ pub(super) fn start<S: ActorSystem>(
         && let Some(cell) = cell.me.upgrade()
     {
         state.first = Some(job);
-        if let Some((method, rest)) = as_method(|| cell.work(state, true)).pending {
-            suspend(cell, method, rest);
+        if let Some((key, rest)) = as_method(|| cell.work(state, true)).pending {
+            suspend(cell, key, rest);
         }
         return;
     }
     cell.schedule(state, Some(job));
 }
 
+/// Returns the key under which actors learn whether a method is short after its awaits.
+pub(super) fn key_after_await(method: &MethodInfo) -> u64 {
+    !method.hash()
+}
+
 /// Takes over a method that has begun on its caller's task, and is pending.
-pub(super) fn suspend<S: ActorSystem>(
-    cell: Arc<ActorCell<S>>,
-    method: Option<&'static MethodInfo>,
-    rest: PendingMethod<S>,
-) {
-    let suspended = Suspended::new(cell, method, rest);
+pub(super) fn suspend<S: ActorSystem>(cell: Arc<ActorCell<S>>, key: Option<u64>, rest: PendingMethod<S>) {
+    let suspended = Suspended::new(cell, key, rest);
     if suspended.may_park() { suspended.reschedule() } else { suspended.spawn_task() }
 }
 
@@ -166,27 +167,27 @@ impl<S: ActorSystem> Future for Suspended<S> {
 }
 
 impl<S: ActorSystem> Suspended<S> {
-    fn new(cell: Arc<ActorCell<S>>, method: Option<&'static MethodInfo>, rest: PendingMethod<S>) -> Box<Self> {
-        let (key, polls_to_prove, was_long, has_task_polled) = (None, 0, false, false);
+    fn new(cell: Arc<ActorCell<S>>, key: Option<u64>, rest: PendingMethod<S>) -> Box<Self> {
+        let (polls_to_prove, was_long, has_task_polled) = (0, false, false);
         let mut this = Box::new(Self {
             cell,
             rest: None,
-            key,
+            key: None,
             polls_to_prove,
             was_long,
             has_task_polled,
             parker: None,
             yielded_after: None,
         });
-        this.wait_for(method, rest);
+        this.wait_for(key, rest);
         this
     }
 
-    fn wait_for(&mut self, method: Option<&'static MethodInfo>, rest: PendingMethod<S>) {
+    fn wait_for(&mut self, key: Option<u64>, rest: PendingMethod<S>) {
         let cell = &*self.cell;
         cell.mailbox.begins(false);
         let has_rounds = cell.dispatcher().is_none() && cell.system.settings().pool.is_some();
-        self.key = method.filter(|_| has_rounds).map(|method| !method.hash());
+        self.key = key.filter(|_| has_rounds);
         // With one thread, a long method holds up the others wherever it runs. And a simulated run must not depend on what
         // other actors know.
         let is_short = self.key.is_some_and(|key| nanos_elsewhere(key).is_some() || workers() == 1);
@@ -227,8 +228,8 @@ impl<S: ActorSystem> Suspended<S> {
             self.rest = None;
             let turn = self.cell.resume(state, end, nanos);
             nanos = turn.nanos;
-            if let Some((method, rest)) = turn.pending {
-                self.wait_for(method, rest);
+            if let Some((key, rest)) = turn.pending {
+                self.wait_for(key, rest);
             }
         }
         nanos

@@ -439,7 +439,7 @@ impl<S: ActorSystem> PendingJob<S> {
                 return None;
             }
             let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
-            if completes.is_none() && method.is_exclusive() {
+            if completes.is_none() && method.is_exclusive() && !cell.is_part() {
                 warn_of_cut(&cell.system, method);
             }
             Some(interruption)

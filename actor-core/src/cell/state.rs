@@ -10,7 +10,7 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorCell, Envelope, Remains, access::Held, mailbox::PackedMessages, spare};
+use super::{ActorCell, Envelope, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
 use crate::{
     ActorSystem, BoxFuture, CallScope, ExitReason, MethodInfo, Presence, Terminated,
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
@@ -53,20 +53,25 @@ impl<S: ActorSystem> CellState<S> {
     }
 }
 
-/// The user's value with its context and its next messages. `TypedActor` implements this.
+/// The user's value with its context and its next messages. `TypedActor` implements this. The defaults are for
+/// the states of pools, which hold no such value.
 pub(crate) trait AnyActor<S: ActorSystem>: Any + Send {
     /// Sets the call that the context describes.
     fn set_scope(&mut self, scope: Option<CallScope>);
     /// Returns what all contexts of the actor share.
     fn shared(&self) -> &OnceLock<Arc<SharedContext<S>>>;
     /// Runs the next message, which calls a `fn`.
-    fn run_message(&mut self);
+    fn run_message(&mut self) {}
     /// Takes the arguments of all messages from the mailbox, when it has none left. Returns their number.
-    fn take_messages(&mut self, queued: &mut PackedMessages) -> usize;
+    fn take_messages(&mut self, _queued: &mut PackedMessages) -> usize {
+        0
+    }
     /// Puts back the arguments that it has taken.
-    fn return_messages(&mut self, queued: &mut PackedMessages);
+    fn return_messages(&mut self, _queued: &mut PackedMessages) {}
     /// Runs the method under `#[on_terminated]`.
-    fn on_terminated(&mut self, who: S::ActorId, how: Terminated) -> BoxFuture<'_, ()>;
+    fn on_terminated(&mut self, _who: S::ActorId, _how: Terminated) -> BoxFuture<'_, ()> {
+        nothing()
+    }
     /// Drops the user's value and messages. Another actor of the same type may then use the memory.
     fn clear(&mut self) -> Remains;
 }
@@ -101,18 +106,36 @@ pub(crate) type StopHook<S> = for<'a> fn(&'a mut dyn AnyActor<S>, &'a ExitReason
 /// Owns an actor whose state comes and goes, because it is restarted or kept in a store, or whose jobs run elsewhere.
 pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns `true` if the actor may get another state.
-    fn may_return(&self) -> bool;
+    fn may_return(&self) -> bool {
+        false
+    }
     /// Returns `true` if the owner stops the actor in its turn, so that system shutdown can skip it.
-    fn is_supervised(&self) -> bool;
+    fn is_supervised(&self) -> bool {
+        false
+    }
     /// Drops a state that has ended.
     fn drop_state(&self, state: Option<Box<CellState<S>>>) -> Remains {
         CellState::end(state)
     }
     /// Called when the actor can get another state. Returns `false` if there will be none after all.
-    fn state_has_ended(&self, cell: &ActorCell<S>, reason: &ExitReason) -> bool;
+    fn state_has_ended(&self, _: &ActorCell<S>, _: &ExitReason) -> bool {
+        false
+    }
 
     /// Returns `true` if the actor waits for its next state.
-    fn is_vacant(&self) -> bool;
+    fn is_vacant(&self) -> bool {
+        false
+    }
+
+    /// Returns `true` if the cell only runs calls for another one, whose id it shares. Its end is not that of an actor.
+    fn is_part(&self) -> bool {
+        false
+    }
+
+    /// Returns the [parts](Self::is_part) that run calls for this actor now.
+    fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
+        Vec::new()
+    }
 
     /// Returns `true` if the stop hook of the actor's type runs none of the user's code, so that a shutdown can skip it.
     fn hides_stop_hook(&self) -> bool {
@@ -161,6 +184,11 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns a job that waits at the owner for its condition, and `is_ready`. Called between the jobs of an actor that has
     /// conditions.
     fn take_ready(&self, _is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
+        None
+    }
+
+    /// Returns the key under which the work that [`prepare`](Self::prepare) returns is timed. If that proves short, it needs no task.
+    fn key_of_preparing(&self) -> Option<u64> {
         None
     }
 

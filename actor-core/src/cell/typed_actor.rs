@@ -116,8 +116,8 @@ impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
 
     fn clear(&mut self) -> Remains {
         let shared = match &self.parts {
-            Some((_, context)) => context.shared.get().cloned(),
-            None => None,
+            Some((_, context)) if context.is_own => context.shared.get().cloned(),
+            _ => None,
         };
         drop_safely(self.parts.take());
         while let Some(message) = self.next_message() {

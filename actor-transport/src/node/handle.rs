@@ -117,7 +117,8 @@ impl Node {
 
     /// Spawns `workers` actors behind one reference with one queue. Each call goes to a worker that is free.
     ///
-    /// Use the reference like that of one actor: register it, send it to other nodes, or convert it to a protocol.
+    /// Use the reference like that of one actor: register it, send it to other nodes, or convert it to a protocol. If
+    /// the workers have no state of their own, the usual way is [`spawn_cloned`](Self::spawn_cloned).
     ///
     /// - **Order.** Calls leave the queue in order, and then run side by side, so they may begin and end in any order.
     ///   Await a call before you make one that depends on it.
@@ -151,6 +152,30 @@ impl Node {
         factory: impl Fn() -> A + Send + Sync + 'static,
     ) -> ActorRef<A> {
         WorkerFactory::new(workers, factory).spawn(self)
+    }
+
+    /// Spawns a server that runs each call on a clone of its own, as tarpc does.
+    ///
+    /// Calls run at the same time and on all cores, and **a panic fails only its own call**. Use the reference like that of
+    /// any actor.
+    ///
+    /// - **State.** The clone is dropped when its call ends, with all that a `&mut self` method has changed in it. Keep the
+    ///   server cheap to clone, and put shared state into an `Arc`.
+    /// - **Order.** Calls may begin and end in any order. Await a call before you make one that depends on it.
+    /// - **Hooks.** The methods under `#[on_start]` and `#[on_stop]` run once, on the original, and the clones are made from
+    ///   what `#[on_start]` has left. Everything else gets a clone, also a timer or a monitor. A panic in a hook ends the server.
+    /// - **The [`Context`](actor_core::Context)** is that of the whole server. So `ctx.stop()` stops the server, and a task of
+    ///   `ctx.spawn_task` outlives its call. A method may call its own server.
+    /// - **Limits.** Up to 65,536 calls run at once, and further ones wait in the mailbox. Threads are added as for a
+    ///   [pool](Self::spawn_pool).
+    /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
+    ///   the other: each has returned or reached an await before the next condition is checked.
+    /// - **Ends.** `stop` lets the running calls finish, and `kill` cuts them short.
+    ///
+    #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_cloned.md"))]
+    #[must_use = "a server ends when the last reference to it is dropped; `retain` keeps it without one"]
+    pub fn spawn_cloned<A: DistributedActor<System = Self> + Clone>(&self, server: A) -> ActorRef<A> {
+        actor_core::spawn_cloned(self, server)
     }
 
     /// Returns a reference to an actor that does not exist yet, and the [`Reserved`] that spawns it.

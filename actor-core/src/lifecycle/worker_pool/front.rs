@@ -12,12 +12,9 @@ use actor_wire::lock;
 
 use super::workers::{AnyFactory, Workers};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, Dispatcher, ExitReason, Terminated,
+    ActorSystem, BoxFuture, CallScope, Dispatcher, ExitReason,
     call::enqueue::Stop,
-    cell::{
-        ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state,
-        mailbox::PackedMessages, nothing,
-    },
+    cell::{ActorCell, AnyActor, CellState, JobEnd, PendingMethod, Remains, StateOwner, access::no_state},
     lifecycle::{restart_state::RestartState, start_gate::StartGate},
     system::SharedContext,
 };
@@ -163,18 +160,6 @@ impl<S: ActorSystem> AnyActor<S> for FrontState<S> {
 
     fn shared(&self) -> &OnceLock<Arc<SharedContext<S>>> {
         &self.shared
-    }
-
-    fn run_message(&mut self) {}
-
-    fn take_messages(&mut self, _: &mut PackedMessages) -> usize {
-        0
-    }
-
-    fn return_messages(&mut self, _: &mut PackedMessages) {}
-
-    fn on_terminated(&mut self, _: S::ActorId, _: Terminated) -> BoxFuture<'_, ()> {
-        nothing()
     }
 
     fn clear(&mut self) -> Remains {

@@ -6,7 +6,10 @@
 //! is replaced when it ends.
 //!
 //! A call with a condition waits in the front's mailbox, where each worker looks for it between its jobs.
+//!
+//! `cloning/` is the pool that grows with its calls.
 
+pub(crate) mod cloning;
 mod front;
 mod load;
 mod roster;

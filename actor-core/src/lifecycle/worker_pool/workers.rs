@@ -247,11 +247,10 @@ impl<S: ActorSystem> Workers<S> {
 
     fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, place: Place, job: Option<Box<Job<S>>>) {
         let (cell, turn) = (&*self.cells[place.worker], Turn::new(self, Some(place)));
-        let has_condition = |job: &Job<S>| job.head.method.and_then(|method| cell.entry(method)?.ready).is_some();
         // A worker checks the conditions after each job. The turn ends with a mark behind that, and so includes what is ready.
         match job {
             Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),
-            Some(job) if !has_condition(&job) => queue(cell, Turn::new(self, None).around(job)),
+            Some(job) if !cell.has_condition(job.head.method) => queue(cell, Turn::new(self, None).around(job)),
             Some(job) => {
                 front.set_aside(job.into());
                 cell.notify(Job::mark(()).meant_as(Purpose::Hook));
@@ -263,7 +262,7 @@ impl<S: ActorSystem> Workers<S> {
     }
 }
 
-fn queue<S: ActorSystem>(worker: &ActorCell<S>, job: Box<Job<S>>) {
+pub(super) fn queue<S: ActorSystem>(worker: &ActorCell<S>, job: Box<Job<S>>) {
     let method = job.head.method;
     let Err(refused) = worker.enqueue(job, EnqueueMode { inline: false, full: WhenFull::Ignore }) else { return };
     match refused.answer {

@@ -1,0 +1,120 @@
+//! A pool that grows with its calls, each of which runs on a clone of one server.
+//!
+//! The front is an ordinary actor whose state is the original. It runs only the hooks for starting and stopping itself. For
+//! each other job it makes a clone, and hands both to a worker (`serving.rs`). The workers keep no state of the user's between
+//! two calls (`call.rs`), so a panic costs nothing but its own call, and no worker has to be chosen, started or replaced.
+
+mod call;
+mod serving;
+
+use std::{
+    any::type_name,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
+
+use self::{call::Calls, serving::Serving};
+use super::workers::cell_options;
+use crate::{
+    ActorRef, ActorSystem, Context, DistributedActor, Local, MethodInfo, WeakLocal,
+    cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
+    lifecycle::hooks,
+};
+
+/// Spawns a server whose calls each run on a clone of it: see `Node::spawn_cloned`.
+#[doc(hidden)]
+pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) -> ActorRef<A> {
+    let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
+    let mut parts = Some((server, core.clone()));
+    let owner = Arc::new(Cloner {
+        worker_type: TypedActor::<A>::WORKER,
+        clone: clone_state::<A>,
+        is_unstarted: AtomicBool::new(A::HAS_ON_START),
+        calls: Arc::default(),
+        key: MethodInfo::hash_of(type_name::<A>()),
+    });
+    let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, cell_options(None), Some(owner), &mut |me| {
+        let (server, CellCore { system, id, .. }) = parts.take()?;
+        Some(TypedActor::state(server, Context::new(system, id, WeakLocal(me.clone(), None))))
+    });
+    if A::HAS_ON_START {
+        cell.notify(hooks::start::<A>());
+    }
+    cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+    ActorRef::of_local(Local(cell, None))
+}
+
+impl<A: DistributedActor> TypedActor<A> {
+    /// The type of the front, in which nothing interleaves.
+    const ORIGINAL: &'static ActorType<A::System> = &ActorType { is_reentrant: false, ..*Self::TYPE };
+
+    /// The type of a worker. Hooks and conditions are left to the front.
+    const WORKER: &'static ActorType<A::System> = &ActorType {
+        begin_message: None,
+        on_stop: None,
+        stops_always: false,
+        has_conditions: false,
+        needs_drop: false,
+        ..*Self::ORIGINAL
+    };
+}
+
+/// Returns a clone of the original, whose context is that of the whole server.
+fn clone_state<A: DistributedActor + Clone>(original: &mut dyn AnyActor<A::System>) -> Box<CellState<A::System>> {
+    let (server, context) = TypedActor::<A>::open(original);
+    TypedActor::state(A::clone(server), context.for_call(None))
+}
+
+/// The owner of the front.
+struct Cloner<S: ActorSystem> {
+    worker_type: &'static ActorType<S>,
+    clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
+    /// `true` while the first job is the hook for starting.
+    is_unstarted: AtomicBool,
+    calls: Arc<Calls<S>>,
+    /// Differs for each type of server, because cloning takes a different time.
+    key: u64,
+}
+
+impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
+    fn bounds_mailbox(&self) -> bool {
+        true
+    }
+
+    fn keeps_order(&self) -> bool {
+        false
+    }
+
+    fn sees_jobs(&self) -> bool {
+        true
+    }
+
+    fn may_read(&self) -> bool {
+        false
+    }
+
+    fn state_is_needed(&self, _: &ActorCell<S>) {
+        self.calls.wake_front();
+    }
+
+    fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
+        self.calls.workers()
+    }
+
+    fn key_of_preparing(&self) -> Option<u64> {
+        Some(self.key)
+    }
+
+    fn prepare(
+        &self,
+        cell: &Arc<ActorCell<S>>,
+        state: Box<CellState<S>>,
+    ) -> Result<Box<CellState<S>>, PendingMethod<S>> {
+        if self.is_unstarted.swap(false, Relaxed) {
+            return Ok(state);
+        }
+        Err(Box::pin(Serving::new(cell.clone(), self, state)))
+    }
+}

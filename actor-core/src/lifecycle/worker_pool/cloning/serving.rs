@@ -1,0 +1,171 @@
+//! The activity of the front, which hands out jobs. It lasts until no call is queued or running.
+
+use std::{
+    collections::VecDeque,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+};
+
+use super::{
+    Cloner,
+    call::{Calls, Watched, new_worker},
+};
+use crate::{
+    ActorSystem, MethodInfo,
+    call::{
+        enqueue::{Stop, panicked},
+        frame::{MethodKind, as_method},
+        parts::Purpose,
+    },
+    catch_panic,
+    cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_abandoned},
+};
+
+/// How many jobs are handed out before the workers get a turn. Otherwise each job of a burst would need a new worker.
+const BATCH_MAX: usize = 256;
+
+pub(super) struct Serving<S: ActorSystem> {
+    front: Arc<ActorCell<S>>,
+    /// `None` once the state was returned.
+    original: Option<Box<CellState<S>>>,
+    worker_type: &'static ActorType<S>,
+    clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
+    calls: Arc<Calls<S>>,
+    next_number: u64,
+    /// Marks that have left the queue, each with the number of the call behind it. They hold up no job.
+    marks: VecDeque<(u64, Box<Job<S>>)>,
+    /// What the running calls were told.
+    stop: Stop,
+}
+
+/// Nothing in it is structurally pinned.
+impl<S: ActorSystem> Unpin for Serving<S> {}
+
+impl<S: ActorSystem> Future for Serving<S> {
+    type Output = (Box<CellState<S>>, JobEnd);
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        let Some(mut original) = self.original.take() else { return Poll::Pending };
+        let has_failed = self.calls.listen(cx.waker(), self.front.actor_type.has_conditions);
+        let stop = self.wanted_stop(has_failed, cx);
+        if stop > self.stop {
+            self.stop(stop, &mut original, cx);
+        } else if stop == Stop::No && self.hand_out_jobs(&mut original) > 0 {
+            // The workers run first. Short calls have ended by then, so this need not be parked.
+            cx.waker().wake_by_ref();
+        }
+        let oldest = self.calls.oldest(!self.marks.is_empty());
+        while let Some((behind, _)) = self.marks.front()
+            && oldest.is_none_or(|oldest| *behind <= oldest)
+            && let Some((_, mark)) = self.marks.pop_front()
+        {
+            self.front.refuse(mark.into(), self.front.stopped());
+        }
+        if oldest.is_some() {
+            self.original = Some(original);
+            return Poll::Pending;
+        }
+        let end = match self.stop {
+            _ if self.calls.has_failed() => JobEnd::Panicked,
+            Stop::Now => JobEnd::StoppedNow,
+            Stop::AfterCurrent | Stop::No => JobEnd::Done,
+        };
+        Poll::Ready((original, end))
+    }
+}
+
+impl<S: ActorSystem> Serving<S> {
+    pub(super) fn new(front: Arc<ActorCell<S>>, owner: &Cloner<S>, original: Box<CellState<S>>) -> Self {
+        let Cloner { worker_type, clone, .. } = *owner;
+        let (original, calls, marks) = (Some(original), owner.calls.clone(), VecDeque::new());
+        Self { front, original, worker_type, clone, calls, next_number: 0, marks, stop: Stop::No }
+    }
+
+    fn wanted_stop(&self, has_failed: bool, cx: &Context<'_>) -> Stop {
+        if has_failed || self.front.mailbox.poll_stop_now(cx.waker()) {
+            Stop::Now
+        } else if self.front.mailbox.is_stopping() {
+            Stop::AfterCurrent
+        } else {
+            Stop::No
+        }
+    }
+
+    /// Refuses the jobs that wait, and passes the request on to the running calls.
+    fn stop(&mut self, stop: Stop, original: &mut CellState<S>, cx: &Context<'_>) {
+        self.stop = stop;
+        original.first.take().into_iter().for_each(|job| self.front.refuse(job, self.front.stopped()));
+        self.front.refuse_waiting();
+        for worker in self.calls.workers() {
+            if stop == Stop::Now { worker.stop_itself(stop) } else { worker.mailbox.wake_running() }
+        }
+        // Refusing has dropped the waker in the mailbox.
+        cx.waker().wake_by_ref();
+    }
+
+    /// Hands out the jobs that can begin now, and returns their number.
+    fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> usize {
+        let (room, mut may_be_ready) = (BATCH_MAX.min(self.calls.room()), true);
+        for count in 0..room {
+            let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
+                return count;
+            };
+            // The front has each message in a job.
+            if let Envelope::Job(job) = job {
+                self.hand_out(job, original);
+            }
+        }
+        room
+    }
+
+    /// Returns the next job whose condition holds. `may_be_ready` is reset once those that were set aside have been checked.
+    fn next_job(&self, original: &mut CellState<S>, may_be_ready: &mut bool) -> Option<Envelope<S>> {
+        let front = &*self.front;
+        if !front.actor_type.has_conditions {
+            return front.mailbox.displace();
+        }
+        // A method must have had the chance to make its condition false, before that is checked for the next call.
+        if self.calls.is_condition_in_use() {
+            return front.mailbox.displace_if(|job| !front.has_condition(job.method()));
+        }
+        let ready = may_be_ready.then(|| front.take_ready(original)).flatten();
+        *may_be_ready = ready.is_some();
+        ready.or_else(|| {
+            std::iter::from_fn(|| front.mailbox.displace()).find_map(|job| front.unless_set_aside(original, job))
+        })
+    }
+
+    fn hand_out(&mut self, job: Box<Job<S>>, original: &mut CellState<S>) {
+        let (front, method, purpose) = (&*self.front, job.head.method, job.purpose());
+        if purpose == Purpose::Mark {
+            // A shutdown begins with a mark, and the methods may wait for `is_stopping`.
+            self.calls.workers().iter().for_each(|worker| worker.mailbox.wake_running());
+            return self.marks.push_back((self.next_number, job));
+        } else if purpose == Purpose::Input {
+            // This activity has two references to the front, like that of methods which interleave.
+            pause_if_abandoned(front, MethodKind::Shared);
+        }
+        let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {
+            Ok(clone) => clone,
+            Err(text) => {
+                let text = text.filter(|_| front.system.settings().send_panic_text);
+                return front.refuse(job.into(), panicked(method.map_or("when_local", MethodInfo::name), text));
+            }
+        };
+        let watched = Watched {
+            is_hook: purpose == Purpose::Hook,
+            uses_condition: front.actor_type.has_conditions && front.has_condition(method),
+        };
+        self.calls.begin(self.next_number, job, clone, watched, &|| new_worker(front, self.worker_type));
+        self.next_number += 1;
+    }
+}
+
+impl<S: ActorSystem> Drop for Serving<S> {
+    fn drop(&mut self) {
+        if let Some(original) = self.original.take() {
+            self.front.discard(original);
+        }
+    }
+}

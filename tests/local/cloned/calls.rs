@@ -1,0 +1,184 @@
+//! How the calls of a cloned server run.
+
+use std::{
+    cell::Cell,
+    sync::{Arc, Barrier, atomic::Ordering::SeqCst},
+};
+
+use actor_testkit::Network;
+use distributed_actor::{
+    ActorRef, CallError, Context, Node, SystemError, distributed_actor, snapshot::SnapshotRequest,
+};
+use futures::future::join_all;
+use tokio::time::{sleep, timeout};
+
+use super::{SECOND, Server, server};
+
+/// Returns two nodes, and references to a cloned server on its own node and on the other one.
+async fn here_and_there(server: Server) -> ([Node; 2], [ActorRef<Server>; 2]) {
+    let nodes: [Node; 2] = Network::seeded(1).nodes().await;
+    let here = nodes[0].spawn_cloned(server);
+    nodes[0].register("server", &here).unwrap();
+    let there = nodes[1].service(nodes[0].address(), "server").unwrap();
+    (nodes, [here, there])
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_call_gets_a_clone_of_the_started_server_and_drops_it() {
+    let (server, shared) = server();
+    let (nodes, references) = here_and_there(server).await;
+    shared.gate.add_permits(6);
+    for server in references.iter().cycle().take(6) {
+        assert_eq!((server.add(1).await, server.add_later(2).await), (Ok(101), Ok(102)));
+    }
+    sleep(SECOND).await;
+    assert_eq!((Arc::strong_count(&shared), nodes[0].actor_count()), (2, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_panic_fails_only_its_own_call() {
+    let (server, shared) = server();
+    let (_nodes, references) = here_and_there(server).await;
+    for server in &references {
+        shared.begun.store(0, SeqCst);
+        let opens = async {
+            shared.until_begun(8).await;
+            assert!(matches!(server.add(0).await, Err(CallError::System(SystemError::Panicked { .. }))));
+            shared.gate.add_permits(8);
+        };
+        let (results, ()) = tokio::join!(join_all((0..8).map(|number| server.add_later(number))), opens);
+        assert!(matches!(results[0], Err(CallError::System(SystemError::Panicked { .. }))));
+        assert_eq!(results[1..], Vec::from_iter((101..108).map(Ok)));
+    }
+    assert_eq!(references[0].stop().await, distributed_actor::Terminated::Stopped);
+    assert_eq!(shared.log().last().unwrap(), "Stopped with 100");
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_run_at_once_up_to_the_limit_and_the_others_follow() {
+    let (node, (server, shared)) = (Node::builder().unbounded_mailboxes().start().await.unwrap(), server());
+    let server = node.spawn_cloned(server);
+    (0..65_540).for_each(|_| server.add_later(1).send().unwrap());
+    sleep(SECOND).await;
+    assert_eq!(shared.begun.load(SeqCst), 65_536);
+    shared.gate.add_permits(4);
+    timeout(SECOND, shared.until_begun(65_540)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn calls_that_block_run_at_the_same_time_and_keep_the_connection() {
+    #[derive(Clone)]
+    struct Meeting(Arc<Barrier>);
+
+    #[distributed_actor]
+    impl Meeting {
+        #[distributed]
+        fn meet(&self) -> bool {
+            self.0.wait().is_leader()
+        }
+    }
+
+    let (server, client) = (Node::builder().listen("mem://?").start(), Node::builder().start());
+    let (server, client) = (server.await.unwrap(), client.await.unwrap());
+    server.register("meeting", &server.spawn_cloned(Meeting(Arc::new(Barrier::new(6))))).unwrap();
+    let meeting = client.service::<Meeting>(server.address(), "meeting").unwrap();
+    let met = join_all((0..6).map(|_| meeting.meet())).await;
+    assert_eq!(met.into_iter().filter(|is_leader| *is_leader.as_ref().unwrap()).count(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_method_may_call_its_own_server() {
+    let (_nodes, references) = here_and_there(server().0).await;
+    for server in references {
+        assert_eq!(server.depth(10).await, Ok(10));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_remote_caller_that_gives_up_cancels_its_call() {
+    let (server, shared) = server();
+    let (_nodes, [_, there]) = here_and_there(server).await;
+    assert!(timeout(SECOND, there.add_later(1)).await.is_err());
+    sleep(SECOND).await;
+    assert_eq!((shared.begun.load(SeqCst), Arc::strong_count(&shared)), (1, 2));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_condition_lets_one_call_pass_for_each_item() {
+    let server = Node::builder().start().await.map(|node| (node.spawn_cloned(server().0), node)).unwrap();
+    let takes = join_all((0..200).map(|_| server.0.take_item()));
+    let (taken, _) = tokio::join!(takes, join_all((0..200).map(|item| server.0.put(item))));
+    let mut taken = Vec::from_iter(taken.into_iter().map(Result::unwrap));
+    taken.sort_unstable();
+    assert_eq!(taken, Vec::from_iter(0..200));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_shows_a_call_that_is_stuck() {
+    let (nodes, [here, _]) = here_and_there(server().0).await;
+    here.add_later(1).send().unwrap();
+    sleep(60 * SECOND).await;
+    let snapshot = format!("{:?}", nodes[0].snapshot(&SnapshotRequest::default()).stuck);
+    assert!(snapshot.contains("`add_later` has been running for 60"), "{snapshot}");
+}
+
+#[distributed_actor]
+trait Tenant {
+    async fn tenant(&self, #[ctx] ctx: &Context<Self>) -> Option<String>;
+}
+
+#[derive(Clone)]
+struct Reentrant;
+
+#[distributed_actor(reentrant)]
+impl Tenant for Reentrant {
+    async fn tenant(&self, ctx: &Context<Self>) -> Option<String> {
+        sleep(SECOND).await;
+        Some(ctx.metadata("tenant").expect("no tenant").into())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_calls_of_a_reentrant_protocol_have_their_own_contexts_and_panics() {
+    let [server, client] = Network::seeded(1).nodes().await;
+    let here: ActorRef<dyn Tenant> = server.spawn_cloned(Reentrant).into();
+    for tenant in [client.resolve(here.id()).unwrap(), here] {
+        let of = |name| tenant.tenant().metadata("tenant", name);
+        let (first, none, second) = tokio::join!(of("first"), tenant.tenant(), of("second"));
+        assert_eq!((first, second), (Ok(Some("first".into())), Ok(Some("second".into()))));
+        assert!(matches!(none, Err(CallError::System(SystemError::Panicked { .. }))));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_server_need_not_be_sync_and_survives_panics_of_clone_and_drop() {
+    struct Moody(Cell<u8>);
+
+    impl Clone for Moody {
+        fn clone(&self) -> Self {
+            self.0.set(self.0.get() + 1);
+            assert!(self.0.get() != 2, "no clone");
+            Self(self.0.clone())
+        }
+    }
+
+    impl Drop for Moody {
+        fn drop(&mut self) {
+            assert!(self.0.get() != 3, "no drop");
+        }
+    }
+
+    #[distributed_actor]
+    impl Moody {
+        #[distributed]
+        fn number(&self) -> u8 {
+            self.0.get()
+        }
+    }
+
+    let node = Node::builder().start().await.unwrap();
+    let moody = node.spawn_cloned(Moody(Cell::new(0)));
+    for expected in [Some(1), None, Some(3), Some(4)] {
+        assert_eq!(moody.number().await.ok(), expected);
+    }
+}
