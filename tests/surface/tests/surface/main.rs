@@ -2,6 +2,7 @@
 
 mod borrowing;
 mod feeding;
+mod from_peers;
 mod in_memory;
 mod in_one_process;
 mod messages;
