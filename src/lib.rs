@@ -224,8 +224,8 @@
 //! An *input* calls a method of its actor: [`Context::call_every`] for each tick of a timer, as above, and
 //! [`Context::attach`] for each item of a stream. The call waits for its turn like any other.
 //!
-//! One actor uses one core at a time. A [pool](Node::spawn_pool) puts several workers behind one reference, and gives each
-//! call to a worker that is free.
+//! One actor uses one core at a time. [`Node::spawn_cloned`] runs each call on a clone instead, on all cores. A
+//! [pool](Node::spawn_pool) puts a fixed number of workers behind one reference, and gives each call to one that is free.
 //!
 //! ```
 //! # use distributed_actor::{Node, distributed_actor};
