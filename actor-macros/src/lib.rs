@@ -94,8 +94,9 @@ use proc_macro::TokenStream;
 /// supertraits. `reentrant` on the impl lets its methods with `&self` interleave. An impl without the attribute is that
 /// of an ordinary trait: it can be called directly, but not through a reference.
 ///
-/// An impl may write `fn` for an `async fn` of the protocol, unless that method has an attribute macro. Called directly, it
-/// runs at once, and returns a future that is ready.
+/// An impl may write `fn` for an `async fn` of the protocol. Called directly, it runs at once, and returns a future that is
+/// ready. Keep `async fn` if the method has attributes beside docs, lints, `cfg` and `inline`, or returns a type of your own
+/// that depends on a generic parameter.
 ///
 /// A protocol may be generic, as in `trait Subscriber<E>`. The macro adds `Send + 'static` to its type parameters. An
 /// actor may implement several instances. Their methods have different names on the wire, which contain the paths of the
@@ -177,7 +178,8 @@ use proc_macro::TokenStream;
 /// A hook may be async, and may take `#[ctx] ctx: &Context<Self>`. `#[on_start]` and `#[on_stop]` have 10 s each.
 ///
 /// `#[on_stop]` does not run after a panic, a failed start or a kill. `#[on_stop(always)]` runs once in these cases, too, when the
-/// state may be half changed. After a kill, it runs only up to its first await. It does not run if the runtime ends first.
+/// state may be half changed. After a kill, or if a shutdown cuts a method short, it runs only up to its first await.
+/// It does not run if the runtime ends first.
 ///
 #[doc = include_str!("reentrant.md")]
 #[proc_macro_attribute]

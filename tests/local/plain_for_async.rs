@@ -1,6 +1,11 @@
 //! The impl of a protocol may write `fn` for an `async fn`.
 
-use std::{future::Ready, num::ParseIntError, pin::Pin};
+use std::{
+    future::Ready,
+    num::ParseIntError,
+    pin::Pin,
+    sync::mpsc::{Sender, channel},
+};
 
 use distributed_actor::{ActorRef, Context, Node, distributed_actor};
 
@@ -101,7 +106,6 @@ impl Echo<u32> for Mirror {
 type Later<'a> = Pin<Box<dyn Future<Output = u64> + Send + 'a>>;
 
 #[distributed_actor]
-#[allow(refining_impl_trait)]
 impl Echo<u64> for Mirror {
     fn echo(&self, value: u64) -> Later<'_> {
         Box::pin(async move { value })
@@ -129,4 +133,56 @@ async fn impls_of_one_protocol_may_write_fn_or_async_fn_or_name_their_future() {
     assert_eq!(ActorRef::<dyn Echo<u32>>::from(&mirror).echo(3).await, Ok(3));
     assert_eq!(ActorRef::<dyn Echo<u64>>::from(&mirror).echo(4).await, Ok(4));
     assert_eq!(ActorRef::<dyn Echo<char>>::from(node.spawn(Any)).echo('5').await, Ok('5'));
+}
+
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+struct Boxing;
+
+#[distributed_actor]
+impl Boxing {}
+
+#[distributed_actor]
+#[allow(warnings)]
+impl<T: Send + 'static> Echo<T> for Boxing {
+    fn echo(&self, value: T) -> Boxed<T> {
+        Box::pin(async { value })
+    }
+}
+
+#[tokio::test]
+async fn a_generic_impl_may_name_its_future_through_an_alias() {
+    assert_eq!(Boxing.echo(7).await, 7);
+}
+
+#[test]
+fn parameters_are_dropped_as_in_any_function() {
+    struct Loud(u8, Sender<u8>);
+
+    impl Drop for Loud {
+        fn drop(&mut self) {
+            self.1.send(self.0).unwrap();
+        }
+    }
+
+    #[distributed_actor]
+    trait Sink {
+        #[local]
+        fn sink(&self, first: Loud, second: Loud, third: Loud, pair: (u8, u8)) -> u8;
+    }
+
+    struct Drain;
+
+    #[distributed_actor]
+    impl Sink for Drain {
+        fn sink(&self, first: Loud, _: Loud, third: Loud, mut pair: (u8, u8)) -> u8 {
+            pair.0 = first.0 + third.0;
+            pair.0
+        }
+    }
+
+    let (sender, dropped) = channel();
+    let [first, second, third] = [1, 2, 3].map(|number| Loud(number, sender.clone()));
+    assert_eq!(Drain.sink(first, second, third, (0, 0)), 4);
+    assert_eq!(Vec::from_iter(dropped.try_iter()), [3, 2, 1]);
 }

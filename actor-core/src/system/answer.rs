@@ -11,7 +11,10 @@ use std::{
 use super::bare::Flag;
 
 /// A protocol with a method whose name has this hash.
-#[diagnostic::on_unimplemented(message = "`{Self}` is not a protocol with this method")]
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not a protocol with this method",
+    label = "needs a trait under `#[distributed_actor]` that declares it"
+)]
 pub trait Declares<const METHOD: u64> {
     /// A [`Flag`] that is set if the method returns a future.
     type IsAsync;
@@ -41,8 +44,8 @@ impl<const IS_FUTURE: bool> Choose for (Flag<false>, Flag<IS_FUTURE>) {
 
 /// Runs the body of a `fn`, and returns its [`Answer`].
 #[inline(always)]
-pub fn answer<T, A: AnswerOf<T>>(body: impl FnOnce() -> T) -> A {
-    A::of(body())
+pub fn answer<P, T, A: AnswerOf<T>>(parameters: P, body: impl FnOnce(P) -> T) -> A {
+    A::of(body(parameters))
 }
 
 /// `T`, or a future of it.

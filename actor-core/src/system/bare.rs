@@ -15,9 +15,9 @@ use crate::{ActorSystem, Callable, Context, DistributedActor, Entry, Never, Prox
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a distributed actor",
     label = "needs an actor, or `dyn` and a protocol",
-    note = "if `{Self}` is a type of yours, put `#[distributed_actor]` on its impl",
     note = "to take any actor that implements a protocol, write `ActorRef<dyn Protocol>` in place of a type parameter; \
-            callers convert their references with `.into()`"
+            callers convert their references with `.into()`, and no further bound helps",
+    note = "if `{Self}` is a type of yours, put `#[distributed_actor]` on its impl"
 )]
 pub trait BareActor: Send + Sized + 'static {
     /// The system that the actor's references and calls go through.

@@ -48,7 +48,8 @@ pub trait SupertraitOf<P: ?Sized + Callable>:
     label = "put `#[distributed_actor]` on the impl of this trait for `{Self}`",
     note = "without the attribute, the impl can only be called directly, not through a reference",
     note = "to take any actor that implements a protocol, write `ActorRef<dyn Protocol>` in place of a type parameter; \
-            callers convert their references with `.into()`"
+            callers convert their references with `.into()`",
+    note = "to convert a reference in generic code, add the bound `ActorRef<{Self}>: Into<ActorRef<{P}>>`"
 )]
 #[doc(hidden)]
 pub trait Implements<P: ?Sized>: Sized {

@@ -1,17 +1,39 @@
 //! Lets the impl of a protocol write `fn` for an `async fn`: see `answer.rs` of `actor-core`.
 
+use std::mem;
+
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
-use syn::{ImplItem, ImplItemFn, ItemImpl, ItemTrait, ReturnType, TraitItem, Type, parse_quote, spanned::Spanned};
+use syn::{
+    Attribute, FnArg, ImplItem, ImplItemFn, ItemImpl, ItemTrait, Pat, PathSegment, ReturnType, Signature, TraitItem,
+    Type, parse_quote, spanned::Spanned,
+};
 
 use super::{
     common::{Common, support},
-    instance,
+    instance, method,
 };
 use crate::{attr, check, fragments, model::Implementation, tokens};
 
 /// Attributes that mean the same on a rewritten function. Any other one may be a macro that reads the signature.
 const PLAIN_ATTRIBUTES: [&str; 9] = ["allow", "cfg", "cold", "deny", "doc", "expect", "inline", "skip", "warn"];
+
+/// Types that are no futures, whatever their arguments are.
+const PLAIN_TYPES: [&str; 13] = [
+    "ActorRef",
+    "Arc",
+    "BTreeMap",
+    "BTreeSet",
+    "Delegated",
+    "HashMap",
+    "HashSet",
+    "Option",
+    "Result",
+    "Streaming",
+    "String",
+    "Vec",
+    "VecDeque",
+];
 
 /// Generates the impls that say which methods of a protocol return futures. Takes the trait after its `async fn`s were rewritten.
 pub(crate) fn declarations(item: &ItemTrait, common: &Common<'_>) -> TokenStream {
@@ -35,55 +57,75 @@ fn is_impl_future(ty: &Type) -> bool {
     matches!(tokens::peeled(ty), Type::ImplTrait(future) if check::output_of_future(future).is_some())
 }
 
-/// Lets each `fn` of an impl return a future if its protocol wants one.
+/// Lets each `fn` of an impl return a future if its protocol wants one. In doubt, a function stays as it is.
 pub(crate) fn adapt(item: &mut ItemImpl, implementation: &Implementation) {
-    for item in &mut item.items {
-        if let ImplItem::Fn(function) = item
-            && may_adapt(function)
+    let names_futures =
+        |attributes: &[Attribute]| tokens::mentions(quote!(#(#attributes)*), &[format_ident!("refining_impl_trait")]);
+    for each in &mut item.items {
+        if let ImplItem::Fn(function) = each
+            && function.sig.asyncness.is_none()
+            && has_plain_attributes(function)
+            && !names_futures(&item.attrs)
+            && !names_futures(&function.attrs)
+            && let Some(is_future) = is_future(&function.sig, implementation)
         {
-            adapt_function(function, implementation);
+            adapt_function(function, &is_future, implementation);
         }
     }
 }
 
-fn may_adapt(ImplItemFn { attrs, sig, .. }: &ImplItemFn) -> bool {
-    let is_plain = |name: &syn::PathSegment| PLAIN_ATTRIBUTES.iter().any(|plain| name.ident == plain);
-    sig.asyncness.is_none()
-        && !tokens::mentions(&sig.output, &[Ident::new("impl", Span::call_site())])
-        && attrs.iter().all(|attribute| attribute.path().segments.last().is_some_and(is_plain))
+fn has_plain_attributes(ImplItemFn { attrs, sig, .. }: &ImplItemFn) -> bool {
+    let is_plain = |name: &PathSegment| PLAIN_ATTRIBUTES.iter().any(|plain| name.ident == plain);
+    attrs.iter().all(|attribute| attribute.path().segments.last().is_some_and(is_plain))
+        && sig.inputs.iter().all(|input| !matches!(input, FnArg::Typed(input) if !input.attrs.is_empty()))
 }
 
-fn adapt_function(function: &mut ImplItemFn, Implementation { protocol, generics, options, .. }: &Implementation) {
-    let (support, signature) = (support(options), &mut function.sig);
-    let (result, at) = match &signature.output {
-        ReturnType::Default => (parse_quote!(()), signature.ident.span()),
-        ReturnType::Type(_, ty) => ((**ty).clone(), ty.span()),
-    };
+/// Generates a constant that says whether a function returns a future. `None` if no constant can tell.
+fn is_future(signature: &Signature, Implementation { generics, options, .. }: &Implementation) -> Option<TokenStream> {
+    let ReturnType::Type(_, ty) = &signature.output else { return Some(quote!(false)) };
+    if tokens::mentions(ty, &[Ident::new("impl", Span::call_site())]) || tokens::text(ty).contains('!') {
+        return None;
+    }
+    // A constant cannot name these.
     let mut generic = vec![format_ident!("Self")];
     for generics in [generics, &signature.generics] {
         generic.extend(tokens::parameter_names(generics));
         generic.extend(generics.lifetimes().map(|parameter| parameter.lifetime.ident.clone()));
     }
-    // Errors point to the user's type, and lints still know that a macro has written the rest.
-    let (at, hash, body) = (Span::call_site().located_at(at), hash(&signature.ident), &function.block);
-    let (here, is_future) = (tokens::located(support.clone(), at), is_future(&result, &generic, &support));
-    let output = quote_spanned!(at=> -> #here::Answer<#protocol, #hash, #is_future, #result>);
-    signature.output = parse_quote!(#output);
-    function.block = fragments::block(body.brace_token, quote_spanned!(at=> #here::answer(move || -> #result #body)));
+    let support = support(options);
+    match tokens::last_segment(ty).map(|segment| &segment.ident) {
+        None => Some(quote!(false)),
+        Some(name) if generic.contains(name) || PLAIN_TYPES.iter().any(|plain| name == plain) => Some(quote!(false)),
+        Some(_) if tokens::mentions(ty, &generic) => None,
+        Some(_) => Some(
+            quote!({ #[allow(unused_imports)] use #support::NotFuture as _; <#support::MaybeFuture<#ty>>::IS_FUTURE }),
+        ),
+    }
 }
 
-/// Generates a constant that says whether `ty` is a future. A constant cannot name what is `generic`, so the name of such a
-/// type has to tell.
-fn is_future(ty: &Type, generic: &[Ident], support: &TokenStream) -> TokenStream {
-    let name = tokens::last_segment(ty).map(|segment| segment.ident.to_string());
-    match name {
-        Some(name) if tokens::mentions(ty, generic) => {
-            let is_future = name.contains("Fut") || ["JoinHandle", "Pending", "Pin", "Ready"].contains(&&*name);
-            quote!(#is_future)
-        }
-        None if !matches!(tokens::peeled(ty), Type::Macro(_)) || tokens::mentions(ty, generic) => quote!(false),
-        _ => quote!({ #[allow(unused_imports)] use #support::NotFuture as _; <#support::MaybeFuture<#ty>>::IS_FUTURE }),
+/// Moves the body into a closure, so that `return` and `?` keep their meaning. It takes the parameters, which are therefore
+/// dropped in the usual order.
+fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementation: &Implementation) {
+    let (signature, protocol) = (&mut function.sig, &implementation.protocol);
+    let (result, at): (Type, _) = match &signature.output {
+        ReturnType::Default => (parse_quote!(()), signature.ident.span()),
+        ReturnType::Type(_, ty) => ((**ty).clone(), ty.span()),
+    };
+    let (mut names, mut patterns) = (Vec::new(), Vec::new());
+    for input in &mut signature.inputs {
+        let FnArg::Typed(input) = input else { continue };
+        let name = method::argument(names.len());
+        let pattern = mem::replace(&mut *input.pat, parse_quote!(#name));
+        patterns.push(if let Pat::Wild(_) = pattern { quote!(#name) } else { quote!(#pattern) });
+        names.push(name);
     }
+    // Errors point to the user's type, and lints still know that a macro has written the rest.
+    let (at, hash, body) = (Span::call_site().located_at(at), hash(&signature.ident), &function.block);
+    let here = tokens::located(support(&implementation.options), at);
+    let output = quote_spanned!(at=> -> #here::Answer<#protocol, #hash, #is_future, #result>);
+    signature.output = parse_quote!(#output);
+    let answer = quote_spanned!(at=> #here::answer((#(#names,)*), move |(#(#patterns,)*)| -> #result #body));
+    function.block = fragments::block(body.brace_token, answer);
 }
 
 /// Returns the FNV-1a hash of a method's name.
