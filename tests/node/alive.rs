@@ -45,6 +45,27 @@ async fn a_remote_actor_is_alive_until_it_ends_or_its_node_is_lost_and_a_service
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_remote_actor_is_alive_again_after_a_reconnect_also_through_a_weak_reference() {
+    let network = Network::seeded(1);
+    let [server, client] = network.nodes().await;
+    let (local, remote) = worker(&server, &client).await;
+    let weak = remote.downgrade();
+    let is_alive = || ActorRef::is_alive(&weak.upgrade().unwrap());
+    for _ in 0..2 {
+        remote.seen().await.unwrap();
+        assert!(is_alive());
+        network.reset(&server, &client);
+        sleep(SECOND).await;
+        assert!(!is_alive());
+    }
+    remote.seen().await.unwrap();
+    assert!(is_alive());
+    local.stop().await;
+    sleep(SECOND).await;
+    assert!(!is_alive());
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_actor_may_have_a_method_named_is_alive() {
     struct Cat;
 

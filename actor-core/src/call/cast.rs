@@ -4,7 +4,7 @@ use std::{
     borrow::Borrow,
     fmt, mem,
     pin::{Pin, pin},
-    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    sync::{Arc, OnceLock, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll, ready},
     time::{Duration, Instant},
 };
@@ -26,7 +26,7 @@ use crate::{
     SystemError, Target,
     call::{CallOptions, has_budget, record, refused},
     cell::{ActorCell, Job, Refused, Ticket},
-    system::{instance::info_of, local_method::not_encoded, method::types_of, report},
+    system::{RemoteNotes, instance::info_of, local_method::not_encoded, method::types_of, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.
@@ -95,8 +95,10 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// beyond that: see [`Cast`]. So are all messages to a supervised actor, an entity, or an actor with a dispatcher or
     /// `local_only`, unless that has an [`Overflow`](crate::Overflow) policy.
     ///
-    /// The first such refusal of an actor logs a warning. To have none, give the actor an
-    /// [`unbounded_mailbox`](crate::SpawnOptions::unbounded_mailbox).
+    /// A message to another node is refused if too much waits for the connection.
+    ///
+    /// The first refusal of an actor logs a warning. A local actor with an
+    /// [`unbounded_mailbox`](crate::SpawnOptions::unbounded_mailbox) refuses nothing.
     ///
     #[doc = include_str!("../examples/send.md")]
     #[inline]
@@ -231,7 +233,7 @@ fn send_job<M: Method<A>, A: ?Sized + Callable>(
         return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(
             target.system(),
             target.id(),
-            target.has_refused(),
+            target.notes(),
         );
     };
     local.0.note_call(info_of!(M, A));
@@ -334,12 +336,12 @@ impl<S: ActorSystem> RemoteMessage<S> {
 
     /// Sends without waiting. A message that cannot leave at once waits in the system's own queue, which has a limit. If
     /// it fails there, it becomes a dead letter.
-    fn send(self, system: &S, id: &S::ActorId, has_refused: Option<&AtomicBool>) -> Result<(), S::Error> {
+    fn send(self, system: &S, id: &S::ActorId, notes: Option<&OnceLock<Arc<RemoteNotes>>>) -> Result<(), S::Error> {
         let method = self.method;
         let mut sending = self.cast(system.unguarded(), id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
             if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)
-                && has_refused.is_some_and(|has_refused| !has_refused.swap(true, Relaxed))
+                && notes.is_some_and(|notes| !notes.get_or_init(Arc::default).has_refused.swap(true, Relaxed))
             {
                 warn_of_refusal(&format_args!("`{}` ({id})", method.actor()), &error);
             }

@@ -7,7 +7,7 @@ use std::{
     marker::PhantomData,
     ops::Deref,
     pin::Pin,
-    sync::Mutex,
+    sync::Arc,
     task::{Context as TaskContext, Poll},
 };
 
@@ -19,7 +19,7 @@ use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
     Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
     lifecycle::end_listeners::Ended,
-    system::{TargetPlace, protocol::SupertraitOf},
+    system::{RemoteNotes, TargetPlace, protocol::SupertraitOf},
 };
 
 /// A reference to an actor, on this node or another one.
@@ -128,6 +128,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             local: target.as_local().map(Local::downgrade),
             name: if target.as_local().is_none() { target.system().hold_name(target.id()) } else { None },
             credential: target.credential().cloned(),
+            notes: target.notes().map(|notes| notes.get_or_init(Arc::default).clone()),
         }
     }
 
@@ -138,6 +139,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// A supervisor may restart a stopped actor. The actor has then not ended, but continues with a new state. To end
     /// such an actor, ask its supervisor.
+    ///
+    /// Another node may refuse the request without an answer. The result then waits until the actor ends for another reason.
     ///
     #[doc = include_str!("../examples/stop.md")]
     pub fn stop(&self) -> Termination {
@@ -173,32 +176,31 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// Returns `true` if the actor may still take calls. Never waits.
     ///
     /// - **An actor of this node** is alive until it panics or is asked to stop. One that its supervisor restarts stays alive.
-    /// - **An actor of another node** is alive until [`terminated`](Self::terminated) would complete: it has ended, or the
-    ///   connection to its node was lost. The first call of this function begins that watch for this reference and its clones.
-    ///   So it returns `true` until the answer has arrived, and after that follows the actor with the delay of the network.
+    /// - **An actor of another node** is alive until this node has learned of its end, and while the connection to its node is
+    ///   not lost. The first call of this function begins a [watch](Self::terminated), which lasts as long as this reference and
+    ///   its clones, and counts towards `Limits::watches_max`. So the result is `true` until the answer has arrived.
+    ///   With an actor system other than `Node`, it is always `true`.
     /// - **A service or an entity** is always alive, because the next call finds it again.
     ///
     /// The actor may end right afterwards, so a call can fail all the same. This is an associated function, so that it hides no
     /// method of the actor.
     ///
     #[doc = include_str!("../examples/is_alive.md")]
-    pub fn is_alive(this: &Self) -> bool
-    where
-        A: 'static,
-    {
+    pub fn is_alive(this: &Self) -> bool {
         let remote = match &this.target().0 {
             TargetPlace::Local(local) => return local.0.may_return() || local.0.mailbox.takes_input(),
             TargetPlace::Remote(remote) => remote,
         };
-        let watch = remote.watch.get_or_init(|| {
-            let (id, system) = (&remote.id, &remote.system);
-            let ended = (remote.home.is_none() && system.hold_name(id).is_none()).then(|| this.terminated())?;
-            // That is the answer of a system without watches.
-            let is_unknown =
-                matches!(ended.ended, Ended::Known(Terminated::NoSuchActor)) && system.resolve::<A>(id).is_ok();
-            (!is_unknown).then(|| Box::new(Mutex::new(ended)))
-        });
-        watch.as_ref().is_none_or(|ended| now_or_never(unconstrained(&mut *lock(ended))).is_none())
+        let Some(is_connected) = remote.system.is_connected_to(&remote.id).filter(|_| remote.home.is_none()) else {
+            return true;
+        };
+        let mut watch = lock(&remote.notes.get_or_init(Arc::default).watch);
+        let end = now_or_never(unconstrained(watch.get_or_insert_with(|| this.terminated())));
+        let is_back = is_connected && matches!(end, Some(Terminated::NodeLost(_)));
+        if is_back {
+            *watch = Some(this.terminated());
+        }
+        is_back || end.is_none()
     }
 
     /// Returns the actor's local handle, if it lives on this system. For implementers of actor systems.
@@ -339,6 +341,7 @@ pub struct WeakRef<A: ?Sized + Callable> {
     /// Keeps the id of a service or an entity known.
     name: Option<Hold>,
     credential: Option<Credential>,
+    notes: Option<Arc<RemoteNotes>>,
 }
 
 impl<A: ?Sized + Callable> WeakRef<A> {
@@ -350,7 +353,11 @@ impl<A: ?Sized + Callable> WeakRef<A> {
             Some(weak) => Target::local(weak.upgrade().filter(|local| !local.0.is_over())?),
             None => Target::remote(self.id.clone(), self.system.clone()),
         };
-        Some(ActorRef::from_target(target.with_credential(self.credential.clone())))
+        let target = target.with_credential(self.credential.clone());
+        if let (Some(own), Some(notes)) = (target.notes(), &self.notes) {
+            own.get_or_init(|| notes.clone());
+        }
+        Some(ActorRef::from_target(target))
     }
 
     /// Returns the actor's id.
@@ -362,7 +369,7 @@ impl<A: ?Sized + Callable> WeakRef<A> {
 impl<A: ?Sized + Callable> Clone for WeakRef<A> {
     fn clone(&self) -> Self {
         let (local, name, credential) = (self.local.clone(), self.name.clone(), self.credential.clone());
-        Self { id: self.id.clone(), system: self.system.clone(), local, name, credential }
+        Self { id: self.id.clone(), system: self.system.clone(), local, name, credential, notes: self.notes.clone() }
     }
 }
 

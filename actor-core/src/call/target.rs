@@ -2,13 +2,13 @@
 
 use std::{
     fmt,
-    sync::{Arc, atomic::AtomicBool},
+    sync::{Arc, OnceLock},
 };
 
 use crate::{
     ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, Presence, Protocol, Target,
     cell::{ActorCell, ViewOf},
-    system::{RemoteTarget, TargetPlace},
+    system::{RemoteNotes, RemoteTarget, TargetPlace},
 };
 
 impl<A: ?Sized + Callable> Target<A> {
@@ -44,8 +44,8 @@ impl<A: ?Sized + Callable> Target<A> {
         home: Option<(Local<A>, Arc<Presence>)>,
         credential: Option<Credential>,
     ) -> Self {
-        let (watch, has_refused) = Default::default();
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, watch, has_refused })))
+        let notes = OnceLock::new();
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, notes })))
     }
 
     /// Returns the target with another credential. One that is always local needs none.
@@ -68,9 +68,9 @@ impl<A: ?Sized + Callable> Target<A> {
         self.callee().credential
     }
 
-    /// Returns what is set once a message was refused on its way to another node.
-    pub(crate) fn has_refused(&self) -> Option<&AtomicBool> {
-        if let TargetPlace::Remote(remote) = &self.0 { Some(&remote.has_refused) } else { None }
+    /// Returns what is known of an actor whose calls go through the system.
+    pub(crate) fn notes(&self) -> Option<&OnceLock<Arc<RemoteNotes>>> {
+        if let TargetPlace::Remote(remote) = &self.0 { Some(&remote.notes) } else { None }
     }
 
     pub(crate) fn id(&self) -> &IdOf<A> {

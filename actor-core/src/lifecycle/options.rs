@@ -40,7 +40,7 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
         self
     }
 
-    /// Lets any number of messages wait for the actor, so that `send` is never refused for lack of room.
+    /// Lets any number of messages wait for the actor, so that a `send` on its node is never refused for lack of room.
     ///
     /// Nothing then slows down a sender that is faster than the actor, and its messages can use up all memory. This replaces
     /// [`mailbox`](Self::mailbox). For all actors of a node, use `NodeBuilder::unbounded_mailboxes`.

@@ -70,8 +70,15 @@ pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
     /// The local handle of an actor that can move, and may run here at times.
     pub(crate) home: Option<(Local<A>, Arc<Presence>)>,
     pub(crate) credential: Option<crate::Credential>,
-    /// Begun by the first [`is_alive`](crate::ActorRef::is_alive). `None` if the system cannot tell.
-    pub(crate) watch: OnceLock<Option<Box<Mutex<crate::Termination>>>>,
+    /// Created when it is first needed, and shared with the weak references that are made from this one.
+    pub(crate) notes: OnceLock<Arc<RemoteNotes>>,
+}
+
+/// What a reference has learned of an actor on another node.
+#[derive(Default)]
+pub(crate) struct RemoteNotes {
+    /// Begun by the first [`is_alive`](crate::ActorRef::is_alive).
+    pub(crate) watch: Mutex<Option<crate::Termination>>,
     /// Set once a refused message was logged.
     pub(crate) has_refused: AtomicBool,
 }

@@ -257,6 +257,12 @@ pub trait ActorSystem: Clone + Send + Sync + 'static {
         None
     }
 
+    /// Returns whether the node of a remote actor is connected now. `None` if a watch cannot tell whether the actor is alive.
+    #[doc(hidden)]
+    fn is_connected_to(&self, id: &Self::ActorId) -> Option<bool> {
+        None
+    }
+
     /// Keeps an id known that stands for a name, while a weak reference has it.
     #[doc(hidden)]
     fn hold_name(&self, id: &Self::ActorId) -> Option<Hold> {

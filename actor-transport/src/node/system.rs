@@ -208,6 +208,11 @@ impl ActorSystem for Node {
         }
     }
 
+    fn is_connected_to(&self, id: &ActorId) -> Option<bool> {
+        // Services and entities are found again.
+        self.inner.extensions.route(id).is_none().then(|| self.inner.peers.attached(id.node()).is_some())
+    }
+
     fn hold_name(&self, id: &ActorId) -> Option<Hold> {
         self.inner.extensions.route(id).filter(|route| route.description(id).is_some())?.hold(&self.inner, id)
     }
