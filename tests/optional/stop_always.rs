@@ -31,7 +31,8 @@ impl Terminal {
     }
 
     #[on_stop(always)]
-    async fn restore(&mut self, reason: &ExitReason) {
+    async fn restore(&mut self, reason: &ExitReason, #[ctx] ctx: &Context<Self>) {
+        assert!(ctx.is_stopping());
         self.log.lock().unwrap().push(Some(reason.exit()));
         assert!(self.fault != "hook panics");
         sleep(if self.fault == "hook hangs" { 3600 * SECOND } else { SECOND }).await;

@@ -29,7 +29,11 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 impl<A: ?Sized + Callable> Local<A> {
     /// Waits until the calls that wait for the actor now have run. Takes no room in the mailbox away from them.
     pub async fn idle(&self) {
-        when_local(self, WhenFull::Ignore, |_| ()).await;
+        if self.0.owner().is_none_or(|owner| owner.keeps_order()) {
+            when_local(self, WhenFull::Ignore, |_| ()).await;
+        } else if let Some(passed) = self.erase().passed() {
+            passed.wait().await;
+        }
     }
 
     /// Returns `true` if no method of the actor runs, and no call waits for it.

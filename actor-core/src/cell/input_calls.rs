@@ -50,6 +50,15 @@ impl InputCalls {
         Poll::Pending
     }
 
+    /// Waits for the end of the pending calls. One of them may be waiting for a paused input, so this gives up.
+    async fn or_give_up<S: ActorSystem>(&self, system: &S, ended: impl Future<Output = ()>) {
+        let given_up = self.given_up.load(Relaxed);
+        let limit = FIRST_PAUSE_MAX.saturating_mul(2_u32.saturating_pow(given_up));
+        if within_limit(system, limit, ended).await.is_none() {
+            self.given_up.fetch_max(given_up + 1, Relaxed);
+        }
+    }
+
     fn end_pause(&self) {
         let mut pauses = lock(&self.pauses);
         pauses.0 -= 1;
@@ -77,28 +86,24 @@ pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: Meth
     }
     drop(cell.system.execute(Box::pin(async move {
         if is_reentrant {
-            await_interleaving(&system, &calls, actor).await
+            calls.or_give_up(&system, await_interleaving(&system, &calls, actor)).await;
+        } else if kind == MethodKind::Shared {
+            // The calls of a cloned server run side by side, too.
+            calls.or_give_up(&system, passed.wait()).await;
         } else {
-            passed.wait().await
+            passed.wait().await;
         }
         system.sleep_until(after(RELEASE_TIME)).await;
         calls.end_pause();
     })));
 }
 
-/// A mark would hold up later calls of a reentrant actor. And a pending call may be waiting for a paused input, so this gives up.
+/// A mark would hold up later calls of a reentrant actor.
 async fn await_interleaving<S: ActorSystem>(system: &S, calls: &InputCalls, actor: WeakAnyLocal<S>) {
-    let ended = async {
-        while calls.pending.load(Relaxed) > 0 {
-            system.sleep_until(after(PENDING_POLL)).await;
-        }
-        if let Some(actor) = actor.upgrade() {
-            actor.next_turn().await;
-        }
-    };
-    let given_up = calls.given_up.load(Relaxed);
-    let limit = FIRST_PAUSE_MAX.saturating_mul(2_u32.saturating_pow(given_up));
-    if within_limit(system, limit, ended).await.is_none() {
-        calls.given_up.fetch_max(given_up + 1, Relaxed);
+    while calls.pending.load(Relaxed) > 0 {
+        system.sleep_until(after(PENDING_POLL)).await;
+    }
+    if let Some(actor) = actor.upgrade() {
+        actor.next_turn().await;
     }
 }

@@ -536,6 +536,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
+    /// Returns the running call, or 0 if no other can descend from it.
+    pub(crate) fn running(&self) -> u64 {
+        self.running.load(Relaxed)
+    }
+
     /// Sets the running call, from which others can descend.
     pub(crate) fn set_running(&self, call: u64) {
         self.running.store(call, Relaxed);

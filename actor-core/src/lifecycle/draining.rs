@@ -80,7 +80,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     }
 
     /// Returns what is set when the calls and messages that the actor has accepted so far have run.
-    fn passed(&self) -> Option<Arc<Latch>> {
+    pub(crate) fn passed(&self) -> Option<Arc<Latch>> {
         let passed = self.has_work().then(Arc::<Latch>::default)?;
         let reached = passed.clone();
         self.mark(move || reached.set());

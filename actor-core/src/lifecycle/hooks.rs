@@ -17,7 +17,7 @@ use super::context::panicked_in;
 use crate::{
     ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Terminated,
     WeakLocal,
-    call::{deadline::poll_expired, frame::as_method},
+    call::{deadline::poll_expired, enqueue::Stop, frame::as_method},
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
 };
@@ -169,7 +169,8 @@ pub(crate) fn stop_anyway<S: ActorSystem>(cell: Arc<ActorCell<S>>, mut state: Bo
     }
 
     cell.return_messages(&mut state);
-    cell.mailbox.stop_input();
+    // Only sets `is_stopping`, because the state is here.
+    cell.mailbox.stop(Stop::AfterCurrent);
     if !cell.may_return() {
         cell.refuse_waiting();
     }

@@ -163,11 +163,14 @@ impl Node {
     ///   server cheap to clone, and put shared state into an `Arc`.
     /// - **Order.** Calls may begin and end in any order. Await a call before you make one that depends on it.
     /// - **Hooks.** The methods under `#[on_start]` and `#[on_stop]` run once, on the original, and the clones are made from
-    ///   what `#[on_start]` has left. Everything else gets a clone, also a timer or a monitor. A panic in a hook ends the server.
+    ///   what `#[on_start]` has left. Everything else gets a clone and loses its changes, also a timer, `when_local` or
+    ///   `#[on_terminated]`. A panic in a hook ends the server.
     /// - **The [`Context`](actor_core::Context)** is that of the whole server. So `ctx.stop()` stops the server, and a task of
     ///   `ctx.spawn_task` outlives its call. A method may call its own server.
-    /// - **Limits.** Up to 65,536 calls run at once, and further ones wait in the mailbox. Threads are added as for a
-    ///   [pool](Self::spawn_pool).
+    /// - **Limits.** Up to 65,536 calls run at once, of which up to 128 have not reached their first await. Further ones wait in
+    ///   the mailbox, which has the node's length.
+    /// - **Threads.** Methods may compute or block, and the node adds threads as for a [pool](Self::spawn_pool). If more than 128
+    ///   block at once, after an await or in several servers, connections stall. Use a pool for those.
     /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
     ///   the other: each has returned or reached an await before the next condition is checked.
     /// - **Ends.** `stop` lets the running calls finish, and `kill` cuts them short.

@@ -2,7 +2,10 @@
 
 use std::{
     cell::Cell,
-    sync::{Arc, Barrier, atomic::Ordering::SeqCst},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicUsize, Ordering::SeqCst},
+    },
 };
 
 use actor_testkit::Network;
@@ -65,25 +68,75 @@ async fn calls_run_at_once_up_to_the_limit_and_the_others_follow() {
     timeout(SECOND, shared.until_begun(65_540)).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn calls_that_block_run_at_the_same_time_and_keep_the_connection() {
-    #[derive(Clone)]
-    struct Meeting(Arc<Barrier>);
+/// Its methods block their threads until the door opens.
+#[derive(Clone, Default)]
+struct Hall {
+    waiting: Arc<AtomicUsize>,
+    door: Arc<OnceLock<()>>,
+}
 
-    #[distributed_actor]
-    impl Meeting {
-        #[distributed]
-        fn meet(&self) -> bool {
-            self.0.wait().is_leader()
-        }
+impl Hall {
+    fn block(&self) {
+        self.waiting.fetch_add(1, SeqCst);
+        self.door.wait();
     }
 
-    let (server, client) = (Node::builder().listen("mem://?").start(), Node::builder().start());
-    let (server, client) = (server.await.unwrap(), client.await.unwrap());
-    server.register("meeting", &server.spawn_cloned(Meeting(Arc::new(Barrier::new(6))))).unwrap();
-    let meeting = client.service::<Meeting>(server.address(), "meeting").unwrap();
-    let met = join_all((0..6).map(|_| meeting.meet())).await;
-    assert_eq!(met.into_iter().filter(|is_leader| *is_leader.as_ref().unwrap()).count(), 1);
+    /// Waits until so many calls block. That needs a thread for the timers.
+    async fn until_waiting(&self, count: usize) {
+        while self.waiting.load(SeqCst) < count {
+            sleep(SECOND / 1000).await;
+        }
+        sleep(SECOND / 1000).await;
+    }
+}
+
+#[distributed_actor]
+impl Hall {
+    #[distributed]
+    fn wait(&mut self) {
+        self.block();
+    }
+
+    #[distributed(when = is_open)]
+    fn wait_if_open(&self) {
+        self.block();
+    }
+
+    fn is_open(&self) -> bool {
+        true
+    }
+}
+
+#[derive(Clone)]
+struct SharedHall(Hall);
+
+#[distributed_actor(reentrant)]
+impl SharedHall {
+    #[distributed]
+    fn wait(&self) {
+        self.0.block();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn calls_that_block_run_at_the_same_time_and_leave_a_thread_free() {
+    let node = Node::builder().start().await.unwrap();
+    for (kind, calls, at_once) in [("plain", 300, 128), ("shared", 6, 6), ("pool", 6, 6), ("behind conditions", 3, 4)] {
+        let hall = Hall::default();
+        let (plain, shared) = (node.spawn_cloned(hall.clone()), SharedHall(hall.clone()));
+        let shared =
+            if kind == "pool" { node.spawn_pool(6, move || shared.clone()) } else { node.spawn_cloned(shared) };
+        for _ in 0..calls {
+            if kind == "behind conditions" {
+                plain.wait_if_open().send().unwrap();
+            }
+            if matches!(kind, "shared" | "pool") { shared.wait().send() } else { plain.wait().send() }.unwrap();
+        }
+        hall.until_waiting(at_once).await;
+        assert_eq!(hall.waiting.load(SeqCst), at_once, "{kind}");
+        hall.door.set(()).unwrap();
+        hall.until_waiting(if kind == "behind conditions" { 2 * calls } else { calls }).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -35,6 +35,42 @@ async fn the_stop_hook_runs_once_after_the_running_calls_however_long_they_take(
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_running_call_can_call_its_server_while_that_stops_and_others_cannot() {
+    for stop in [ActorRef::stop, ActorRef::stop_after_queue] {
+        let (_node, server, shared) = started().await;
+        let stops = async {
+            shared.until_begun(1).await;
+            let ended = stop(&server);
+            let refused = SystemError::ActorStopped { outcome: Outcome::NotExecuted };
+            assert_eq!(server.add(1).await, Err(CallError::System(refused)));
+            shared.gate.add_permits(1);
+            ended.await
+        };
+        assert_eq!(tokio::join!(server.add_nested(), stops), (Ok(Some(102)), Terminated::Stopped));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_can_wait_for_the_timer_of_a_server_without_references() {
+    let (_node, server, _) = started().await;
+    server.with_context(Box::new(|ctx| drop(ctx.call_every(SECOND, |me| me.open_gate())))).await.unwrap();
+    (0..5).for_each(|_| server.add_later(1).send().unwrap());
+    let ended = server.terminated();
+    drop(server);
+    assert_eq!(timeout(6 * SECOND, ended).await, Ok(Terminated::Stopped));
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_waits_for_the_calls_that_run() {
+    let (_node, server, shared) = started().await;
+    server.add_later(1).send().unwrap();
+    let mut idle = std::pin::pin!(ActorRef::local(&server).unwrap().idle());
+    assert!(timeout(SECOND, &mut idle).await.is_err());
+    shared.gate.add_permits(1);
+    timeout(SECOND, idle).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_kill_cuts_all_calls_short_and_drops_their_clones() {
     let (_node, server, shared) = started().await;
     let kills = async {

@@ -88,6 +88,18 @@ impl Server {
         if levels == 0 { 0 } else { ctx.actor_ref().depth(levels - 1).await.unwrap() + 1 }
     }
 
+    /// Waits for a permit, and then calls its own server.
+    #[distributed]
+    async fn add_nested(&mut self, #[ctx] ctx: &Context<Self>) -> Option<u64> {
+        self.add_later(1).await;
+        ctx.actor_ref().add(2).await.ok()
+    }
+
+    #[local]
+    fn open_gate(&self) {
+        self.shared.gate.add_permits(1);
+    }
+
     #[distributed]
     fn put(&self, item: u64) {
         self.shared.items.lock().unwrap().push(item);

@@ -77,7 +77,16 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
 
     fn begin<'a>(&mut self, access: &'a mut Access<S>) -> BoxFuture<'a, ()> {
         let Some(mut turn) = self.turn.take() else { return nothing() };
-        let mut method = self.job.work.begin(access);
+        let (mut access, mut method) = (Some(access), None);
+        let mut begin = || method = access.take().map(|access| self.job.work.begin(access));
+        if turn.is_shared {
+            // A `fn` of a reentrant actor runs at once.
+            turn.set_hold(Hold::Claim);
+            turn.compute(&mut begin);
+        } else {
+            begin();
+        }
+        let Some(mut method) = method else { return nothing() };
         Box::pin(poll_fn(move |cx| {
             let mut polled = Poll::Pending;
             turn.set_hold(Hold::Claim);

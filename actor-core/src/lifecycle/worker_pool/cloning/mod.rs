@@ -5,6 +5,7 @@
 //! two calls (`call.rs`), so a panic costs nothing but its own call, and no worker has to be chosen, started or replaced.
 
 mod call;
+mod calls;
 mod serving;
 
 use std::{
@@ -15,7 +16,7 @@ use std::{
     },
 };
 
-use self::{call::Calls, serving::Serving};
+use self::{calls::Calls, serving::Serving};
 use super::workers::cell_options;
 use crate::{
     ActorRef, ActorSystem, Context, DistributedActor, Local, MethodInfo, WeakLocal,

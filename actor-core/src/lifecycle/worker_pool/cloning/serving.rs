@@ -2,6 +2,8 @@
 
 use std::{
     collections::VecDeque,
+    iter::from_fn,
+    mem,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -9,7 +11,8 @@ use std::{
 
 use super::{
     Cloner,
-    call::{Calls, Watched, new_worker},
+    call::{new_worker, run_on_clone},
+    calls::{CallKind, Calls},
 };
 use crate::{
     ActorSystem, MethodInfo,
@@ -22,9 +25,6 @@ use crate::{
     cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_abandoned},
 };
 
-/// How many jobs are handed out before the workers get a turn. Otherwise each job of a burst would need a new worker.
-const BATCH_MAX: usize = 256;
-
 pub(super) struct Serving<S: ActorSystem> {
     front: Arc<ActorCell<S>>,
     /// `None` once the state was returned.
@@ -35,6 +35,8 @@ pub(super) struct Serving<S: ActorSystem> {
     next_number: u64,
     /// Marks that have left the queue, each with the number of the call behind it. They hold up no job.
     marks: VecDeque<(u64, Box<Job<S>>)>,
+    /// Calls with a condition that have left the queue while that of another call was in use.
+    unchecked: VecDeque<Envelope<S>>,
     /// What the running calls were told.
     stop: Stop,
 }
@@ -49,9 +51,9 @@ impl<S: ActorSystem> Future for Serving<S> {
         let Some(mut original) = self.original.take() else { return Poll::Pending };
         let has_failed = self.calls.listen(cx.waker(), self.front.actor_type.has_conditions);
         let stop = self.wanted_stop(has_failed, cx);
-        if stop > self.stop {
-            self.stop(stop, &mut original, cx);
-        } else if stop == Stop::No && self.hand_out_jobs(&mut original) > 0 {
+        if stop > Stop::No {
+            self.stop(stop, &mut original);
+        } else if self.hand_out_jobs(&mut original) > 0 {
             // The workers run first. Short calls have ended by then, so this need not be parked.
             cx.waker().wake_by_ref();
         }
@@ -62,12 +64,18 @@ impl<S: ActorSystem> Future for Serving<S> {
         {
             self.front.refuse(mark.into(), self.front.stopped());
         }
-        if oldest.is_some() {
+        if oldest.is_some() || !self.unchecked.is_empty() {
+            if oldest.is_none() {
+                cx.waker().wake_by_ref();
+            }
             self.original = Some(original);
             return Poll::Pending;
         }
         let end = match self.stop {
-            _ if self.calls.has_failed() => JobEnd::Panicked,
+            _ if self.calls.has_failed() => {
+                original.shared().panicked(None, None);
+                JobEnd::Panicked
+            }
             Stop::Now => JobEnd::StoppedNow,
             Stop::AfterCurrent | Stop::No => JobEnd::Done,
         };
@@ -78,8 +86,8 @@ impl<S: ActorSystem> Future for Serving<S> {
 impl<S: ActorSystem> Serving<S> {
     pub(super) fn new(front: Arc<ActorCell<S>>, owner: &Cloner<S>, original: Box<CellState<S>>) -> Self {
         let Cloner { worker_type, clone, .. } = *owner;
-        let (original, calls, marks) = (Some(original), owner.calls.clone(), VecDeque::new());
-        Self { front, original, worker_type, clone, calls, next_number: 0, marks, stop: Stop::No }
+        let (original, calls, (marks, unchecked)) = (Some(original), owner.calls.clone(), Default::default());
+        Self { front, original, worker_type, clone, calls, next_number: 0, marks, unchecked, stop: Stop::No }
     }
 
     fn wanted_stop(&self, has_failed: bool, cx: &Context<'_>) -> Stop {
@@ -92,21 +100,30 @@ impl<S: ActorSystem> Serving<S> {
         }
     }
 
-    /// Refuses the jobs that wait, and passes the request on to the running calls.
-    fn stop(&mut self, stop: Stop, original: &mut CellState<S>, cx: &Context<'_>) {
-        self.stop = stop;
-        original.first.take().into_iter().for_each(|job| self.front.refuse(job, self.front.stopped()));
-        self.front.refuse_waiting();
-        for worker in self.calls.workers() {
-            if stop == Stop::Now { worker.stop_itself(stop) } else { worker.mailbox.wake_running() }
+    /// Passes the request on to the running calls, and refuses the jobs that none of them waits for.
+    fn stop(&mut self, stop: Stop, original: &mut CellState<S>) {
+        if mem::replace(&mut self.stop, stop) < stop {
+            for worker in self.calls.workers() {
+                if stop == Stop::Now { worker.stop_itself(stop) } else { worker.mailbox.wake_running() }
+            }
         }
-        // Refusing has dropped the waker in the mailbox.
-        cx.waker().wake_by_ref();
+        while let Some(job) = original.first.take().or_else(|| self.any_waiting_job()) {
+            let is_needed = stop < Stop::Now && self.front.is_call_of_part(&job) && self.front.is_ready(original, &job);
+            match job {
+                Envelope::Job(job) if is_needed => self.hand_out(job, original),
+                job => self.front.refuse(job, self.front.stopped()),
+            }
+        }
+    }
+
+    fn any_waiting_job(&mut self) -> Option<Envelope<S>> {
+        let mailbox = &self.front.mailbox;
+        mailbox.take_aside(|_| true).or_else(|| self.unchecked.pop_front()).or_else(|| mailbox.displace())
     }
 
     /// Hands out the jobs that can begin now, and returns their number.
     fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> usize {
-        let (room, mut may_be_ready) = (BATCH_MAX.min(self.calls.room()), true);
+        let (room, mut may_be_ready) = (self.calls.room(), true);
         for count in 0..room {
             let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
                 return count;
@@ -120,20 +137,26 @@ impl<S: ActorSystem> Serving<S> {
     }
 
     /// Returns the next job whose condition holds. `may_be_ready` is reset once those that were set aside have been checked.
-    fn next_job(&self, original: &mut CellState<S>, may_be_ready: &mut bool) -> Option<Envelope<S>> {
-        let front = &*self.front;
+    fn next_job(&mut self, original: &mut CellState<S>, may_be_ready: &mut bool) -> Option<Envelope<S>> {
+        let Self { front, unchecked, .. } = self;
         if !front.actor_type.has_conditions {
             return front.mailbox.displace();
         }
         // A method must have had the chance to make its condition false, before that is checked for the next call.
         if self.calls.is_condition_in_use() {
-            return front.mailbox.displace_if(|job| !front.has_condition(job.method()));
+            while unchecked.len() < front.mailbox.room() {
+                let job = front.mailbox.displace_if(|job| job.purpose() != Purpose::Mark)?;
+                if !front.has_condition(job.method()) {
+                    return Some(job);
+                }
+                unchecked.push_back(job);
+            }
+            return None;
         }
         let ready = may_be_ready.then(|| front.take_ready(original)).flatten();
         *may_be_ready = ready.is_some();
-        ready.or_else(|| {
-            std::iter::from_fn(|| front.mailbox.displace()).find_map(|job| front.unless_set_aside(original, job))
-        })
+        let mut waiting = from_fn(|| unchecked.pop_front().or_else(|| front.mailbox.displace()));
+        ready.or_else(|| waiting.find_map(|job| front.unless_set_aside(original, job)))
     }
 
     fn hand_out(&mut self, job: Box<Job<S>>, original: &mut CellState<S>) {
@@ -142,7 +165,7 @@ impl<S: ActorSystem> Serving<S> {
             // A shutdown begins with a mark, and the methods may wait for `is_stopping`.
             self.calls.workers().iter().for_each(|worker| worker.mailbox.wake_running());
             return self.marks.push_back((self.next_number, job));
-        } else if purpose == Purpose::Input {
+        } else if purpose == Purpose::Input && self.calls.are_all_inputs() {
             // This activity has two references to the front, like that of methods which interleave.
             pause_if_abandoned(front, MethodKind::Shared);
         }
@@ -153,17 +176,17 @@ impl<S: ActorSystem> Serving<S> {
                 return front.refuse(job.into(), panicked(method.map_or("when_local", MethodInfo::name), text));
             }
         };
-        let watched = Watched {
-            is_hook: purpose == Purpose::Hook,
-            uses_condition: front.actor_type.has_conditions && front.has_condition(method),
-        };
-        self.calls.begin(self.next_number, job, clone, watched, &|| new_worker(front, self.worker_type));
+        let kind = CallKind { purpose, has_condition: front.actor_type.has_conditions && front.has_condition(method) };
+        run_on_clone(job, clone, self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type)));
         self.next_number += 1;
     }
 }
 
 impl<S: ActorSystem> Drop for Serving<S> {
     fn drop(&mut self) {
+        for job in mem::take(&mut self.unchecked) {
+            self.front.refuse(job, self.front.stopped());
+        }
         if let Some(original) = self.original.take() {
             self.front.discard(original);
         }

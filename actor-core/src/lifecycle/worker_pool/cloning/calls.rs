@@ -1,0 +1,171 @@
+//! The running calls of one server, and what the front has to learn of them.
+
+use std::{
+    collections::BTreeMap,
+    mem,
+    sync::{Arc, Mutex},
+    task::Waker,
+    thread,
+};
+
+use actor_wire::{lock, store_waker, wake};
+
+use crate::{ActorSystem, call::parts::Purpose, cell::ActorCell};
+
+/// Maximum number of calls that run at the same time. Further ones wait in the mailbox.
+const RUNNING_MAX: usize = 65_536;
+/// Maximum number of these that have not reached an await yet. Each may block a thread, and a node adds no more than these.
+const BEGINNING_MAX: usize = 128;
+/// Maximum number of workers that are kept for later calls.
+const IDLE_MAX: usize = 1024;
+
+pub(super) struct Calls<S: ActorSystem>(Mutex<CallsState<S>>);
+
+struct CallsState<S: ActorSystem> {
+    /// The workers, by the numbers of their calls.
+    running: BTreeMap<u64, Arc<ActorCell<S>>>,
+    idle: Vec<Arc<ActorCell<S>>>,
+    /// The number of running calls that have not reached an await.
+    beginning: usize,
+    /// The number of running calls that the server's own inputs have made.
+    inputs: usize,
+    front: Option<Waker>,
+    /// `false` if the front only has to learn when the last call has ended.
+    is_each_end_needed: bool,
+    /// `true` from the check of a condition until its method has returned, or reached an await.
+    is_condition_in_use: bool,
+    /// `true` if a hook or the main task has panicked. That ends the server, as it ends any actor.
+    has_failed: bool,
+}
+
+/// What the front has to know of a call.
+#[derive(Clone, Copy)]
+pub(super) struct CallKind {
+    pub(super) purpose: Purpose,
+    pub(super) has_condition: bool,
+}
+
+impl<S: ActorSystem> Default for Calls<S> {
+    fn default() -> Self {
+        Self(Mutex::new(CallsState {
+            running: BTreeMap::new(),
+            idle: Vec::new(),
+            beginning: 0,
+            inputs: 0,
+            front: None,
+            is_each_end_needed: false,
+            is_condition_in_use: false,
+            has_failed: false,
+        }))
+    }
+}
+
+impl<S: ActorSystem> Calls<S> {
+    /// Has the front woken by whatever happens from now on. Returns `true` if the server has failed.
+    pub(super) fn listen(&self, front: &Waker, is_each_end_needed: bool) -> bool {
+        let mut state = lock(&self.0);
+        state.is_each_end_needed = is_each_end_needed;
+        store_waker(&mut state.front, front);
+        state.has_failed
+    }
+
+    pub(super) fn wake_front(&self) {
+        let front = lock(&self.0).front.take();
+        wake(front);
+    }
+
+    /// Returns the number of the oldest running call. With `is_each_end_needed`, each later end wakes the front.
+    pub(super) fn oldest(&self, is_each_end_needed: bool) -> Option<u64> {
+        let mut state = lock(&self.0);
+        state.is_each_end_needed |= is_each_end_needed;
+        let oldest = state.running.first_key_value().map(|(number, _)| *number);
+        // The activity ends, and its waker may refer to the front.
+        let _front = state.front.take_if(|_| oldest.is_none());
+        drop(state);
+        oldest
+    }
+
+    /// Returns how many more calls may begin.
+    pub(super) fn room(&self) -> usize {
+        let state = lock(&self.0);
+        RUNNING_MAX.saturating_sub(state.running.len()).min(BEGINNING_MAX.saturating_sub(state.beginning))
+    }
+
+    pub(super) fn workers(&self) -> Vec<Arc<ActorCell<S>>> {
+        lock(&self.0).running.values().cloned().collect()
+    }
+
+    pub(super) fn is_condition_in_use(&self) -> bool {
+        lock(&self.0).is_condition_in_use
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        lock(&self.0).has_failed
+    }
+
+    pub(super) fn are_all_inputs(&self) -> bool {
+        let state = lock(&self.0);
+        state.inputs == state.running.len()
+    }
+
+    /// Adds a call, and gives it an idle worker or a new one.
+    pub(super) fn add(
+        self: &Arc<Self>,
+        number: u64,
+        kind: CallKind,
+        new_worker: &dyn Fn() -> Arc<ActorCell<S>>,
+    ) -> Turn<S> {
+        let mut state = lock(&self.0);
+        let worker = state.idle.pop().unwrap_or_else(new_worker);
+        state.running.insert(number, worker.clone());
+        state.beginning += 1;
+        state.inputs += usize::from(kind.purpose == Purpose::Input);
+        state.is_condition_in_use |= kind.has_condition;
+        Turn { calls: self.clone(), worker, number, kind, has_begun: false, has_returned: false }
+    }
+}
+
+impl<S: ActorSystem> CallsState<S> {
+    /// Notes that a call is no longer beginning. Returns `true` if the front may be waiting for that.
+    fn end_beginning(&mut self, kind: CallKind) -> bool {
+        self.beginning -= 1;
+        self.is_condition_in_use &= !kind.has_condition;
+        kind.has_condition || self.beginning == BEGINNING_MAX - 1
+    }
+}
+
+/// The place of a call among those that run. Dropping this frees its worker.
+pub(super) struct Turn<S: ActorSystem> {
+    calls: Arc<Calls<S>>,
+    pub(super) worker: Arc<ActorCell<S>>,
+    number: u64,
+    kind: CallKind,
+    /// `true` once the method has reached an await.
+    has_begun: bool,
+    pub(super) has_returned: bool,
+}
+
+impl<S: ActorSystem> Turn<S> {
+    /// Notes that the method has reached an await.
+    pub(super) fn waits(&mut self) {
+        if !mem::replace(&mut self.has_begun, true) && lock(&self.calls.0).end_beginning(self.kind) {
+            self.calls.wake_front();
+        }
+    }
+}
+
+impl<S: ActorSystem> Drop for Turn<S> {
+    fn drop(&mut self) {
+        let (mut state, purpose) = (lock(&self.calls.0), self.kind.purpose);
+        let frees_room = (!self.has_begun && state.end_beginning(self.kind)) || state.running.len() == RUNNING_MAX;
+        // After a panic, the worker is about to end.
+        let worker = state.running.remove(&self.number).filter(|_| self.has_returned && state.idle.len() < IDLE_MAX);
+        state.idle.extend(worker);
+        state.inputs -= usize::from(purpose == Purpose::Input);
+        state.has_failed |= purpose == Purpose::Hook && !self.has_returned && thread::panicking();
+        let is_news = state.is_each_end_needed || frees_room || state.has_failed || state.running.is_empty();
+        let front = state.front.take_if(|_| is_news);
+        drop(state);
+        wake(front);
+    }
+}
