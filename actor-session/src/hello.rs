@@ -66,6 +66,7 @@ impl HelloConfig {
     /// Creates the configuration for a node with this id and these limits. All other fields are empty.
     #[must_use]
     pub fn new(node: NodeId, limits: Limits) -> Self {
+        let limits = limits.effective();
         Self {
             node,
             name: String::new(),
@@ -194,7 +195,6 @@ impl Default for Announced {
 
 impl Announced {
     pub(crate) fn of(limits: &Limits) -> Self {
-        let limits = limits.effective();
         Self {
             message_length_max: limits.message_length_max,
             chunk_length_max: limits.chunk_length_max,

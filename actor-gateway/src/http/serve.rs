@@ -279,7 +279,12 @@ fn frames(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, sty
 
 /// Returns the body of a request, uncompressed.
 async fn read(body: Body, headers: &HeaderMap, limit: usize) -> Result<Bytes, Failure> {
-    let too_long = || Failure::new(Code::OutOfRange, format!("the body could not be read, or has over {limit} bytes"));
+    let too_long = || {
+        Failure::new(
+            Code::OutOfRange,
+            format!("the body could not be read, or has over {limit} bytes (see `Gateway::body_max`)"),
+        )
+    };
     let body = within(BODY_TIME_MAX, pin!(to_bytes(body, limit))).await;
     let body = body.map_err(|_| Failure::new(Code::Cancelled, "the body has not arrived in time"))?;
     let body = body.map_err(|_| too_long())?;

@@ -79,7 +79,8 @@ impl Shared {
             (&self.requests, self.settings.requests_max, "requests")
         };
         let full = |_| {
-            let failure = Failure::new(Code::ResourceExhausted, format!("the gateway serves {limit} {what} already"));
+            let why = format!("the gateway serves {limit} {what} already (see `Gateway::{what}_max`)");
+            let failure = Failure::new(Code::ResourceExhausted, why);
             if is_stream { failure.named("too-many-streams") } else { failure }
         };
         permits.clone().try_acquire_owned().map_err(full)

@@ -126,7 +126,8 @@ async fn a_closure_that_fails_panics_or_hangs_is_called_again_and_its_error_is_r
     });
     let client = Node::builder().start().await.unwrap();
     let worker: ActorRef<Worker> = client.service(line, "worker").unwrap();
-    for why in ["the port is busy", "the closure has panicked", "no reply within 5000 ms"] {
+    for why in ["the port is busy", "the closure has panicked", "no reply within 5000 ms (see `Limits::dial_time_max`)"]
+    {
         let error = system(worker.seen().await);
         assert!(matches!(&error, SystemError::Connect { why: said, .. } if &**said == why), "{error}");
         calls.fetch_add(1, Ordering::Relaxed);

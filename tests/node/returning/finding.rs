@@ -174,7 +174,7 @@ async fn the_error_names_each_address_that_is_silent_or_dead() {
 
     let hasty = switch.builder().call_timeout(SECOND).start().await.unwrap();
     let error = hasty.lookup::<Worker>(SILENT, "worker").await.unwrap_err();
-    assert_eq!(error.to_string(), "cannot connect to switch://silent: no reply within 1000 ms");
+    assert_eq!(error.to_string(), "cannot connect to switch://silent: no reply within 1000 ms (see `call_timeout`)");
 }
 
 #[test]

@@ -19,7 +19,8 @@ use tokio::{
 
 use super::{Echo, without_timers};
 
-const STALL: Duration = Duration::from_secs(5);
+/// Below the default, so that it does not follow `silence_max`.
+const STALL: Duration = Duration::from_secs(4);
 /// In virtual time, it passes only when all tasks wait.
 const MOMENT: Duration = Duration::from_millis(1);
 

@@ -71,7 +71,7 @@ async fn named_at(
         Ok(Err(_)) if is_here() => return here(),
         Ok(Err(error)) => return Err(error),
         Err(_) => {
-            let why = format!("no reply within {} ms", call.timeout.as_millis());
+            let why = format!("no reply within {} ms (see `call_timeout`)", call.timeout.as_millis());
             return Err(SystemError::Connect { address: address.as_str().into(), why: why.into() });
         }
     };
