@@ -37,9 +37,10 @@ pub enum CallError<E = Never, F = SystemError> {
 }
 
 impl<E, F> CallError<E, F> {
-    /// Returns an error with the same text, whose `source` is that of the method's error or the system's.
+    /// Returns an error with the text and the `source` of the method's error, or of the system's.
     ///
-    /// Use it before `?` in a function that returns `anyhow::Error` or `Box<dyn Error>`.
+    /// Use it before `?` in a function that returns `anyhow::Error` or `Box<dyn Error>`. The result cannot be downcast, so match
+    /// on this error first if you need its type. [`flatten`](Self::flatten) a nested one first.
     ///
     #[doc = include_str!("examples/with_causes.md")]
     pub fn with_causes(self) -> impl Error + Send + Sync + 'static

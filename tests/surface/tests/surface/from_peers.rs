@@ -11,7 +11,9 @@ use std::{
 };
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, CallError, ExitReason, Limits, Node, SpawnOptions, distributed_actor};
+use distributed_actor::{
+    ActorRef, CallError, ExitReason, Limits, Never, Node, SpawnOptions, SystemError, distributed_actor,
+};
 use serde::{Deserialize, Serialize};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -49,9 +51,22 @@ async fn serve(nodes: &[Node; 2]) -> ActorRef<Api> {
 #[derive(Debug, thiserror::Error)]
 enum AppError {
     #[error(transparent)]
-    User(#[from] CallError<NotFound>),
+    User(#[from] NotFound),
     #[error(transparent)]
-    Call(#[from] CallError),
+    Save(#[from] SaveError),
+    #[error(transparent)]
+    Never(#[from] Never),
+    #[error(transparent)]
+    System(SystemError),
+}
+
+impl<E: Into<AppError>> From<CallError<E>> for AppError {
+    fn from(error: CallError<E>) -> Self {
+        match error {
+            CallError::Actor(error) => error.into(),
+            CallError::System(error) => Self::System(error),
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -165,6 +180,8 @@ async fn the_question_mark_can_keep_the_causes() {
         Ok(node.spawn(Console::default()).save().await.map_err(CallError::with_causes)?)
     };
     assert_eq!(format!("{:#}", save().await.unwrap_err()), "cannot save: the disk is full");
+    let own = AppError::from(node.spawn(Console::default()).save().await.unwrap_err());
+    assert_eq!(own.source().unwrap().to_string(), "the disk is full");
     let nested: CallError<anyhow::Error> = CallError::Actor(save().await.unwrap_err());
     assert_eq!(nested.with_causes().source().unwrap().to_string(), "the disk is full");
     assert_eq!(CallError::<String>::Actor("a text".into()).with_causes().to_string(), "a text");
