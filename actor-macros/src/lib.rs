@@ -179,7 +179,7 @@ use proc_macro::TokenStream;
 ///
 /// `#[on_stop]` does not run after a panic, a failed start or a kill. `#[on_stop(always)]` runs once in these cases, too, when the
 /// state may be half changed. After a kill, or if a shutdown cuts a method short, it runs only up to its first await.
-/// It does not run if the runtime ends first.
+/// Without a `shutdown`, the runtime may end before it has run.
 ///
 #[doc = include_str!("reentrant.md")]
 #[proc_macro_attribute]

@@ -5,8 +5,8 @@ use std::mem;
 use proc_macro2::{Ident, Span, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
 use syn::{
-    Attribute, FnArg, ImplItem, ImplItemFn, ItemImpl, ItemTrait, Pat, PathSegment, ReturnType, Signature, TraitItem,
-    Type, parse_quote, spanned::Spanned,
+    Attribute, FnArg, ImplItem, ImplItemFn, ItemImpl, ItemTrait, Pat, PatParen, PathSegment, ReturnType, Signature,
+    TraitItem, Type, parse_quote, spanned::Spanned,
 };
 
 use super::{
@@ -95,8 +95,9 @@ fn is_future(signature: &Signature, Implementation { generics, options, .. }: &I
     let support = support(options);
     match tokens::last_segment(ty).map(|segment| &segment.ident) {
         None => Some(quote!(false)),
-        Some(name) if generic.contains(name) || PLAIN_TYPES.iter().any(|plain| name == plain) => Some(quote!(false)),
-        Some(_) if tokens::mentions(ty, &generic) => None,
+        Some(name) if tokens::mentions(ty, &generic) => {
+            (generic.contains(name) || PLAIN_TYPES.iter().any(|plain| name == plain)).then(|| quote!(false))
+        }
         Some(_) => Some(
             quote!({ #[allow(unused_imports)] use #support::NotFuture as _; <#support::MaybeFuture<#ty>>::IS_FUTURE }),
         ),
@@ -116,7 +117,11 @@ fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementa
         let FnArg::Typed(input) = input else { continue };
         let name = method::argument(names.len());
         let pattern = mem::replace(&mut *input.pat, parse_quote!(#name));
-        patterns.push(if let Pat::Wild(_) = pattern { quote!(#name) } else { quote!(#pattern) });
+        patterns.push(match pattern {
+            Pat::Wild(_) => quote!(#name),
+            Pat::Paren(PatParen { pat, .. }) => quote!(#pat),
+            pattern => quote!(#pattern),
+        });
         names.push(name);
     }
     // Errors point to the user's type, and lints still know that a macro has written the rest.
