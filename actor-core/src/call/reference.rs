@@ -178,7 +178,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// - **An actor of this node** is alive until it panics or is asked to stop. One that its supervisor restarts stays alive.
     /// - **An actor of another node** is alive until this node has learned of its end, and while the connection to its node is
     ///   not lost. The first call of this function begins a [watch](Self::terminated), which lasts as long as this reference and
-    ///   its clones, and counts towards `Limits::watches_max`. So the result is `true` until the answer has arrived.
+    ///   its clones, also weak ones. It counts towards `Limits::watches_max`. So the result is `true` until the answer has arrived.
     ///   With an actor system other than `Node`, it is always `true`.
     /// - **A service or an entity** is always alive, because the next call finds it again.
     ///

@@ -341,7 +341,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns `true` if the condition of the job's method holds. A condition that panics holds: the method then runs, and
     /// finds out itself.
-    pub(crate) fn is_ready(&self, state: &mut CellState<S>, job: &Envelope<S>) -> bool {
+    fn is_ready(&self, state: &mut CellState<S>, job: &Envelope<S>) -> bool {
         let own = job.method().filter(|method| !method.is_of_protocol());
         let ready = own.and_then(|method| (self.actor_type.own_methods)(method.position())?.ready);
         ready.is_none_or(|ready| catch_panic(|| ready(&mut *state.actor)).unwrap_or(true))

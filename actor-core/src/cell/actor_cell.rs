@@ -536,6 +536,7 @@ impl<S: ActorSystem> OpensScope for ActorCell<S> {
             MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
             MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
         }
+        self.owner().inspect(|owner| owner.call_was_opened(call));
         Some((call, me))
     }
 }

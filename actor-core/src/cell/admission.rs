@@ -382,7 +382,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Err(job.refused(error))
             }
             Pushed::Closed(job) if self.is_call_of_part(&job) => {
-                self.mailbox.put_first(job);
+                self.mailbox.push_despite_close(job).map_err(|job| job.refused(self.stopped()))?;
                 self.owner().inspect(|owner| owner.state_is_needed(self));
                 Ok(None)
             }
@@ -393,11 +393,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Returns `true` if a method waits for this job that runs on one of the actor's [parts](super::StateOwner::is_part).
     pub(crate) fn is_call_of_part(&self, job: &Envelope<S>) -> bool {
-        let Some(owner) = self.owner().filter(|_| job.parent().is_some_and(|parent| parent.depth() > 0)) else {
-            return false;
-        };
-        let parts = owner.busy_parts();
-        descends(job, &|call| call != 0 && parts.iter().any(|part| part.mailbox.running() == call))
+        self.owner().is_some_and(|owner| descends(job, &|call| owner.runs_on_part(call)))
     }
 
     /// Returns how many jobs may be queued beyond the mailbox's capacity.

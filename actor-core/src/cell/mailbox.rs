@@ -488,6 +488,17 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.update(&mut inner);
     }
 
+    /// Queues a job that a running method waits for, although the mailbox is closed. Returns it if the actor has ended.
+    pub(crate) fn push_despite_close(&self, job: J) -> Result<(), J> {
+        let mut inner = self.lock();
+        if inner.ended {
+            return Err(job);
+        }
+        inner.backlog().queue.push_front(QueuedJob { job, ticket: NO_TICKET });
+        self.update(&mut inner);
+        Ok(())
+    }
+
     /// Frees the memory for waiting jobs, if none waits.
     pub(crate) fn shrink(&self) {
         let _freed = self.lock().take_unused_backlog();

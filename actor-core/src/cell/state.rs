@@ -137,6 +137,14 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         Vec::new()
     }
 
+    /// Called when others can descend from the running call, which has this id.
+    fn call_was_opened(&self, _call: u64) {}
+
+    /// Returns `true` if one of the actor's parts runs the call with this id.
+    fn runs_on_part(&self, _call: u64) -> bool {
+        false
+    }
+
     /// Returns `true` if the stop hook of the actor's type runs none of the user's code, so that a shutdown can skip it.
     fn hides_stop_hook(&self) -> bool {
         false

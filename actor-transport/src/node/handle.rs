@@ -173,7 +173,8 @@ impl Node {
     ///   block at once, after an await or in several servers, connections stall. Use a pool for those.
     /// - **`when`.** Conditions are checked on the original, and again after each call. Methods with a condition begin one after
     ///   the other: each has returned or reached an await before the next condition is checked.
-    /// - **Ends.** `stop` lets the running calls finish, and `kill` cuts them short.
+    /// - **Ends.** `stop` lets the running calls finish, which may still call the server's methods without a condition. `kill`
+    ///   cuts them short.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_cloned.md"))]
     #[must_use = "a server ends when the last reference to it is dropped; `retain` keeps it without one"]

@@ -61,6 +61,17 @@ async fn a_call_can_wait_for_the_timer_of_a_server_without_references() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn stop_after_queue_runs_the_calls_whose_condition_has_become_true() {
+    let (_node, server, shared) = started().await;
+    (0..5).for_each(|_| server.take_item().send().unwrap());
+    sleep(SECOND).await;
+    shared.items.lock().unwrap().extend(0..4);
+    server.put(4).send().unwrap();
+    ActorRef::stop_after_queue(&server).await;
+    assert_eq!(shared.items.lock().unwrap().len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn idle_waits_for_the_calls_that_run() {
     let (_node, server, shared) = started().await;
     server.add_later(1).send().unwrap();

@@ -5,13 +5,13 @@ use std::{
     future::poll_fn,
     mem,
     pin::pin,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, Weak},
     task::Poll,
 };
 
 use actor_wire::drop_safely;
 
-use super::calls::Turn;
+use super::calls::{Calls, Turn};
 use crate::{
     ActorSystem, BoxFuture, CallScope,
     call::frame::MethodKind,
@@ -35,18 +35,30 @@ pub(super) fn run_on_clone<S: ActorSystem>(mut job: Box<Job<S>>, clone: Box<Cell
 }
 
 /// Returns a worker, which has the id of its front.
-pub(super) fn new_worker<S: ActorSystem>(front: &CellCore<S>, worker_type: &'static ActorType<S>) -> Arc<ActorCell<S>> {
+pub(super) fn new_worker<S: ActorSystem>(
+    front: &CellCore<S>,
+    worker_type: &'static ActorType<S>,
+    calls: &Arc<Calls<S>>,
+) -> Arc<ActorCell<S>> {
     let core = CellCore::new(front.id.clone(), front.system.clone());
-    ActorCell::spawn(core, worker_type, cell_options(None), Some(Arc::new(PartOfServer)), &mut |_| {
-        Some(CellState::new(Box::new(WorkerState { scope: None, shared: OnceLock::new() })))
-    })
+    ActorCell::spawn(
+        core,
+        worker_type,
+        cell_options(None),
+        Some(Arc::new(PartOfServer(Arc::downgrade(calls)))),
+        &mut |_| Some(CellState::new(Box::new(WorkerState { scope: None, shared: OnceLock::new() }))),
+    )
 }
 
-struct PartOfServer;
+struct PartOfServer<S: ActorSystem>(Weak<Calls<S>>);
 
-impl<S: ActorSystem> StateOwner<S> for PartOfServer {
+impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
     fn is_part(&self) -> bool {
         true
+    }
+
+    fn call_was_opened(&self, call: u64) {
+        self.0.upgrade().inspect(|calls| calls.open(call));
     }
 }
 

@@ -1,7 +1,7 @@
 //! The running calls of one server, and what the front has to learn of them.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     mem,
     sync::{Arc, Mutex},
     task::Waker,
@@ -25,6 +25,8 @@ struct CallsState<S: ActorSystem> {
     /// The workers, by the numbers of their calls.
     running: BTreeMap<u64, Arc<ActorCell<S>>>,
     idle: Vec<Arc<ActorCell<S>>>,
+    /// The ids of the running calls from which others can descend.
+    open: BTreeSet<u64>,
     /// The number of running calls that have not reached an await.
     beginning: usize,
     /// The number of running calls that the server's own inputs have made.
@@ -50,6 +52,7 @@ impl<S: ActorSystem> Default for Calls<S> {
         Self(Mutex::new(CallsState {
             running: BTreeMap::new(),
             idle: Vec::new(),
+            open: BTreeSet::new(),
             beginning: 0,
             inputs: 0,
             front: None,
@@ -74,15 +77,27 @@ impl<S: ActorSystem> Calls<S> {
         wake(front);
     }
 
-    /// Returns the number of the oldest running call. With `is_each_end_needed`, each later end wakes the front.
-    pub(super) fn oldest(&self, is_each_end_needed: bool) -> Option<u64> {
+    /// Returns the number of the oldest running call.
+    pub(super) fn oldest(&self) -> Option<u64> {
+        lock(&self.0).running.first_key_value().map(|(number, _)| *number)
+    }
+
+    /// Returns `true` if no call runs, and then drops the front's waker, which may refer to the front.
+    pub(super) fn stop_listening_if_idle(&self) -> bool {
         let mut state = lock(&self.0);
-        state.is_each_end_needed |= is_each_end_needed;
-        let oldest = state.running.first_key_value().map(|(number, _)| *number);
-        // The activity ends, and its waker may refer to the front.
-        let _front = state.front.take_if(|_| oldest.is_none());
+        let is_idle = state.running.is_empty();
+        let _front = state.front.take_if(|_| is_idle);
         drop(state);
-        oldest
+        is_idle
+    }
+
+    /// Notes a running call from which others can descend.
+    pub(super) fn open(&self, call: u64) {
+        lock(&self.0).open.insert(call);
+    }
+
+    pub(super) fn is_open(&self, call: u64) -> bool {
+        lock(&self.0).open.contains(&call)
     }
 
     /// Returns how many more calls may begin.
@@ -161,6 +176,7 @@ impl<S: ActorSystem> Drop for Turn<S> {
         // After a panic, the worker is about to end.
         let worker = state.running.remove(&self.number).filter(|_| self.has_returned && state.idle.len() < IDLE_MAX);
         state.idle.extend(worker);
+        state.open.remove(&self.worker.mailbox.running());
         state.inputs -= usize::from(purpose == Purpose::Input);
         state.has_failed |= purpose == Purpose::Hook && !self.has_returned && thread::panicking();
         let is_news = state.is_each_end_needed || frees_room || state.has_failed || state.running.is_empty();

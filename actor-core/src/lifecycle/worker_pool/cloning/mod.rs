@@ -104,6 +104,10 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
         self.calls.workers()
     }
 
+    fn runs_on_part(&self, call: u64) -> bool {
+        self.calls.is_open(call)
+    }
+
     fn key_of_preparing(&self) -> Option<u64> {
         Some(self.key)
     }

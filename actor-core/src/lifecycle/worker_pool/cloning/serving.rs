@@ -49,7 +49,10 @@ impl<S: ActorSystem> Future for Serving<S> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         let Some(mut original) = self.original.take() else { return Poll::Pending };
-        let has_failed = self.calls.listen(cx.waker(), self.front.actor_type.has_conditions);
+        let is_each_end_needed = self.front.actor_type.has_conditions || !self.marks.is_empty();
+        let has_failed = self.calls.listen(cx.waker(), is_each_end_needed);
+        // Before the conditions are checked, which the calls below this number may have made true.
+        let ended_below = (!self.marks.is_empty()).then(|| self.calls.oldest().unwrap_or(self.next_number));
         let stop = self.wanted_stop(has_failed, cx);
         if stop > Stop::No {
             self.stop(stop, &mut original);
@@ -57,15 +60,13 @@ impl<S: ActorSystem> Future for Serving<S> {
             // The workers run first. Short calls have ended by then, so this need not be parked.
             cx.waker().wake_by_ref();
         }
-        let oldest = self.calls.oldest(!self.marks.is_empty());
-        while let Some((behind, _)) = self.marks.front()
-            && oldest.is_none_or(|oldest| *behind <= oldest)
-            && let Some((_, mark)) = self.marks.pop_front()
-        {
+        let passed = self.marks.partition_point(|(behind, _)| Some(*behind) <= ended_below);
+        for (_, mark) in Vec::from_iter(self.marks.drain(..passed)) {
             self.front.refuse(mark.into(), self.front.stopped());
         }
-        if oldest.is_some() || !self.unchecked.is_empty() {
-            if oldest.is_none() {
+        let is_idle = self.calls.stop_listening_if_idle();
+        if !is_idle || !self.marks.is_empty() || !self.unchecked.is_empty() {
+            if is_idle {
                 cx.waker().wake_by_ref();
             }
             self.original = Some(original);
@@ -100,7 +101,7 @@ impl<S: ActorSystem> Serving<S> {
         }
     }
 
-    /// Passes the request on to the running calls, and refuses the jobs that none of them waits for.
+    /// Passes the request on to the running calls, and refuses all jobs but their own calls without a condition.
     fn stop(&mut self, stop: Stop, original: &mut CellState<S>) {
         if mem::replace(&mut self.stop, stop) < stop {
             for worker in self.calls.workers() {
@@ -108,7 +109,8 @@ impl<S: ActorSystem> Serving<S> {
             }
         }
         while let Some(job) = original.first.take().or_else(|| self.any_waiting_job()) {
-            let is_needed = stop < Stop::Now && self.front.is_call_of_part(&job) && self.front.is_ready(original, &job);
+            let is_needed =
+                stop < Stop::Now && self.front.is_call_of_part(&job) && !self.front.has_condition(job.method());
             match job {
                 Envelope::Job(job) if is_needed => self.hand_out(job, original),
                 job => self.front.refuse(job, self.front.stopped()),
@@ -177,8 +179,16 @@ impl<S: ActorSystem> Serving<S> {
             }
         };
         let kind = CallKind { purpose, has_condition: front.actor_type.has_conditions && front.has_condition(method) };
-        run_on_clone(job, clone, self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type)));
+        run_on_clone(
+            job,
+            clone,
+            self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type, &self.calls)),
+        );
         self.next_number += 1;
+        if kind.has_condition {
+            // The call may have been set aside before the marks came.
+            self.marks.iter_mut().for_each(|(behind, _)| *behind = self.next_number);
+        }
     }
 }
 
