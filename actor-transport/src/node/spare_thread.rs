@@ -9,7 +9,7 @@ use std::{
 use actor_wire::OnDrop;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// How long a short method waits for another one to leave its thread. That is about what an added thread costs.
+/// How long a method waits for another one to leave its thread. That is about what an added thread costs.
 const WAIT_TIME_MAX: Duration = Duration::from_micros(20);
 /// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
 const ADDED_MAX: usize = 128;
@@ -40,7 +40,7 @@ impl SpareThread {
             if let Some(_taken) = count(&self.taken, self.threads - 1) {
                 return run();
             }
-            if may_be_long || began.get_or_insert_with(Instant::now).elapsed() > WAIT_TIME_MAX {
+            if began.get_or_insert_with(Instant::now).elapsed() > WAIT_TIME_MAX {
                 break;
             }
             spin_loop();
