@@ -56,8 +56,7 @@ impl<S: ActorSystem> Future for Serving<S> {
         let stop = self.wanted_stop(has_failed, cx);
         if stop > Stop::No {
             self.stop(stop, &mut original);
-        } else if self.hand_out_jobs(&mut original) > 0 {
-            // The workers run first. Short calls have ended by then, so this need not be parked.
+        } else if self.hand_out_jobs(&mut original) {
             cx.waker().wake_by_ref();
         }
         let passed = self.marks.partition_point(|(behind, _)| Some(*behind) <= ended_below);
@@ -123,19 +122,21 @@ impl<S: ActorSystem> Serving<S> {
         mailbox.take_aside(|_| true).or_else(|| self.unchecked.pop_front()).or_else(|| mailbox.displace())
     }
 
-    /// Hands out the jobs that can begin now, and returns their number.
-    fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> usize {
-        let (room, mut may_be_ready) = (self.calls.room(), true);
-        for count in 0..room {
+    /// Hands out the jobs that can begin now. Returns `true` if the front should look again when the workers have run.
+    fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> bool {
+        let (room, marks, mut may_be_ready) = (self.calls.room(), self.marks.len(), true);
+        let is_first = original.first.is_some();
+        for _ in 0..room {
             let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
-                return count;
+                // A short first call has ended by then, so the front need not be parked.
+                return is_first || self.marks.len() > marks;
             };
             // The front has each message in a job.
             if let Envelope::Job(job) = job {
                 self.hand_out(job, original);
             }
         }
-        room
+        room > 0
     }
 
     /// Returns the next job whose condition holds. `may_be_ready` is reset once those that were set aside have been checked.
