@@ -38,6 +38,7 @@ pub(crate) struct Contender {
     over_alone: Option<&'static str>,
     in_flight_max: usize,
     waiting: Option<(Measure, Serve)>,
+    cloned: Option<(Measure, Serve)>,
     values: Option<(Measure, Serve)>,
     #[cfg(feature = "streams")]
     streams: Option<(Measure, Serve)>,
@@ -62,6 +63,7 @@ impl Contender {
             over_alone: None,
             in_flight_max: usize::MAX,
             waiting: None,
+            cloned: None,
             values: None,
             #[cfg(feature = "streams")]
             streams: None,
@@ -92,6 +94,12 @@ impl Contender {
     /// Serves methods that wait.
     pub(crate) fn waiting<C: Callee>(mut self) -> Self {
         self.waiting = Some((|work, time| Box::pin(waiting::measure::<C>(work, time)), || Box::pin(C::serve())));
+        self
+    }
+
+    /// Serves those methods on a clone for each call.
+    pub(crate) fn cloned<C: Callee>(mut self) -> Self {
+        self.cloned = Some((|work, time| Box::pin(waiting::measure::<C>(work, time)), || Box::pin(C::serve())));
         self
     }
 
@@ -155,6 +163,7 @@ impl Contender {
             Work::Calls(calls) => calls,
             Work::Echo(_) => 16,
             Work::Beside => 2,
+            Work::Cloned(_) => return self.cloned.map(|(measure, _)| measure),
             Work::Values(_) => return self.values.map(|(measure, _)| measure),
             // These rows have the peers of the other values, and for large messages the fastest one.
             Work::Waiting("values-small" | "values-waits") if self.values.is_none() => return None,
@@ -196,6 +205,9 @@ impl Contender {
         }
         if over.as_ref().is_some_and(|over| over == process::WAITING) {
             return self.waiting.map(|(_, serve)| serve);
+        }
+        if over.as_ref().is_some_and(|over| over == process::CLONED) {
+            return self.cloned.map(|(_, serve)| serve);
         }
         if over.as_ref().is_some_and(|over| over == process::VALUES) {
             return self.values.map(|(_, serve)| serve);

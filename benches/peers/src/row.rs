@@ -33,6 +33,8 @@ pub(crate) enum Work {
     Slow,
     /// Calls of `async fn`s in another process, and many connections, by the id of the first row.
     Waiting(&'static str),
+    /// Such calls of a server that is cloned for each of them, by the id of the first row without its prefix.
+    Cloned(&'static str),
     /// Calls that carry records, numbers, tagged enums or JSON, by the id of the row.
     Values(&'static str),
     /// A benchmark of the Savina suite, by the id of its row.

@@ -41,7 +41,8 @@ pub(crate) fn all() -> Vec<Contender> {
         .actor::<distributed_actor::Near>()
         .remote::<distributed_actor::Far>()
         .values::<values::Ours>()
-        .waiting::<waiting::Ours>();
+        .waiting::<waiting::Ours>()
+        .cloned::<waiting::Cloned>();
     #[cfg(feature = "transports")]
     let ours = ours.over::<over::Over>();
     #[cfg(feature = "actors")]
@@ -82,7 +83,8 @@ pub(crate) fn all() -> Vec<Contender> {
         Contender::new(Kind::Peer, "tarpc")
             .remote::<tarpc::Far>()
             .values::<values::Tarpc>()
-            .waiting::<waiting::Tarpc>(),
+            .waiting::<waiting::Tarpc>()
+            .cloned::<waiting::Tarpc>(),
         Contender::new(Kind::Peer, "tonic").remote::<tonic::Far>().waiting::<waiting::Tonic>(),
         Contender::new(Kind::Peer, "volo-thrift, multiplexed").remote::<Volo<true>>().waiting::<Volo<true>>(),
         Contender::new(Kind::Peer, VOLO_POOLED).remote::<Volo<false>>().waiting::<Volo<false>>(),

@@ -1,6 +1,7 @@
 //! Methods that are `async fn` or wait, and servers with many connections, between two processes.
 
 mod callee;
+mod cloned;
 mod ours;
 #[cfg(feature = "rpc")]
 mod tarpc;
@@ -17,12 +18,12 @@ use bytes::Bytes;
 use futures::{StreamExt, future::try_join_all, stream};
 
 use self::callee::{CALLERS, CALLERS_MAX, Kind, Order};
-pub(crate) use self::{callee::Callee, ours::Ours};
+pub(crate) use self::{callee::Callee, cloned::Cloned, ours::Ours};
 #[cfg(feature = "rpc")]
 pub(crate) use self::{tarpc::Tarpc, tonic::Tonic, volo::Volo};
 use crate::{
     load::{self, Call},
-    process::{Server, WAITING},
+    process::{CLONED, Server, WAITING},
     row::{Figures, Row, Work, row},
 };
 
@@ -36,6 +37,13 @@ pub(crate) const ROWS: &[Row] = &[
     row("service-p99", Work::Waiting("service")),
     row("service-cpu", Work::Waiting("service")),
     row("connections-64", Work::Waiting("connections-64")),
+    row("cloned-waits-64", Work::Cloned("waits-64")),
+    row("cloned-waits-64-cpu", Work::Cloned("waits-64")),
+    row("cloned-waits-1024", Work::Cloned("waits-1024")),
+    row("cloned-service-p50", Work::Cloned("service")),
+    row("cloned-service-p99", Work::Cloned("service")),
+    row("cloned-service-cpu", Work::Cloned("service")),
+    row("cloned-connections-64", Work::Cloned("connections-64")),
     row("idle-memory", Work::Waiting("idle")),
     row("idle-cpu", Work::Waiting("idle")),
     row("values-small", Work::Waiting("values-small")),
@@ -55,9 +63,12 @@ const IDLE_CLIENTS: usize = 10_000;
 const IDLE_TIME: Duration = Duration::from_secs(4);
 
 pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
-    let server = Server::start(Some(WAITING));
+    let (server, like) = match work {
+        Work::Cloned(id) => (Server::start(Some(CLONED)), Work::Waiting(id)),
+        _ => (Server::start(Some(WAITING)), work),
+    };
     let connect = async |callees| C::connect(server.address().to_owned(), callees).await;
-    let figures = match work {
+    let figures = match like {
         Work::Waiting("values-1m") => gigabytes(connect(1).await.remove(0), time).await,
         Work::Waiting("values-1m-checked") => {
             gigabytes(C::connect_checked(server.address().to_owned()).await, time).await
