@@ -875,6 +875,19 @@ const _: () = {
             >,
     > ::distributed_actor::__macro::SupertraitOf<__Object> for dyn Clock {}
     #[automatically_derived]
+    impl ::distributed_actor::__macro::Declares<2403467655136583063u64> for dyn Clock {
+        type IsAsync = ::distributed_actor::__macro::Flag<false>;
+    }
+    #[cfg(feature = "alarm")]
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::Declares<6811635020561421613u64> for dyn Clock {
+        type IsAsync = ::distributed_actor::__macro::Flag<true>;
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::Declares<12852231136807574283u64> for dyn Clock {
+        type IsAsync = ::distributed_actor::__macro::Flag<true>;
+    }
+    #[automatically_derived]
     impl ::distributed_actor::__macro::IsProtocol for dyn Clock {}
     #[automatically_derived]
     impl<
