@@ -1,5 +1,7 @@
 //! The impl of a protocol may write `fn` for an `async fn`.
 
+#![allow(refining_impl_trait, reason = "some impls name their futures")]
+
 use std::{
     future::Ready,
     num::ParseIntError,
@@ -96,7 +98,6 @@ impl Echo<u16> for Mirror {
 }
 
 #[distributed_actor]
-#[allow(refining_impl_trait)]
 impl Echo<u32> for Mirror {
     fn echo(&self, value: u32) -> Ready<u32> {
         std::future::ready(value)
@@ -143,7 +144,6 @@ struct Boxing;
 impl Boxing {}
 
 #[distributed_actor]
-#[allow(warnings)]
 impl<T: Send + 'static> Echo<T> for Boxing {
     fn echo(&self, value: T) -> Boxed<T> {
         Box::pin(async { value })

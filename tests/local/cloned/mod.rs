@@ -47,6 +47,8 @@ struct Server {
     own: u64,
 }
 
+type WithContext = Box<dyn FnOnce(&Context<Server>) + Send>;
+
 fn server() -> (Server, Arc<Shared>) {
     let (begun, items, log) = Default::default();
     let shared = Arc::new(Shared { gate: Semaphore::new(0), begun, items, log });
@@ -115,7 +117,7 @@ impl Server {
     }
 
     #[local]
-    fn with_context(&self, run: Box<dyn FnOnce(&Context<Server>) + Send>, #[ctx] ctx: &Context<Self>) {
+    fn with_context(&self, run: WithContext, #[ctx] ctx: &Context<Self>) {
         run(ctx);
     }
 

@@ -14,8 +14,7 @@ const MILLI: Duration = Duration::from_millis(1);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The value of a field.
-trait Value: Copy + Ord {
-    const MAX: Self;
+trait Value: Sized {
     /// Returns a little more, much more, and the most.
     fn raised(self) -> [Self; 3];
 }
@@ -23,7 +22,6 @@ trait Value: Copy + Ord {
 macro_rules! numbers {
     ($($number:ty)*) => {$(
         impl Value for $number {
-            const MAX: Self = Self::MAX;
             fn raised(self) -> [Self; 3] {
                 [self + 1, self.saturating_mul(1000), Self::MAX]
             }
@@ -33,7 +31,6 @@ macro_rules! numbers {
 numbers!(u32 u64 usize);
 
 impl Value for Duration {
-    const MAX: Self = Self::MAX;
     fn raised(self) -> [Self; 3] {
         [self + MILLI, self.saturating_mul(1000), Self::MAX]
     }
@@ -48,7 +45,7 @@ macro_rules! fields {
         fn raised() -> Vec<(&'static str, [Limits; 3])> {
             vec![$((stringify!($field), Limits::default().$field.raised().map(|value| {
                 let mut limits = Limits::default();
-                limits.$field = value.min(Value::MAX)$(.min($most))?;
+                limits.$field = value$(.min($most))?;
                 limits
             }))),*]
         }

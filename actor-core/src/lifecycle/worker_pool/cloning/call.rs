@@ -41,13 +41,10 @@ pub(super) fn new_worker<S: ActorSystem>(
     calls: &Arc<Calls<S>>,
 ) -> Arc<ActorCell<S>> {
     let core = CellCore::new(front.id.clone(), front.system.clone());
-    ActorCell::spawn(
-        core,
-        worker_type,
-        cell_options(None),
-        Some(Arc::new(PartOfServer(Arc::downgrade(calls)))),
-        &mut |_| Some(CellState::new(Box::new(WorkerState { scope: None, shared: OnceLock::new() }))),
-    )
+    let owner = Arc::new(PartOfServer(Arc::downgrade(calls)));
+    ActorCell::spawn(core, worker_type, cell_options(None), Some(owner), &mut |_| {
+        Some(CellState::new(Box::new(WorkerState { scope: None, shared: OnceLock::new() })))
+    })
 }
 
 struct PartOfServer<S: ActorSystem>(Weak<Calls<S>>);

@@ -180,11 +180,8 @@ impl<S: ActorSystem> Serving<S> {
             }
         };
         let kind = CallKind { purpose, has_condition: front.actor_type.has_conditions && front.has_condition(method) };
-        run_on_clone(
-            job,
-            clone,
-            self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type, &self.calls)),
-        );
+        let turn = self.calls.add(self.next_number, kind, &|| new_worker(front, self.worker_type, &self.calls));
+        run_on_clone(job, clone, turn);
         self.next_number += 1;
         if kind.has_condition {
             // The call may have been set aside before the marks came.
