@@ -93,7 +93,8 @@ pub enum CloseReason {
     Unread,
     /// The node has no memory left for messages from peers, and this peer uses more of it than others.
     #[error(
-        "the node has no memory left for the methods that the peer has defined (see `Limits::inbound_bytes_per_node_max`)"
+        "the node has no memory left for the methods that the peer has defined \
+         (see `Limits::inbound_bytes_per_node_max`)"
     )]
     NoMemory,
     /// The peer closed the connection.
@@ -116,7 +117,8 @@ pub enum CloseReason {
     },
     /// The peer sent part of a message and did not continue it for too long.
     #[error(
-        "the peer sent only part of a message, and then nothing more of it for {ms} ms (see `Limits::message_stall_max`)"
+        "the peer sent only part of a message, and then nothing more of it for {ms} ms \
+         (see `Limits::message_stall_max`)"
     )]
     MessageStalled {
         /// The duration, in milliseconds.

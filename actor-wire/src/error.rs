@@ -229,8 +229,8 @@ pub enum SystemError {
     },
     /// The encoded arguments are longer than a message may be. Not executed.
     #[error(
-        "the arguments take {length} bytes, and the limit of a message is {limit} (raise `Limits::message_length_max` on \
-         both nodes)"
+        "the arguments take {length} bytes, and the limit of a message is {limit} \
+         (raise `Limits::message_length_max` on both nodes)"
     )]
     MessageTooLarge {
         /// Length of the encoded arguments, in bytes.
@@ -304,7 +304,10 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The deadline of the call passed.
-    #[error("no reply within {} ms ({}){}", .after.as_millis(), outcome_in_words(*.outcome), limits_of_deadline(*.after))]
+    #[error(
+        "no reply within {} ms ({}){}",
+        .after.as_millis(), outcome_in_words(*.outcome), limits_of_deadline(*.after)
+    )]
     Deadline {
         /// The time that the call was given.
         after: Duration,
@@ -338,9 +341,9 @@ pub enum SystemError {
     },
     /// The encoded result is longer than a message may be, or cannot be encoded at all. Executed.
     #[error(
-        "the result takes {length} bytes, but there is room for only {limit} (raise `Limits::message_length_max` on both \
-         nodes; if that allows more, see `replies_waiting_bytes_max`, `outbound_bytes_per_node_max` and \
-         `inbound_bytes_per_node_max`)"
+        "the result takes {length} bytes, but there is room for only {limit} \
+         (raise `Limits::message_length_max` on both nodes; if that allows more, see `replies_waiting_bytes_max`, \
+         `outbound_bytes_per_node_max` and `inbound_bytes_per_node_max`)"
     )]
     ReplyTooLarge {
         /// Length of the encoded result, in bytes.

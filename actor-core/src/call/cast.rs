@@ -257,7 +257,8 @@ fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<()
 fn warn_of_refusal(actor: &dyn fmt::Display, error: &SystemError) {
     tracing::warn!(
         target: "distributed_actor",
-        "`send` to actor {actor} was refused, and further refusals are not logged: {error}; `cast().await` waits for room"
+        "`send` to actor {actor} was refused, and further refusals are not logged: {error}; \
+         `cast().await` waits for room"
     );
 }
 

@@ -176,10 +176,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// Returns `true` if the actor may still take calls. Never waits.
     ///
     /// - **An actor of this node** is alive until it panics or is asked to stop. One that its supervisor restarts stays alive.
-    /// - **An actor of another node** is alive until this node has learned of its end, and while the connection to its node is
-    ///   not lost. The first call of this function begins a [watch](Self::terminated), which lasts as long as this reference and
-    ///   its clones, also weak ones. It counts towards `Limits::watches_max`. So the result is `true` until the answer has arrived.
-    ///   With an actor system other than `Node`, it is always `true`.
+    /// - **An actor of another node** is alive until this node learns of its end, or loses the connection to its node. After a
+    ///   reconnect it is alive again. The first call of this function begins a [watch](Self::terminated), so the result is `true`
+    ///   until the answer has arrived. The watch lasts as long as this reference and its clones, also weak ones, and counts
+    ///   towards `Limits::watches_max`. With an actor system other than `Node`, the result is always `true`.
     /// - **A service or an entity** is always alive, because the next call finds it again.
     ///
     /// The actor may end right afterwards, so a call can fail all the same. This is an associated function, so that it hides no

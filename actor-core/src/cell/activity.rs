@@ -40,8 +40,8 @@ const SHORT_TO_LONG: usize = 8;
 pub(super) struct TurnEnd<S: ActorSystem> {
     /// About how long the turn took.
     pub(super) nanos: u32,
-    /// Set if work is pending, with the key under which it is timed if it may go on in rounds. Otherwise the actor is idle, has ended, or
-    /// waits for its next turn.
+    /// Set if work is pending, with the key under which it is timed if it may go on in rounds. Otherwise the actor is idle,
+    /// has ended, or waits for its next turn.
     pub(super) pending: Option<(Option<u64>, PendingMethod<S>)>,
 }
 

@@ -195,7 +195,8 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         None
     }
 
-    /// Returns the key under which the work that [`prepare`](Self::prepare) returns is timed. If that proves short, it needs no task.
+    /// Returns the key under which the work that [`prepare`](Self::prepare) returns is timed. If that proves short, it
+    /// needs no task.
     fn key_of_preparing(&self) -> Option<u64> {
         None
     }

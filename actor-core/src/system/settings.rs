@@ -118,8 +118,8 @@ impl Settings {
         if self.pool.as_ref().is_some_and(|pool| !pool.has_shortened.swap(true, Relaxed)) {
             tracing::warn!(
                 target: "distributed_actor",
-                "a timeout of {timeout:?} was shortened to {limit:?}; to allow more, raise `Limits::call_deadline_max` on the \
-                 nodes of the caller and of the actor"
+                "a timeout of {timeout:?} was shortened to {limit:?}; to allow more, raise \
+                 `Limits::call_deadline_max` on the nodes of the caller and of the actor"
             );
         }
         limit

@@ -317,7 +317,8 @@ impl Session {
             && (own_count.saturating_add(self.paused.count()) >= count_max.saturating_mul(2)
                 || own_bytes.saturating_add(length) > free_bytes.saturating_mul(PAUSED_BYTES_PER_FREE));
         let what = if is_over_share {
-            "too many messages wait for this actor, which does not keep up (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)"
+            "too many messages wait for this actor, which does not keep up \
+             (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)"
         } else if count >= count_max || self.paused.count() >= count_max.saturating_mul(2) {
             "too many calls wait for room on the connection (see `Limits::calls_waiting_max`)"
         } else if length > free_bytes {

@@ -86,7 +86,8 @@ impl MembershipQueue {
             if !std::mem::replace(&mut state.has_dropped, true) {
                 drop(state);
                 tracing::warn!(
-                    "dropping messages of the membership (see `Limits::system_messages_per_peer_max` and `system_messages_max`)"
+                    "dropping messages of the membership \
+                     (see `Limits::system_messages_per_peer_max` and `system_messages_max`)"
                 );
             }
             return;

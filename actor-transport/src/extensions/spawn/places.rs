@@ -89,7 +89,8 @@ impl Places {
 
             let refused = || {
                 full(format!(
-                    "remote spawn limit reached ({taken} actors started by {account}; see `Limits::spawned_per_peer_max`)"
+                    "remote spawn limit reached ({taken} actors started by {account}; see \
+                     `Limits::spawned_per_peer_max`)"
                 ))
             };
             return gone.ok_or_else(refused).map(Some);

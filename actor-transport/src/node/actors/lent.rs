@@ -83,7 +83,11 @@ impl LentActors {
             }
             if loans.len() >= limits.references_per_peer_max {
                 let limit = limits.references_per_peer_max;
-                return Err(format!("node {peer} holds references to {limit} actors, which is the limit (see `Limits::references_per_peer_max`)").into());
+                return Err(format!(
+                    "node {peer} holds references to {limit} actors, which is the limit \
+                     (see `Limits::references_per_peer_max`)"
+                )
+                .into());
             }
             if *count >= limits.references_max {
                 return Err(format!(

@@ -133,7 +133,7 @@ impl Inner {
                 let lent = if is_back { Vec::new() } else { inner.lent.forget(peer) };
                 inner.lent.await_no_more(peer);
                 if !lent.is_empty() {
-                    tracing::info!(%peer, "dropping the references of a node that is not back within `Limits::reconnect_time_max`");
+                    tracing::info!(%peer, "dropping references: the node is not back within `Limits::reconnect_time_max`");
                 }
                 if is_back || inner.returns_for_callbacks(peer, lent).await {
                     inner.lent.check_all(peer);

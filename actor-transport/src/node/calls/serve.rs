@@ -134,7 +134,8 @@ impl ReaderTurn<'_> {
             return reply.fail(SystemError::ShuttingDown);
         }
         if self.link.session.inbound.is_exceeded() {
-            let what = "the node is low on memory, and this peer uses more than others (see `Limits::inbound_bytes_per_node_max`)";
+            let what = "the node is low on memory, and this peer uses more than others \
+                 (see `Limits::inbound_bytes_per_node_max`)";
             return reply.fail(SystemError::Overloaded { what: what.into() });
         }
         if instance == NODE_INSTANCE

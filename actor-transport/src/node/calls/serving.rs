@@ -138,7 +138,9 @@ impl Serving {
                     continue;
                 }
             };
-            let what = "the node is out of memory for calls that wait for a decision (see `Limits::inbound_bytes_per_node_max`)".into();
+            let what = "the node is out of memory for calls that wait for a decision \
+                 (see `Limits::inbound_bytes_per_node_max`)"
+                .into();
             NodeReply::new(self.link.clone(), origin, call.instance, call.method)
                 .fail(SystemError::Overloaded { what });
         }

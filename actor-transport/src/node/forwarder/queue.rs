@@ -154,7 +154,12 @@ impl Entry {
             let (limits, count) = (&inner.limits, queue.waiting.len());
             let is_too_long = queue.waiting_bytes + entry.request.bytes > limits.calls_waiting_bytes_max;
             if count > 0 && (count >= limits.calls_waiting_max || is_too_long) {
-                let what = format!("too many calls wait until {} is found (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)", locator.name()).into();
+                let what = format!(
+                    "too many calls wait until {} is found \
+                     (see `Limits::calls_waiting_max` and `calls_waiting_bytes_max`)",
+                    locator.name()
+                )
+                .into();
                 return Err(SystemError::Overloaded { what });
             }
             queue.wait(&entry);

@@ -157,7 +157,9 @@ impl Link {
             return Ok(());
         }
         Err(SystemError::Overloaded {
-            what: "the peer does not read the data that is queued for it, and memory has run out (see `Limits::outbound_bytes_per_node_max`)".into(),
+            what: "the peer does not read the data that is queued for it, and memory has run out \
+                 (see `Limits::outbound_bytes_per_node_max`)"
+                .into(),
         })
     }
 

@@ -37,7 +37,8 @@ pub(in crate::codec) enum Fault {
     )]
     TooMuchHeap { left: usize },
     #[error(
-        "the value needs {0} more bytes of memory than are left for data from other nodes (see `Limits::inbound_bytes_per_node_max`)"
+        "the value needs {0} more bytes of memory than are left for data from other nodes \
+         (see `Limits::inbound_bytes_per_node_max`)"
     )]
     NoMemory(usize),
     #[error("the type's `Deserialize` left {0} elements unread")]
