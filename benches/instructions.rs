@@ -9,7 +9,10 @@
 
 use distributed_actor::{ActorRef, Node, distributed_actor, snapshot::SnapshotRequest};
 use serde::{Deserialize, Serialize};
-use tokio::{sync::Notify, task::JoinSet};
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    task::JoinSet,
+};
 
 const RING: usize = 100;
 
@@ -76,6 +79,19 @@ impl Worker {
     }
 }
 
+/// Sends each number to a backend task, and awaits its reply.
+struct Asker(mpsc::Sender<(u64, oneshot::Sender<u64>)>);
+
+#[distributed_actor]
+impl Asker {
+    #[distributed]
+    async fn ask(&mut self, n: u64) -> u64 {
+        let (reply_to, reply) = oneshot::channel();
+        self.0.send((n, reply_to)).await.unwrap();
+        reply.await.unwrap()
+    }
+}
+
 #[derive(Serialize, Deserialize)]
 struct Order {
     id: u64,
@@ -139,6 +155,7 @@ async fn run(row: String, operations: u64) {
         "count-local" => repeat!(actor, operations, actor.add(1)),
         "count-local-async" => repeat!(actor, operations, actor.add_async(1, false)),
         "count-local-waiting" => repeat!(actor, operations, actor.add_async(1, true)),
+        "count-local-backend" => backend(&node, operations).await,
         "count-local-recorded" => {
             node.snapshot_of(node.id(), &SnapshotRequest::new()).await.unwrap();
             repeat!(actor, operations, actor.add(1));
@@ -158,6 +175,20 @@ async fn run(row: String, operations: u64) {
         "count-remote-order" => remote!(64, |actor| actor.order(order())),
         "count-remote-named" => remote!(64, |actor| actor.named(Named { order: order() })),
         _ => panic!("there is no row {row}"),
+    }
+}
+
+/// Calls an actor whose method awaits a backend task.
+async fn backend(node: &Node, calls: u64) {
+    let (sender, mut requests) = mpsc::channel(1024);
+    let asker = node.spawn(Asker(sender));
+    tokio::spawn(async move {
+        while let Some((n, reply_to)) = requests.recv().await {
+            reply_to.send(n).unwrap();
+        }
+    });
+    for n in 0..calls {
+        assert_eq!(asker.ask(n).await.unwrap(), n);
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 
 use crate::{
+    backend::{self, Frontend},
     local, process, remote,
     row::{Figures, Work},
     subject::{Actor, Remote, Serve, Service},
@@ -31,6 +32,7 @@ pub(crate) struct Contender {
     pub(crate) kind: Kind,
     service: Option<Measure>,
     actor: Option<Measure>,
+    backend: Option<Measure>,
     remote: Option<(Measure, Serve)>,
     /// Over another transport.
     over: Option<(Measure, Serve)>,
@@ -58,6 +60,7 @@ impl Contender {
             kind,
             service: None,
             actor: None,
+            backend: None,
             remote: None,
             over: None,
             over_alone: None,
@@ -84,6 +87,12 @@ impl Contender {
     pub(crate) fn actor<A: Actor>(mut self) -> Self {
         self.actor = Some(|work, time| Box::pin(A::run(local::actor::<A>(work, time))));
         self.service::<A>()
+    }
+
+    /// Has local actors whose method awaits a backend.
+    pub(crate) fn backend<F: Frontend>(mut self) -> Self {
+        self.backend = Some(|work, time| Box::pin(backend::measure::<F>(work, time)));
+        self
     }
 
     pub(crate) fn remote<R: Remote>(mut self) -> Self {
@@ -159,6 +168,7 @@ impl Contender {
         let in_flight = match work {
             Work::Sequential | Work::Callers => return self.service,
             Work::Sends | Work::Lives | Work::Memory => return self.actor,
+            Work::Backend { .. } => return self.backend,
             Work::One { .. } => 1,
             Work::Calls(calls) => calls,
             Work::Echo(_) => 16,

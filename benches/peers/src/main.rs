@@ -5,6 +5,7 @@
 //! This measures each row once for each contender, and prints lines of row, contender and figure, with tabs between them.
 //! `benches/figures` runs the rounds and writes the tables.
 
+mod backend;
 mod catalog;
 mod contender;
 mod contenders;

@@ -21,6 +21,11 @@ pub(crate) fn runtime() -> Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
 }
 
+/// Creates a runtime that runs all tasks on the calling thread.
+pub(crate) fn current_thread_runtime() -> Runtime {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+}
+
 /// Returns a command that starts this program again.
 pub(crate) fn again() -> Command {
     Command::new(std::env::current_exe().unwrap())

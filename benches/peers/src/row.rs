@@ -13,6 +13,8 @@ pub(crate) enum Work {
     Lives,
     /// Actors that do nothing.
     Memory,
+    /// Local calls of methods that await a backend task or a socket.
+    Backend { id: &'static str, callers: u64, backend: Backend },
     /// One call in flight to another process. Pinned processes share one core.
     One { is_pinned: bool },
     /// So many calls in flight to another process.
@@ -46,6 +48,17 @@ pub(crate) enum Work {
     /// Streams of items from another process: numbers, blocks, blocks beside small calls, or many at once.
     #[cfg(feature = "streams")]
     Streams(&'static str),
+}
+
+/// What the methods of [`Work::Backend`] await.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Backend {
+    /// One task behind a channel.
+    Task,
+    /// That task, on a current-thread runtime.
+    TaskOnOneThread,
+    /// An echo over a TCP connection for each actor.
+    Sockets,
 }
 
 /// What was measured, by the rows' ids.

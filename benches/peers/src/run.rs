@@ -5,7 +5,7 @@ use std::{process::Stdio, time::Duration};
 use crate::{
     contender::Contender,
     contenders, process,
-    row::{Row, Work},
+    row::{Backend, Row, Work},
 };
 
 /// The time limit for one measurement.
@@ -48,7 +48,11 @@ pub(crate) fn measure(row: &Row, contender: &Contender, time: Duration) {
     }
     process::open_many_files();
     let measure = contender.measure(row.work).unwrap();
-    let figures = process::runtime()
+    let runtime = match row.work {
+        Work::Backend { backend: Backend::TaskOnOneThread, .. } => process::current_thread_runtime(),
+        _ => process::runtime(),
+    };
+    let figures = runtime
         .block_on(async move { tokio::time::timeout(PATIENCE, tokio::spawn(measure(row.work, time))).await })
         .expect("it hangs")
         .unwrap();

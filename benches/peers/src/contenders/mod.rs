@@ -28,17 +28,19 @@ mod xtra;
 use crate::processes;
 #[cfg(feature = "actors")]
 use crate::savina::{self, peers};
-#[cfg(feature = "rpc")]
-use crate::{contender::VOLO_POOLED, waiting::Volo};
 use crate::{
+    backend,
     contender::{Contender, Kind, OURS},
     values, waiting,
 };
+#[cfg(feature = "rpc")]
+use crate::{contender::VOLO_POOLED, waiting::Volo};
 
 /// Returns all contenders.
 pub(crate) fn all() -> Vec<Contender> {
     let ours = Contender::new(Kind::Ours, OURS)
         .actor::<distributed_actor::Near>()
+        .backend::<backend::Ours>()
         .remote::<distributed_actor::Far>()
         .values::<values::Ours>()
         .waiting::<waiting::Ours>()
@@ -49,7 +51,7 @@ pub(crate) fn all() -> Vec<Contender> {
     let ours = ours.savina(savina::measure_ours);
     #[cfg(feature = "processes")]
     let ours = ours.processes(processes::ours);
-    let channel = Contender::new(Kind::Floor, "tokio mpsc").actor::<channel::Channel>();
+    let channel = Contender::new(Kind::Floor, "tokio mpsc").actor::<channel::Channel>().backend::<backend::Channel>();
     #[cfg(feature = "processes")]
     let channel = channel.processes(processes::channels);
     #[cfg_attr(
@@ -96,15 +98,19 @@ pub(crate) fn all() -> Vec<Contender> {
     all
 }
 
-/// The actor frameworks. Without the feature `peers` they run the Savina suite alone.
+/// The actor frameworks. Without the feature `peers` they run only the Savina suite and the rows with a backend.
 #[cfg(feature = "actors")]
 fn frameworks() -> [Contender; 4] {
     let xtra = Contender::new(Kind::Peer, "xtra")
+        .backend::<backend::Xtra>()
         .savina(savina::measure_peer::<peers::Xtra>)
         .savina_without(peers::NEED_MESSAGE_ORDER);
-    let ractor = Contender::new(Kind::Peer, "ractor").savina(savina::measure_peer::<peers::Ractor>);
-    let kameo = Contender::new(Kind::Peer, "kameo").savina(savina::measure_peer::<peers::Kameo>);
-    let actix = Contender::new(Kind::Peer, "actix").savina(savina::measure_peer::<peers::Actix>);
+    let ractor =
+        Contender::new(Kind::Peer, "ractor").backend::<backend::Ractor>().savina(savina::measure_peer::<peers::Ractor>);
+    let kameo =
+        Contender::new(Kind::Peer, "kameo").backend::<backend::Kameo>().savina(savina::measure_peer::<peers::Kameo>);
+    let actix =
+        Contender::new(Kind::Peer, "actix").backend::<backend::Actix>().savina(savina::measure_peer::<peers::Actix>);
     #[cfg(feature = "peers")]
     let (xtra, ractor, kameo, actix) = (
         xtra.actor::<xtra::Near>(),
