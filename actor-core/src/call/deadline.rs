@@ -5,7 +5,7 @@ use std::{
     time::Instant,
 };
 
-use crate::{ActorSystem, BoxFuture, scheduler::parking::is_polled_before};
+use crate::{ActorSystem, BoxFuture, scheduler::tick::is_polled_before};
 
 /// The timer of a deadline, which is created when it is needed.
 pub(crate) type Expiry = Option<BoxFuture<'static, ()>>;

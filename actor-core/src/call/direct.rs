@@ -1,6 +1,6 @@
 //! Calls whose methods run on the caller's own task. A method that does not wait needs no job and no reply cell then.
 
-use std::{any::Any, task::Poll};
+use std::any::Any;
 
 use actor_wire::now_or_never;
 
@@ -68,8 +68,17 @@ pub(crate) struct Attempt<'a, S: ActorSystem> {
     pub(crate) result: &'a mut dyn AnyResult<S>,
     pub(crate) recipient: &'a mut dyn Recipient<S>,
     pub(crate) header: &'a mut Header,
-    /// `Pending` if the recipient has to wait.
-    pub(crate) polled: Poll<()>,
+    pub(crate) begun: Begun,
+}
+
+/// How far a method has come in such an attempt.
+#[derive(Clone, Copy)]
+pub(crate) enum Begun {
+    Returned,
+    /// The recipient [waits](Recipient::wait) for the result.
+    Replies,
+    /// The caller has to [poll](super::polling) the method. This is the number of its call.
+    WithCaller(u64),
 }
 
 impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
@@ -87,7 +96,7 @@ impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
     }
 
     fn wait(&mut self, header: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {
-        self.polled = Poll::Pending;
+        self.begun = Begun::Replies;
         let (receiver, parts) = self.recipient.wait(header.cloned().unwrap_or_default());
         (receiver, Some(parts))
     }

@@ -19,6 +19,7 @@ pub(crate) mod overdue;
 pub(crate) mod parts;
 pub(crate) mod peer;
 pub(crate) mod peer_answer;
+mod polling;
 pub(crate) mod progress;
 pub(crate) mod queued;
 pub(crate) mod recorder;

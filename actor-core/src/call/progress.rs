@@ -2,7 +2,6 @@
 
 use std::{
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll, ready},
 };
 
@@ -12,15 +11,15 @@ use tracing::Span;
 use super::{
     CallOptions, CallStage,
     any_call::{AnyCall, MethodFacts},
-    direct::{InPlace, Recipient},
+    direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
     header::Header,
     overdue::limit_call,
     parts::CallParts,
-    queued::QueuedCall,
-    reply_cell::ReplyReceiver,
+    polling::PollingCall,
+    queued::{PendingReply, QueuedCall},
     result_to::Receiver,
-    spans::{note_failure, note_thrown},
+    spans::{note_failure, note_thrown, span_of_caller},
     target::Callee,
 };
 use crate::{
@@ -104,9 +103,13 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         };
         if self.method.may_begin_now {
             let caller = &mut LocalCaller { actor, method: self.info, reply: self.reply };
-            match actor.try_begin(self.info, self.call, &mut header, caller) {
-                Some(Poll::Ready(())) => return self.returned(),
-                Some(Poll::Pending) => return self.poll_waiting(cx),
+            match actor.try_begin(self.info, self.call, &mut header, caller, Some(cx.waker())) {
+                Some(Begun::Returned) => return self.returned(),
+                Some(Begun::Replies) => return self.poll_waiting(cx),
+                Some(Begun::WithCaller(number)) => {
+                    *self.reply = Some(Box::pin(PollingCall::new(actor, number)));
+                    return Poll::Pending;
+                }
                 None => {}
             }
         }
@@ -115,14 +118,15 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[inline(never)]
     fn enqueue(&mut self, actor: &'a ActorCell<S>, header: Header, cx: &mut Context<'_>) -> Ended<S> {
-        let (mut queued, mut parts) = QueuedCall::new(actor, header, self.info, self.method.delegates);
+        let (reply, mut parts) = PendingReply::new(actor, header, self.info, self.method.delegates);
+        parts.span = span_of_caller();
         if self.callee.may_move_here() {
             parts.unsent = Some(self.options.expect_move(parts.header.deadline));
         }
-        match self.call.enqueue(actor, Receiver::Caller(Arc::clone(&queued.cell)), parts, EnqueueMode::INLINE) {
-            Ok(ticket) => queued.ticket = ticket,
+        let mut queued = match self.call.enqueue(actor, reply.receiver(), parts, EnqueueMode::INLINE) {
+            Ok(ticket) => QueuedCall::new(actor, reply, ticket),
             Err(refused) => return self.failed(refused.error.into()),
-        }
+        };
         // A short method of an idle actor has ended by now, and its call needs no box.
         match Pin::new(&mut queued).poll_result(cx, self.call.result()) {
             Poll::Ready(Ok(())) => self.returned(),
@@ -248,11 +252,11 @@ struct LocalCaller<'a, 'poll, S: ActorSystem> {
 
 impl<S: ActorSystem> Recipient<S> for LocalCaller<'_, '_, S> {
     fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>) {
-        let (queued, parts) = QueuedCall::new(self.actor, header, self.method, false);
-        let cell = queued.cell.clone();
-        cell.begin();
-        *self.reply = Some(Box::pin(queued));
-        (Receiver::Caller(cell), parts)
+        let (reply, mut parts) = PendingReply::new(self.actor, header, self.method, false);
+        parts.span = span_of_caller();
+        let receiver = reply.of_begun_method();
+        *self.reply = Some(Box::pin(QueuedCall::new(self.actor, reply, None)));
+        (receiver, parts)
     }
 }
 

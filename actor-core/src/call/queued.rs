@@ -11,8 +11,8 @@ use super::{
     deadline::{Expiry, poll_expired},
     header::Header,
     parts::CallParts,
-    reply_cell::{ReplyCell, Waited},
-    result_to::ResultCell,
+    reply_cell::{ReplyCell, ReplyReceiver, Waited},
+    result_to::{Receiver, ResultCell},
 };
 use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
@@ -20,41 +20,62 @@ use crate::{
     system::any_result::{AnyResult, AwaitedResult},
 };
 
-/// The caller's side of a call in a mailbox.
+/// The caller's side of a call in a mailbox, or of a method that the scheduler runs.
 pub(crate) struct QueuedCall<'a, S: ActorSystem> {
-    pub(crate) cell: Arc<ResultCell<S>>,
+    reply: PendingReply<S>,
     actor: &'a ActorCell<S>,
     /// `None` once the method runs.
-    pub(crate) ticket: Option<Ticket<S>>,
-    deadline: Option<Instant>,
-    timeout: Duration,
+    ticket: Option<Ticket<S>>,
     expiry: Expiry,
-    /// Tells the method that its caller has given up.
-    cancel: Option<CancelToken>,
     /// `true` once the result was taken.
     is_over: bool,
 }
 
-impl<'a, S: ActorSystem> QueuedCall<'a, S> {
-    /// Returns the caller's side of a call, and the side that goes into the mailbox.
+/// What connects such a caller with its job.
+pub(crate) struct PendingReply<S: ActorSystem> {
+    cell: Arc<ResultCell<S>>,
+    deadline: Option<Instant>,
+    timeout: Duration,
+    /// Tells the method that its caller has given up.
+    cancel: Option<CancelToken>,
+}
+
+impl<S: ActorSystem> PendingReply<S> {
+    /// Returns the caller's side of a call, and the job's side. That has no span yet.
     #[inline]
     pub(crate) fn new(
-        actor: &'a ActorCell<S>,
+        actor: &ActorCell<S>,
         header: Header,
         method: &MethodInfo,
         delegates: bool,
     ) -> (Self, Box<CallParts>) {
         let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &header, method, delegates));
-        let Header { deadline, timeout, .. } = header;
-        let mut parts = CallParts::of_call(cell.clone(), header);
-        (parts.cancel, parts.is_local) = (cancel.clone(), true);
-        (Self { cell, actor, ticket: None, deadline, timeout, expiry: None, cancel, is_over: false }, parts)
+        let reply = Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
+        (reply, Box::new(CallParts { answer: Some(cell), header, cancel, is_local: true, ..CallParts::default() }))
+    }
+
+    /// Returns where the result of a job goes that waits for its turn.
+    pub(super) fn receiver(&self) -> Receiver<S> {
+        Receiver::Caller(self.cell.clone())
+    }
+
+    /// Returns where the result of a method goes that has begun.
+    pub(crate) fn of_begun_method(&self) -> Receiver<S> {
+        self.cell.begin();
+        self.receiver()
+    }
+}
+
+impl<'a, S: ActorSystem> QueuedCall<'a, S> {
+    #[inline]
+    pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
+        Self { reply, actor, ticket, expiry: None, is_over: false }
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
     fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, SystemError> {
-        let waited = self.cell.abandon(&|| late_reply(&self.actor.system));
-        if let Some(cancel) = self.cancel.take() {
+        let waited = self.reply.cell.abandon(&|| late_reply(&self.actor.system));
+        if let Some(cancel) = self.reply.cancel.take() {
             cancel.cancel();
         }
         if let (Waited::NeverBegan, Some(ticket)) = (&waited, self.ticket.take()) {
@@ -70,14 +91,14 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
         cx: &mut Context<'_>,
         result: &mut dyn AnyResult<S>,
     ) -> Poll<Result<(), S::Error>> {
-        let ended = if let Poll::Ready(ended) = self.cell.poll(cx.waker()) {
+        let ended = if let Poll::Ready(ended) = self.reply.cell.poll(cx.waker()) {
             self.is_over = true;
             ended
         } else {
-            let Some(deadline) = self.deadline else { return Poll::Pending };
+            let Some(deadline) = self.reply.deadline else { return Poll::Pending };
             let system = &self.actor.system;
             ready!(poll_expired(&mut self.expiry, system, deadline, cx));
-            let after = self.timeout;
+            let after = self.reply.timeout;
             match self.abandon() {
                 Waited::NeverBegan => {
                     Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))

@@ -8,7 +8,7 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorType, CellState, Envelope, StateOwner, input_calls::InputCalls, mailbox::Mailbox};
+use super::{ActorType, CellState, Envelope, StateOwner, caller_polled::CallerSlot, input_calls::InputCalls, mailbox::Mailbox};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
     WeakAnyLocal,
@@ -40,6 +40,8 @@ pub(crate) struct ActorCell<S: ActorSystem> {
     pub(crate) actor_type: &'static ActorType<S>,
     /// Set if the actor has unusual options. Boxed, because that is rare.
     pub(crate) rare: Option<Box<RareOptions<S>>>,
+    /// Created when the first caller polls a method that waits.
+    pub(super) caller_slot: OnceLock<Arc<CallerSlot<S>>>,
     pub(crate) me: Weak<Self>,
 }
 
@@ -128,7 +130,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Some(state) => Mailbox::new(state, capacity),
                 None => Mailbox::vacant(capacity),
             };
-            Self { mailbox, core, actor_type, rare, me: me.clone() }
+            Self { mailbox, core, actor_type, rare, caller_slot: OnceLock::new(), me: me.clone() }
         })
     }
 
@@ -202,7 +204,7 @@ impl<S: ActorSystem> ActorCell<S> {
             // The actor has to run once more to stop in order.
             Some(state) if self.has_on_stop() && stop < Stop::Now => self.schedule(state, None),
             Some(state) => self.finish_elsewhere(state, Terminated::Stopped),
-            None => {}
+            None => self.take_over_from_caller(),
         }
     }
 

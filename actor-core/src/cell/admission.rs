@@ -6,7 +6,8 @@ use std::{
 };
 
 use super::{
-    ActorCell, AnyActor, CellState, Envelope, Job, JobEnd, Refused, WorkPart,
+    ActorCell, AnyActor, CellState, Envelope, Job, Refused, WorkPart,
+    begin::Unfinished,
     interleaving::PendingSet,
     mailbox::{PackedMessages, Pushed, Sent},
     ready::{key_after_await, start, suspend},
@@ -16,7 +17,7 @@ use crate::{
     ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
     call::{
         any_call::AnyCall,
-        direct::{Attempt, Recipient},
+        direct::{Attempt, Begun, Recipient},
         enqueue::{EnqueueMode, Tried, WhenFull},
         frame::MethodKind,
         header::Header,
@@ -28,6 +29,7 @@ use crate::{
         dispatcher::Entered,
         estimate::RunMode,
         inline::{has_stack_left, may_run_inline},
+        tick::poll_until_tick,
         yielding::workers,
     },
 };
@@ -152,17 +154,18 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Begins an `async fn` or a method that interleaves, if the actor is free for it and the method has proved short.
-    /// Returns `None` if the call has to be queued, and `Pending` if `recipient` has to wait.
+    /// Returns `None` if the call has to be queued. `caller` is the waker of a task that can go on polling the method.
     pub(crate) fn try_begin(
         &self,
         method: &'static MethodInfo,
         call: &mut dyn AnyCall<S>,
         header: &mut Header,
         recipient: &mut dyn Recipient<S>,
-    ) -> Option<Poll<()>> {
+        caller: Option<&Waker>,
+    ) -> Option<Begun> {
         let (args, result, protocol) = call.parts();
         let entry = self.entry_in(protocol.unwrap_or(self.actor_type.own_methods), method)?;
-        let mut attempt = Attempt { begin: entry.begin?, args, result, recipient, header, polled: Poll::Ready(()) };
+        let mut attempt = Attempt { begin: entry.begin?, args, result, recipient, header, begun: Begun::Returned };
         if entry.lend.is_some() {
             return self.try_begin_shared(method, &mut attempt);
         }
@@ -172,23 +175,37 @@ impl<S: ActorSystem> ActorCell<S> {
         let (state, mode) = if self.is_within() { self.take_within()? } else { self.take_if_short(method)? };
         let mut job = RunningJob::new(Some(method), MethodKind::Async);
         job.begin_call(self, method, attempt.header, mode);
-        match self.begin_async(state, &mut job, &mut attempt) {
-            Ok((state, JobEnd::Done)) => self.give_back(state),
-            Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-            Err(rest) => suspend(self.arc(), Some(key_after_await(method)), rest),
+        let waker = caller.unwrap_or(Waker::noop());
+        let unfinished = match poll_until_tick(waker, || self.begin_alone(state, &mut job, &mut attempt, waker)) {
+            Ok(state) => {
+                self.give_back(state);
+                return Some(Begun::Returned);
+            }
+            Err(unfinished) => unfinished,
+        };
+        match (unfinished, caller) {
+            (Unfinished { method: Some(begun), panic: None, .. }, Some(caller))
+                if self.may_stay_with_caller(method, &job) =>
+            {
+                return Some(Begun::WithCaller(self.keep_for_caller(method, job, begun, caller)));
+            }
+            (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt) {
+                Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
+                Err(rest) => suspend(self.arc(), Some(key_after_await(method)), rest),
+            },
         }
-        Some(attempt.polled)
+        Some(attempt.begun)
     }
 
     #[inline(never)]
-    fn try_begin_shared(&self, method: &'static MethodInfo, attempt: &mut Attempt<'_, S>) -> Option<Poll<()>> {
+    fn try_begin_shared(&self, method: &'static MethodInfo, attempt: &mut Attempt<'_, S>) -> Option<Begun> {
         let mode = self.mode_beside(method)?;
         let mut set = PendingSet::borrow(self)?;
         let mut job = RunningJob::new(Some(method), MethodKind::Shared);
         job.begin_call(self, method, attempt.header, mode);
         self.begin_shared(&mut set, &mut job, attempt);
         self.mailbox.leave_pending(set);
-        Some(attempt.polled)
+        Some(attempt.begun)
     }
 
     /// Takes the state, if the method has proved short, and would run here as it does from the mailbox.
@@ -313,7 +330,7 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn queue_plain(&self, message: Envelope<S>, full: WhenFull, pack: &mut dyn FnMut(&mut PackedMessages)) {
         match self.mailbox.send(message, || self.excess(full), pack) {
             Sent::Start(state) => self.schedule(state, None),
-            Sent::Queued => {}
+            Sent::Queued => self.take_over_from_caller(),
             Sent::NotPlain(message) => drop(message),
         }
     }
@@ -371,6 +388,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Ok(None)
             }
             Pushed::Queued { ticket, has_room } => {
+                self.take_over_from_caller();
                 if let Some(owner) = self.owner_of_jobs() {
                     owner.state_is_needed(self);
                 }

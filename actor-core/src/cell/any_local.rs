@@ -54,6 +54,8 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// With `waiting_max` 0, neither these nor the links are listed.
     #[must_use]
     pub fn look(&self, waiting_max: usize) -> ActorState<S::ActorId> {
+        // The mailbox knows only the waiting methods that the scheduler has.
+        self.0.take_over_from_caller();
         let look = |cell: &ActorCell<S>, max| cell.mailbox.look(max, &|| cell.is_busy().then(|| cell.methods()));
         let mut state = look(&self.0, waiting_max);
         self.busy_parts().iter().for_each(|part| state.running.append(&mut look(part, 0).running));
@@ -66,6 +68,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Returns `true` if calls wait for the actor, or one of its methods waits for something or blocks.
     #[must_use]
     pub fn may_be_stuck(&self) -> bool {
+        self.0.take_over_from_caller();
         self.0.mailbox.may_be_stuck() || self.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
     }
 

@@ -6,6 +6,7 @@
 use std::{
     mem,
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll, Waker},
 };
 
@@ -29,6 +30,14 @@ use crate::{
 /// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
 /// then polled again without being woken.
 pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), PendingMethod<S>>;
+
+/// An `async fn` that has not returned at its first poll.
+pub(super) struct Unfinished<S: ActorSystem> {
+    /// `None` while the method has it.
+    state: Option<Box<CellState<S>>>,
+    pub(super) method: Option<BegunMethod<S>>,
+    pub(super) panic: Option<PanicText>,
+}
 
 impl<S: ActorSystem> ActorCell<S> {
     /// Runs a `fn`, and closes its job if it [needs one](RunningJob::is_needed). If it panics, returns the error for its caller.
@@ -69,41 +78,56 @@ impl<S: ActorSystem> ActorCell<S> {
         Box::new(job.unwrap_or(&mut late).fail(self, Interruption::Panicked(text)).0)
     }
 
-    /// Begins an `async fn` that has the actor to itself. Ends `job`, unless the method is pending.
+    /// Begins an `async fn` from the mailbox. Ends `job`, unless the method is pending.
     #[inline(always)]
     pub(super) fn begin_async(
+        &self,
+        state: Box<CellState<S>>,
+        job: &mut RunningJob,
+        source: &mut impl MethodSource<S>,
+    ) -> Ran<S> {
+        // A method that is pending is polled again with a waker.
+        match self.begin_alone(state, job, source, Waker::noop()) {
+            Ok(state) => Ok((state, JobEnd::Done)),
+            Err(unfinished) => self.go_on_alone(unfinished, job, source),
+        }
+    }
+
+    /// Begins an `async fn` that has the actor to itself. If it returns at once, closes `job` and returns the state.
+    #[inline(always)]
+    pub(super) fn begin_alone(
         &self,
         mut state: Box<CellState<S>>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
-    ) -> Ran<S> {
+        waker: &Waker,
+    ) -> Result<Box<CellState<S>>, Unfinished<S>> {
         state.enter(job);
         let returning = Returning::expect();
         let mut method = source.begin(Access::Alone(Held::new(state)));
-        let polled = self.poll_first(&mut method, job, source);
+        let polled = self.poll_first(&mut method, job, source, waker);
         match returning.take() {
             Some(mut state) if matches!(polled, Ok(Poll::Ready(()))) => {
                 state.leave(job);
                 job.close(self);
-                Ok((state, JobEnd::Done))
+                Ok(state)
             }
-            state => self.go_on_alone(state, method, polled.err(), job, source),
+            state => Err(Unfinished { state, method, panic: polled.err() }),
         }
     }
 
+    /// Ends the job of a method that has panicked, or returns the rest of one that is pending.
     #[inline(never)]
-    fn go_on_alone(
+    pub(super) fn go_on_alone(
         &self,
-        state: Option<Box<CellState<S>>>,
-        method: Option<BegunMethod<S>>,
-        panic: Option<PanicText>,
+        Unfinished { state, method, panic }: Unfinished<S>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
     ) -> Ran<S> {
         let rest = self.rest_of(method, job, source);
         match state.zip(panic) {
             Some((state, text)) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
-            None => Err(Box::pin(Alone(PendingJob::new(self.arc(), mem::take(job), rest)))),
+            None => Err(pending_alone(self.arc(), mem::take(job), rest)),
         }
     }
 
@@ -128,7 +152,7 @@ impl<S: ActorSystem> ActorCell<S> {
         source: &mut impl MethodSource<S>,
     ) {
         let mut method = source.begin(Access::Shared(set.lend(job)));
-        let polled = self.poll_first(&mut method, job, source);
+        let polled = self.poll_first(&mut method, job, source, Waker::noop());
         if let Ok(Poll::Ready(())) = polled {
             return job.close(self);
         }
@@ -146,11 +170,11 @@ impl<S: ActorSystem> ActorCell<S> {
         method: &mut Option<BegunMethod<S>>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
+        waker: &Waker,
     ) -> Result<Poll<()>, PanicText> {
         let Some(BegunMethod { future, .. }) = method else { return Ok(Poll::Ready(())) };
-        // A method that is pending is polled again with a waker.
         let polled = job.run(self, || {
-            future.poll_method(&mut Context::from_waker(Waker::noop()), &mut |result| source.receive(result))
+            future.poll_method(&mut Context::from_waker(waker), &mut |result| source.receive(result))
         });
         if let Some(method) = method.take_if(|_| matches!(polled, Ok(Poll::Ready(())))) {
             spare::keep_future(method.key, method.future);
@@ -184,19 +208,27 @@ impl<S: ActorSystem> CellState<S> {
 
     /// Undoes that.
     #[inline(always)]
-    fn leave(&mut self, job: &RunningJob) {
+    pub(super) fn leave(&mut self, job: &RunningJob) {
         if job.frame.scope().is_some() {
             self.actor.set_scope(None);
         }
     }
 
     /// Records a panic as the reason for the actor's end.
-    fn note_panic(&self, cell: &ActorCell<S>, method: Option<&'static MethodInfo>, text: &PanicText) {
+    pub(super) fn note_panic(&self, cell: &ActorCell<S>, method: Option<&'static MethodInfo>, text: &PanicText) {
         self.shared().panicked(method, text.as_deref().filter(|_| cell.system.settings().send_panic_text));
     }
 }
 
-/// A pending job that has the actor to itself.
+/// Returns the rest of a job that has the actor to itself.
+pub(super) fn pending_alone<S: ActorSystem>(
+    cell: Arc<ActorCell<S>>,
+    job: RunningJob,
+    rest: Option<Delivering<S>>,
+) -> PendingMethod<S> {
+    Box::pin(Alone(PendingJob::new(cell, job, rest)))
+}
+
 struct Alone<S: ActorSystem>(PendingJob<S>);
 
 /// Nothing in it is structurally pinned.

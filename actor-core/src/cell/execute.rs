@@ -174,7 +174,7 @@ fn serve<S: ActorSystem>(
     if method.may_begin_now
         && may_run_now
         && !header.timeout.is_zero()
-        && cell.try_begin(info, call, &mut header, &mut caller).is_some()
+        && cell.try_begin(info, call, &mut header, &mut caller, None).is_some()
     {
         return caller.cancel;
     }

@@ -170,7 +170,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Takes the state, if the actor is idle and nothing waits for it.
     #[inline]
     pub(crate) fn take_unless_needed(&self) -> Option<S> {
-        if self.attention.load(Ordering::Acquire) { None } else { self.state.take() }
+        if self.needs_attention() { None } else { self.state.take() }
     }
 
     /// Waits a moment for another caller that runs a short method, and then takes the state.
@@ -213,6 +213,12 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.lock().backlog.as_ref().is_none_or(|backlog| backlog.queue.is_empty())
     }
 
+    /// Returns `true` if jobs wait, or the actor has to stop.
+    #[inline]
+    pub(crate) fn needs_attention(&self) -> bool {
+        self.attention.load(Ordering::Acquire)
+    }
+
     /// Returns `true` if a job would begin at once, or after a short method. A hint.
     pub(crate) fn seems_idle(&self) -> bool {
         !self.busy.load(Relaxed) && !self.attention.load(Relaxed)
@@ -236,7 +242,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
 
     /// Returns `true` if the actor has ended.
     pub(crate) fn has_ended(&self) -> bool {
-        self.attention.load(Ordering::Acquire) && self.lock().ended
+        self.needs_attention() && self.lock().ended
     }
 
     /// Gives the state back. Returns it again if there is something to do.
@@ -250,7 +256,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         // From now on, callers may wait a moment for the actor to become idle.
         self.busy.store(false, Relaxed);
         self.state.put(state);
-        if !self.attention.load(Ordering::Acquire) {
+        if !self.needs_attention() {
             return None;
         }
         let state = self.state.take()?;

@@ -13,6 +13,7 @@ mod actor_cell;
 mod admission;
 pub(crate) mod any_local;
 mod begin;
+pub(crate) mod caller_polled;
 pub(crate) mod delegating;
 pub(crate) mod execute;
 pub(crate) mod implementation;

@@ -78,6 +78,14 @@ pub(super) fn key_after_await(method: &MethodInfo) -> u64 {
     !method.hash()
 }
 
+/// Returns `true` if the method with this key may go on without a task of its own.
+#[inline]
+pub(super) fn is_short_after_await(key: u64) -> bool {
+    // With one thread, a long method holds up the others wherever it runs. And a simulated run must not depend on what
+    // other actors know.
+    nanos_elsewhere(key).is_some() || workers() == 1
+}
+
 /// Takes over a method that has begun on its caller's task, and is pending.
 pub(super) fn suspend<S: ActorSystem>(cell: Arc<ActorCell<S>>, key: Option<u64>, rest: PendingMethod<S>) {
     let suspended = Suspended::new(cell, key, rest);
@@ -188,9 +196,7 @@ impl<S: ActorSystem> Suspended<S> {
         cell.mailbox.begins(false);
         let has_rounds = cell.dispatcher().is_none() && cell.system.settings().pool.is_some();
         self.key = key.filter(|_| has_rounds);
-        // With one thread, a long method holds up the others wherever it runs. And a simulated run must not depend on what
-        // other actors know.
-        let is_short = self.key.is_some_and(|key| nanos_elsewhere(key).is_some() || workers() == 1);
+        let is_short = self.key.is_some_and(is_short_after_await);
         (self.rest, self.polls_to_prove, self.was_long) =
             (Some(rest), if is_short { 0 } else { SHORT_POLLS_MIN }, false);
     }
@@ -203,13 +209,7 @@ impl<S: ActorSystem> Suspended<S> {
         self.parker = Some(parker.clone());
         let cell = self.cell.clone();
         let Some(pool) = &cell.system.settings().pool else { return self.spawn_task() };
-        parker.park(&pool.parked, self, |at, tick| {
-            let timer = cell.system.sleep_until(at);
-            drop(cell.system.execute(Box::pin(async move {
-                timer.await;
-                drop(tick);
-            })));
-        });
+        parker.park(&cell.system, &pool.ticker, self);
     }
 
     /// Polls the method, and runs the jobs behind it if it has ended. Returns about how many nanoseconds that took.

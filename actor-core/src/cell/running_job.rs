@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeSet,
+    mem,
     pin::Pin,
     sync::{Arc, Mutex, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll},
@@ -21,7 +22,7 @@ use crate::{
         header::Header,
         parts::{CallParts, Purpose},
         result_to::Delivering,
-        spans::{JobSpans, callee_span, note_failure},
+        spans::{JobSpans, callee_span, note_failure, span_of_caller},
         trace::spans_are_wanted,
     },
     scheduler::estimate::RunMode,
@@ -46,7 +47,9 @@ struct JobRecord {
     /// Set if the time to the job's end or its first await is measured.
     measured: Option<Measured>,
     time: Time,
-    /// Set once the mailbox knows the job as one that waits for something.
+    /// `true` once the job has waited for something.
+    has_waited: bool,
+    /// Set once the mailbox knows that.
     long: Option<u64>,
 }
 
@@ -191,10 +194,7 @@ impl RunningJob {
 
     /// Keeps what ties the job to a caller on another task: where its reply goes, its span, and whether it still waits.
     pub(super) fn follow_caller<S: ActorSystem>(&mut self, cell: &ActorCell<S>, mut call: Box<CallParts>) {
-        if let Some(span) = call.span.take() {
-            let spans = &mut self.record.get_or_insert_default().spans;
-            *spans = JobSpans::new(Some(*span), spans.take().and_then(|spans| spans.own));
-        }
+        self.run_in(call.span.take());
         if let Some(given_up) = &call.cancel
             && self.frame.parent().is_some_and(|parent| parent.depth() > 0)
             && (self.frame.kind != MethodKind::Sync || self.frame.scope().is_some())
@@ -203,6 +203,15 @@ impl RunningJob {
             scope.part_from_caller_on(given_up.clone());
         }
         self.call = Some(call);
+    }
+
+    /// Enters the span of the job's caller in all further polls.
+    #[inline]
+    fn run_in(&mut self, span: Option<Box<Span>>) {
+        if let Some(span) = span {
+            let spans = &mut self.record.get_or_insert_default().spans;
+            *spans = JobSpans::new(Some(*span), spans.take().and_then(|spans| spans.own));
+        }
     }
 
     /// Runs the job to its end or its first await.
@@ -344,20 +353,56 @@ impl RunningJob {
         self.record.as_ref()?.spans.as_deref()
     }
 
+    /// Polls the method again, for its caller.
+    #[inline(always)]
+    pub(super) fn go_on<S: ActorSystem>(
+        &self,
+        cell: &ActorCell<S>,
+        poll: &mut dyn FnMut() -> Poll<()>,
+    ) -> Result<Poll<()>, PanicText> {
+        ErrorType::set_latest(None);
+        self.surround(&cell.system, Some(cell), poll)
+    }
+
+    /// Notes that the method waits, and that its caller polls it.
+    #[inline]
+    pub(super) fn waits_with_caller<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
+        self.run_in(span_of_caller());
+        let began = self.frame.header.as_ref().and_then(|header| header.deadline?.checked_sub(header.timeout));
+        self.waits(&cell.system, began);
+    }
+
+    /// Notes when such a method has ended, which saves reading the clock again.
+    #[inline]
+    pub(super) fn ends_at(&mut self, end: Instant) {
+        if let Some(record) = &mut self.record
+            && let Time::Since(since) = record.time
+        {
+            record.time = Time::Took(end.saturating_duration_since(since));
+        }
+    }
+
     /// Makes a method that waits for something known to tools. One that only waits for actors of its own thread is over
     /// before this is called.
-    fn takes_long<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
-        let record = self.record.get_or_insert_default();
-        if record.long.is_some() {
+    pub(super) fn takes_long<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
+        if self.record.as_ref().is_some_and(|record| record.long.is_some()) {
             return;
         }
-        // From now on, the time is known exactly.
-        record.measured = Some(Measured::Always);
-        let since = if let Time::Since(since) = record.time { since } else { now() };
-        record.time = Time::Since(since);
+        let since = self.waits(&cell.system, None);
         let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.parent().cloned() };
-        record.long = Some(cell.mailbox.begin_long(run));
-        self.set_waiting(&cell.system, true);
+        self.record.get_or_insert_default().long = Some(cell.mailbox.begin_long(run));
+    }
+
+    /// Counts the job as one that waits, whose time is measured exactly. Returns when it `began`.
+    #[inline]
+    fn waits(&mut self, system: &impl ActorSystem, began: Option<Instant>) -> Instant {
+        let record = self.record.get_or_insert_default();
+        let since = if let Time::Since(since) = record.time { since } else { began.unwrap_or_else(now) };
+        (record.measured, record.time) = (Some(Measured::Always), Time::Since(since));
+        if !mem::replace(&mut record.has_waited, true) {
+            self.set_waiting(system, true);
+        }
+        since
     }
 
     fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
@@ -372,6 +417,8 @@ impl RunningJob {
         let Some(record) = self.record.take() else { return };
         if let Some(number) = record.long {
             cell.mailbox.end_long(number);
+        }
+        if record.has_waited {
             self.set_waiting(&cell.system, false);
         }
         let (Some(method), Some(measured)) = (self.frame.method, record.measured) else { return };

@@ -67,8 +67,9 @@ impl<S: ActorSystem> AnyLocal<S> {
         push_and_tidy(&mut link_state.links.kills, CancelOnDrop(gone.clone()), |kill| !kill.0.is_cancelled());
         let idle = cell.mailbox.stop(Stop::Now);
         drop(link_state);
-        if let Some(state) = idle {
-            cell.finish_elsewhere(state, Terminated::Stopped);
+        match idle {
+            Some(state) => cell.finish_elsewhere(state, Terminated::Stopped),
+            None => cell.take_over_from_caller(),
         }
         Ok(gone)
     }

@@ -259,7 +259,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
     fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>) {
-        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return };
+        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return self.take_over_from_caller() };
         drop(locked);
         // Not on this stack, because linked actors may end each other in a long chain.
         self.schedule(state, None);

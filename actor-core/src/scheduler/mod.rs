@@ -13,6 +13,7 @@ pub(crate) mod parking;
 pub(crate) mod pool;
 pub(crate) mod round;
 pub(crate) mod shelf;
+pub(crate) mod tick;
 pub(crate) mod turns;
 pub(crate) mod woken_queue;
 pub(crate) mod yielding;

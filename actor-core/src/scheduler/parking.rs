@@ -1,25 +1,19 @@
-//! Work that waits for a moment, without a task and without timers.
-//!
-//! A parker keeps such work, and is its waker. Each system has one timer, which ticks while any work is parked. What is still
-//! parked at a tick gets a task, which sets the timers of its deadlines, and drops it when its runtime ends.
+//! Work that waits for a moment without a task. A parker keeps such work until the next [tick](super::tick), and is its waker.
 
 use std::{
     cell::Cell,
     mem,
     sync::{Arc, Mutex},
     task::{Wake, Waker},
-    time::{Duration, Instant},
 };
 
-use actor_wire::{after, lock};
+use actor_wire::lock;
 
-/// How long work stays parked at most. Most waits for a database, a channel or another actor are shorter.
-const TICK: Duration = Duration::from_millis(20);
+use super::tick::{Listed, Ticker, poll_until_tick};
+use crate::ActorSystem;
 
 thread_local! {
-    /// The address of the parker whose work this thread polls; 0 for none.
-    static POLLED: Cell<usize> = const { Cell::new(0) };
-    /// A parker at which nothing was parked.
+    /// A parker whose work has ended. It may still be listed, which saves the next work that step.
     static UNUSED: Cell<Option<Parker>> = const { Cell::new(None) };
 }
 
@@ -42,13 +36,9 @@ struct ParkerState {
     work: Option<Box<dyn Parked>>,
     /// `true` if the work was woken since its poll began.
     is_woken: bool,
-    /// `true` if the next tick looks here.
-    is_listed: bool,
+    /// The [key](Ticker::key) of the ticker that looks here next; 0 for none.
+    ticker: usize,
 }
-
-/// The parkers that the next tick of a system looks at.
-#[derive(Default, Clone)]
-pub(crate) struct ParkedList(Arc<Mutex<Vec<Parker>>>);
 
 impl Parker {
     pub(crate) fn new() -> Self {
@@ -66,29 +56,20 @@ impl Parker {
     pub(crate) fn poll<R>(&self, poll: impl FnOnce(&Waker) -> R) -> R {
         lock(&self.0.0).is_woken = false;
         let waker = Waker::from(self.0.clone());
-        let outer = POLLED.replace(waker.data().addr());
-        let polled = poll(&waker);
-        POLLED.set(outer);
-        polled
+        poll_until_tick(&waker, || poll(&waker))
     }
 
-    /// Keeps `work` until it is woken, or until the next tick of `list`.
-    pub(crate) fn park(self, list: &ParkedList, work: Box<dyn Parked>, set_timer: impl FnOnce(Instant, Tick)) {
+    /// Keeps `work` until it is woken, or until the next tick. `work` has to hold a clone of this parker.
+    pub(crate) fn park(self, system: &impl ActorSystem, ticker: &Ticker, work: Box<dyn Parked>) {
         let mut state = lock(&self.0.0);
         if state.is_woken {
             drop(state);
             return work.reschedule();
         }
         state.work = Some(work);
-        if mem::replace(&mut state.is_listed, true) {
-            return;
-        }
-        drop(state);
-        let mut parkers = lock(&list.0);
-        parkers.push(self);
-        if parkers.len() == 1 {
-            drop(parkers);
-            set_timer(after(TICK), Tick(list.clone()));
+        if mem::replace(&mut state.ticker, ticker.key()) != ticker.key() {
+            drop(state);
+            ticker.list(system, Arc::<SharedParker>::downgrade(&self.0));
         }
     }
 }
@@ -109,28 +90,18 @@ impl Wake for SharedParker {
     }
 }
 
-/// Gives all parked work a task when it is dropped: after a tick, or with its runtime.
-pub(crate) struct Tick(ParkedList);
-
-impl Drop for Tick {
-    fn drop(&mut self) {
-        let parkers = mem::take(&mut *lock(&self.0.0));
-        for parker in parkers {
-            let mut state = lock(&parker.0.0);
-            state.is_listed = false;
-            let work = state.work.take();
-            drop(state);
-            if let Some(work) = work {
-                work.spawn_task();
-            }
+impl Listed for SharedParker {
+    fn tick(&self, ticker: &Ticker) {
+        let mut state = lock(&self.0);
+        // Another system has reused the parker.
+        if state.ticker != ticker.key() {
+            return;
+        }
+        state.ticker = 0;
+        let work = state.work.take();
+        drop(state);
+        if let Some(work) = work {
+            work.spawn_task();
         }
     }
-}
-
-/// Returns `true` if the future that has `waker` is polled again before `deadline` without being woken.
-#[inline]
-pub(crate) fn is_polled_before(waker: &Waker, deadline: Instant) -> bool {
-    // Methods are first polled without a waker, and again with one if they are pending.
-    waker.will_wake(Waker::noop())
-        || (POLLED.get() != 0 && POLLED.get() == waker.data().addr() && after(TICK) < deadline)
 }

@@ -18,7 +18,7 @@ use std::{
 use actor_wire::lock;
 use tokio::runtime::Id;
 
-use super::{delegations::Delegations, parking::ParkedList, shelf::Shelf, turns::UNKNOWN_NANOS};
+use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
@@ -93,7 +93,7 @@ pub(crate) struct Pool {
     shared: Mutex<PoolState>,
     /// `true` if work waits here. A hint for rounds that have work of their own.
     pub(crate) waiting: AtomicBool,
-    pub(crate) parked: ParkedList,
+    pub(crate) ticker: Ticker,
     /// The replies that methods have delegated, for which a shutdown waits.
     pub(crate) delegated: Delegations,
     /// The runtime of the system's tasks, once one of them has run actors.

@@ -1,0 +1,216 @@
+//! Methods that have begun on their caller's task, and that this task goes on polling.
+//!
+//! The caller waits anyway, so its method needs no task, no round and no reply cell. Between two polls, the method lies in a
+//! slot of its actor. The scheduler *takes it over* from there, and then treats it like any other [suspended](suspend) method:
+//!
+//! - when the caller drops its call, or polls it where no method may run;
+//! - when another job or a stop waits for the actor, because the caller may have stopped polling;
+//! - at the next tick, for that reason and for the deadline;
+//! - when a poll has taken long.
+//!
+//! A thread that leaves work in the mailbox looks into the slot afterwards, and a caller that fills the slot looks at the mailbox
+//! afterwards. The slot's lock orders the two, so at least one of them sees the other.
+
+use std::{
+    collections::BTreeMap,
+    mem,
+    sync::{Arc, Mutex},
+    task::{Context, Poll, Waker},
+};
+
+use actor_wire::{drop_safely, lock, now};
+
+use super::{
+    ActorCell,
+    access::{Returning, no_state},
+    begin::pending_alone,
+    ready::{is_short_after_await, key_after_await, suspend},
+    running_job::{Interruption, RunningJob},
+    spare,
+};
+use crate::{
+    ActorSystem, MethodInfo, SystemError, Terminated,
+    call::{
+        frame::{has_own_budget, notice_yield},
+        queued::PendingReply,
+        result_to::note_result,
+    },
+    scheduler::{
+        estimate::tell_others,
+        inline::{may_run_inline, note_caller},
+        tick::{Listed, TICK, Ticker, poll_until_tick},
+    },
+    system::any_result::{AnyResult, BegunMethod},
+};
+
+/// Holds an actor's method between two polls of its caller.
+pub(super) struct CallerSlot<S: ActorSystem>(Mutex<SlotState<S>>);
+
+struct SlotState<S: ActorSystem> {
+    pending: Option<PolledMethod<S>>,
+    /// The number of the latest call.
+    number: u64,
+    /// `true` if the next tick looks here.
+    is_listed: bool,
+    /// The replies of methods that were taken over, until their callers fetch them.
+    replies: BTreeMap<u64, PendingReply<S>>,
+}
+
+struct PolledMethod<S: ActorSystem> {
+    /// The actor lives as long as its method runs, even if the caller leaks its call.
+    cell: Arc<ActorCell<S>>,
+    info: &'static MethodInfo,
+    job: RunningJob,
+    method: BegunMethod<S>,
+    caller: Waker,
+}
+
+/// The result of a caller's poll.
+pub(crate) enum Polled {
+    /// The method has returned.
+    Returned,
+    Panicked(Box<SystemError>),
+    Pending,
+    /// The caller has to [leave](ActorCell::leave_method) the method, and wait for its reply.
+    NotHere,
+}
+
+impl<S: ActorSystem> ActorCell<S> {
+    /// Returns `true` if the caller of `job` may poll its method after the first await.
+    #[inline]
+    pub(super) fn may_stay_with_caller(&self, info: &MethodInfo, job: &RunningJob) -> bool {
+        self.system.settings().pool.is_some()
+            && self.dispatcher().is_none()
+            && job.frame.header.as_ref().is_some_and(|header| header.timeout > TICK)
+            && is_short_after_await(key_after_await(info))
+    }
+
+    /// Keeps a method that is pending after its first poll. Returns the number of its call.
+    pub(super) fn keep_for_caller(
+        &self,
+        info: &'static MethodInfo,
+        mut job: RunningJob,
+        method: BegunMethod<S>,
+        caller: &Waker,
+    ) -> u64 {
+        self.mailbox.begins(false);
+        job.waits_with_caller(self);
+        let (cell, caller) = (self.arc(), caller.clone());
+        let slot = self.caller_slot.get_or_init(|| {
+            let state = SlotState { pending: None, number: 0, is_listed: false, replies: BTreeMap::new() };
+            Arc::new(CallerSlot(Mutex::new(state)))
+        });
+        let mut state = lock(&slot.0);
+        state.pending.get_or_insert(PolledMethod { cell, info, job, method, caller });
+        state.number += 1;
+        let (number, was_listed) = (state.number, mem::replace(&mut state.is_listed, true));
+        drop(state);
+        if !was_listed && let Some(pool) = &self.system.settings().pool {
+            pool.ticker.list(&self.system, Arc::<CallerSlot<S>>::downgrade(slot));
+        }
+        if self.mailbox.needs_attention() {
+            slot.take_over();
+        }
+        number
+    }
+
+    /// Polls the method of the call with this number. If it returns, its result is in `result`.
+    pub(crate) fn poll_for_caller(&self, number: u64, waker: &Waker, result: &mut dyn AnyResult<S>) -> Polled {
+        if !has_own_budget() {
+            note_caller(waker);
+        }
+        let settings = self.system.settings();
+        let Some(slot) = self.caller_slot.get().filter(|_| may_run_inline(settings)) else { return Polled::NotHere };
+        let mut taken = {
+            let state = &mut *lock(&slot.0);
+            if state.number == number && !self.mailbox.needs_attention() { state.pending.take() } else { None }
+        };
+        let Some(PolledMethod { info, job, method, caller, .. }) = &mut taken else { return Polled::NotHere };
+
+        let (returning, began) = (Returning::expect(), now());
+        let poll = &mut || {
+            method.future.poll_method(&mut Context::from_waker(waker), &mut |returned| {
+                note_result(returned.thrown(), true);
+                result.take_from(returned);
+            })
+        };
+        let (polled, has_yielded) = notice_yield(|| poll_until_tick(waker, || job.go_on(self, poll)));
+        let ended = now();
+        let is_long = ended.saturating_duration_since(began) > settings.inline_time_max;
+        if is_long {
+            tell_others(key_after_await(info), None);
+        }
+
+        if let Ok(Poll::Pending) = polled {
+            drop(returning.take::<S>());
+            caller.clone_from(waker);
+            let mut state = lock(&slot.0);
+            state.pending = taken;
+            let has_missed_tick = !state.is_listed;
+            drop(state);
+            let stays = !(is_long || has_yielded || has_missed_tick || self.mailbox.needs_attention());
+            return if stays { Polled::Pending } else { Polled::NotHere };
+        }
+        let Some(PolledMethod { mut job, method, .. }) = taken else { no_state() };
+        if polled.is_ok() { spare::keep_future(method.key, method.future) } else { drop_safely(method) }
+        let Some(mut state) = returning.take() else { no_state() };
+        state.leave(&job);
+        job.ends_at(ended);
+        let Err(text) = polled else {
+            job.close(self);
+            self.give_back(state);
+            return Polled::Returned;
+        };
+        state.note_panic(self, job.frame.method, &text);
+        let (error, _) = job.fail(self, Interruption::Panicked(text));
+        self.finish_elsewhere(state, Terminated::Panicked);
+        Polled::Panicked(Box::new(error))
+    }
+
+    /// Lets the method of this call go on without its caller. Returns its reply, unless that was done before.
+    #[cold]
+    pub(crate) fn leave_method(&self, number: u64) -> Option<PendingReply<S>> {
+        let slot = self.caller_slot.get()?;
+        slot.suspend_if(|latest| latest == number);
+        lock(&slot.0).replies.remove(&number)
+    }
+
+    /// Takes over a method that waits for a poll of its caller, if there is one.
+    #[inline]
+    pub(crate) fn take_over_from_caller(&self) {
+        if let Some(slot) = self.caller_slot.get() {
+            slot.take_over();
+        }
+    }
+}
+
+impl<S: ActorSystem> CallerSlot<S> {
+    /// The caller is woken, because it has to wait for a reply now, and to set the timer of its deadline.
+    #[inline(never)]
+    fn take_over(&self) {
+        self.suspend_if(|_| true).into_iter().for_each(Waker::wake);
+    }
+
+    /// Suspends the pending method, if `is_meant` accepts the number of its call. Returns the waker of its caller.
+    fn suspend_if(&self, is_meant: impl FnOnce(u64) -> bool) -> Option<Waker> {
+        let mut state = lock(&self.0);
+        let number = state.number;
+        let PolledMethod { cell, info, mut job, method, caller } = state.pending.take_if(|_| is_meant(number))?;
+        let (reply, parts) = PendingReply::new(&cell, job.frame.header.clone().unwrap_or_default(), info, false);
+        let receiver = reply.of_begun_method();
+        job.follow_caller(&cell, parts);
+        job.takes_long(&cell);
+        state.replies.insert(number, reply);
+        drop(state);
+        let rest = pending_alone(cell.clone(), job, Some(receiver.send_later(method)));
+        suspend(cell, Some(key_after_await(info)), rest);
+        Some(caller)
+    }
+}
+
+impl<S: ActorSystem> Listed for CallerSlot<S> {
+    fn tick(&self, _: &Ticker) {
+        lock(&self.0).is_listed = false;
+        self.take_over();
+    }
+}
