@@ -94,7 +94,7 @@ pub use self::{
         worker_pool::{WorkerFactory, cloning::spawn_cloned},
     },
     scheduler::{
-        coarse_clock::advance_coarse_clock,
+        coarse_clock::{expire_coarse_clock, park_until_clock_is_read, wake_watchdog},
         pool::RoundsLook,
         round::{look_at_rounds, run_ready_actors},
         woken_queue::{KeyWaker, WokenQueue},

@@ -4,7 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use distributed_actor::Node;
 use futures::future::join_all;
-use tokio::{io::AsyncReadExt, net::TcpStream, runtime::Handle, time::timeout};
+use tokio::{
+    io::AsyncReadExt,
+    net::TcpStream,
+    runtime::Handle,
+    time::{sleep, timeout},
+};
 
 use crate::isolated::isolated;
 use crate::support::{Worker, until, worker};
@@ -59,6 +64,46 @@ fn sockets_and_tasks_are_back_at_their_baseline_after_the_end() {
             until(|| tasks() == tasks_before).await;
             until(|| sockets() == before).await;
             until(|| Arc::strong_count(&life) == 1).await;
+        }
+    });
+}
+
+/// Returns how often the watchdog's thread has gone to sleep, or `None` if there is no such thread.
+fn sleeps_of_watchdog() -> Option<u64> {
+    let threads = std::fs::read_dir("/proc/self/task").unwrap();
+    let mut states = threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("status")).ok());
+    let status = states.find(|status| status.starts_with("Name:\tnode watchdog"))?;
+    status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"))?.trim().parse().ok()
+}
+
+/// Waits until the watchdog has not woken for five of its pauses. Returns how often it has gone to sleep.
+async fn watchdog_sleeps() -> u64 {
+    let mut before = None;
+    for _ in 0..40 {
+        sleep(Duration::from_millis(500)).await;
+        if let Some(sleeps) = std::mem::replace(&mut before, sleeps_of_watchdog()).filter(|it| Some(*it) == before) {
+            return sleeps;
+        }
+    }
+    panic!("the watchdog does not rest");
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
+fn the_watchdog_sleeps_while_nothing_runs_and_ends_with_the_last_node() {
+    isolated(async {
+        for shuts_down in [false, true] {
+            let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
+            let (actor, before) = (node.spawn(Worker::default()), watchdog_sleeps().await);
+            actor.seen().await.unwrap();
+            assert!(watchdog_sleeps().await > before, "a method has not woken it");
+            if shuts_down {
+                node.shutdown().await;
+            } else {
+                drop((actor, node));
+            }
+            // The kernel lists a thread for a moment after its end.
+            until(|| sleeps_of_watchdog().is_none()).await;
         }
     });
 }

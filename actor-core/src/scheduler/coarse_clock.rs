@@ -1,24 +1,64 @@
-//! A clock that takes one instruction to read, so that every method can note when it began.
+//! A clock that takes two instructions to read, so that every method can note when it began.
 //!
-//! The watchdog of the nodes advances it. It stands still in a process without a node.
+//! The watchdog of the nodes lets its time expire at each look, and the next reader renews it. So a time that stays expired
+//! shows that nothing runs, and the watchdog may sleep until it is read. The clock stands still in a process without a node.
 
 use std::{
-    sync::atomic::{AtomicU32, Ordering::Relaxed},
-    time::Duration,
+    sync::{
+        Mutex, OnceLock,
+        atomic::{AtomicU32, Ordering::Relaxed},
+    },
+    thread::{self, Thread},
+    time::{Duration, Instant},
 };
+
+use actor_wire::lock;
 
 /// The time in milliseconds. It wraps around, and is always odd, so that 0 can stand for no time.
 static MILLIS: AtomicU32 = AtomicU32::new(1);
+/// The threads that sleep until the clock is read.
+static SLEEPERS: Mutex<Vec<Thread>> = Mutex::new(Vec::new());
 
-/// Advances the clock by which methods that block are timed.
+/// Has the next reader renew the time. Returns `true` if the clock was read since the last call.
 #[doc(hidden)]
-pub fn advance_coarse_clock(time: Duration) {
-    MILLIS.fetch_add(time.as_millis() as u32 & !1, Relaxed);
+pub fn expire_coarse_clock() -> bool {
+    MILLIS.swap(0, Relaxed) != 0
+}
+
+/// Parks this thread until an expired clock is read. Like `thread::park`, it may return earlier.
+#[doc(hidden)]
+pub fn park_until_clock_is_read() {
+    let (mut sleepers, me) = (lock(&SLEEPERS), thread::current());
+    if MILLIS.load(Relaxed) == 0 {
+        sleepers.push(me.clone());
+        drop(sleepers);
+        thread::park();
+        lock(&SLEEPERS).retain(|sleeper| sleeper.id() != me.id());
+    }
+}
+
+/// Wakes the watchdog if it sleeps. Call this after leaving something for it to watch.
+#[doc(hidden)]
+#[inline(always)]
+pub fn wake_watchdog() {
+    read();
 }
 
 #[inline(always)]
 pub(crate) fn read() -> u32 {
-    MILLIS.load(Relaxed)
+    match MILLIS.load(Relaxed) {
+        0 => renew(),
+        millis => millis,
+    }
+}
+
+#[cold]
+fn renew() -> u32 {
+    static ORIGIN: OnceLock<Instant> = OnceLock::new();
+    let millis = ORIGIN.get_or_init(Instant::now).elapsed().as_millis() as u32 | 1;
+    MILLIS.store(millis, Relaxed);
+    lock(&SLEEPERS).iter().for_each(Thread::unpark);
+    millis
 }
 
 /// Returns the time since the clock has shown `then`.

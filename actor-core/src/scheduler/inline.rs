@@ -22,7 +22,7 @@ use std::{
 
 use tokio::runtime::{Handle, Id, RuntimeFlavor};
 
-use super::pool::Pool;
+use super::{coarse_clock::wake_watchdog, pool::Pool};
 use crate::Settings;
 
 /// How much deeper in the stack a method may begin than it does from the mailbox, in bytes.
@@ -82,6 +82,7 @@ pub(crate) fn note_caller(waker: &Waker) {
 /// system.
 pub(crate) fn begin_to_run(pool: Option<&Pool>, waker: &Waker) {
     note_caller(waker);
+    wake_watchdog();
     THREAD.with(|thread| {
         if let Some(pool) = pool {
             thread.runtime.set(*pool.runtime.get_or_init(|| Some(Handle::try_current().ok()?.id())));

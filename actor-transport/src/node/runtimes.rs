@@ -71,6 +71,8 @@ impl Runtimes {
     }
 
     fn wrapped(&self, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
+        // The task may block its thread, or be left behind by one that blocks.
+        actor_core::wake_watchdog();
         match &self.wrap_task {
             Some(wrap) => wrap(task),
             None => task,

@@ -12,6 +12,7 @@ use std::{
     time::Instant,
 };
 
+use actor_core::wake_watchdog;
 use actor_wire::{OnDrop, lock};
 
 #[derive(Default)]
@@ -47,9 +48,14 @@ impl Stalls {
         });
         let poll = |cx: &mut Context<'_>| {
             let earlier = lock(&self.backstops).insert(key, cx.waker().clone());
+            wake_watchdog();
             if mem::replace(&mut is_listed, true) && earlier.is_none() { Poll::Ready(()) } else { Poll::Pending }
         };
         poll_fn(poll).await;
+    }
+
+    pub(crate) fn has_backstops(&self) -> bool {
+        !lock(&self.backstops).is_empty()
     }
 
     /// Completes the backstops whose deadline has passed.

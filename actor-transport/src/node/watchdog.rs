@@ -2,14 +2,19 @@
 //!
 //! A method may block its thread, or the program may not drive a runtime at all. No task can notice that: tokio leaves
 //! the sockets and timers unattended if the thread that has looked after them last is blocked, and the others sleep.
+//!
+//! The thread sleeps while no node has a connection and nothing runs. It ends with the last node.
 
 use std::{
-    sync::{Arc, Mutex, Weak},
-    thread,
+    sync::{Arc, Mutex, MutexGuard, Weak},
+    thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
-use actor_core::{BoxFuture, advance_coarse_clock, catch_panic, look_at_rounds, run_ready_actors, wake_yielded_on};
+use actor_core::{
+    BoxFuture, RoundsLook, catch_panic, expire_coarse_clock, look_at_rounds, park_until_clock_is_read,
+    run_ready_actors, wake_yielded_on,
+};
 use actor_wire::{lock, now};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -24,11 +29,13 @@ const IDLE_PAUSE: Duration = Duration::from_millis(100);
 /// For how long after a deadline the runtime's own timers have the chance to notice it.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(20);
 
-static WATCHDOG: Mutex<Watchdog> = Mutex::new(Watchdog { nodes: Vec::new(), has_thread: false });
+static WATCHDOG: Mutex<Watchdog> = Mutex::new(Watchdog { nodes: Vec::new(), thread: None, is_waiting: false });
 
 struct Watchdog {
     nodes: Vec<WatchedNode>,
-    has_thread: bool,
+    thread: Option<JoinHandle<()>>,
+    /// `true` while the thread is between two looks, and so runs no code of the program.
+    is_waiting: bool,
 }
 
 struct WatchedNode {
@@ -41,6 +48,16 @@ struct WatchedRuntime {
     handle: Handle,
     /// For each worker at the last look: how often it had gone to sleep or woken up, and how long it had worked.
     workers: Vec<Option<(u64, Duration)>>,
+}
+
+/// What one look at all nodes has found.
+#[derive(Clone, Copy, PartialEq)]
+enum Activity {
+    /// There is nothing to watch.
+    None,
+    /// The workers sleep, but there are connections or deadlines, or something has just run.
+    Waiting,
+    Busy,
 }
 
 /// What one look at a runtime has found.
@@ -59,71 +76,118 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
     let runtimes = handles.map(WatchedRuntime::new).collect();
     let mut watchdog = lock(&WATCHDOG);
     watchdog.nodes.push(WatchedNode { inner: Arc::downgrade(inner), runtimes });
-    if !watchdog.has_thread {
+    if watchdog.thread.is_none() {
+        // The clock has stood still.
+        expire_coarse_clock();
         match thread::Builder::new().name("node watchdog".into()).spawn(run) {
-            Ok(_) => watchdog.has_thread = true,
+            Ok(thread) => (watchdog.thread, watchdog.is_waiting) = (Some(thread), true),
             Err(error) => tracing::warn!(%error, "no watchdog thread: a method that blocks can hold up a connection"),
         }
     }
 }
 
+/// Stops watching a node. After the last one, this waits for the thread's end, so that the program can fork.
 pub(crate) fn forget(inner: &Arc<Inner>) {
     let mut watchdog = lock(&WATCHDOG);
     let is_it = |node: &WatchedNode| node.inner.as_ptr() == Arc::as_ptr(inner);
     let forgotten = watchdog.nodes.iter().position(is_it).map(|place| watchdog.nodes.swap_remove(place));
-    if watchdog.nodes.is_empty() {
-        watchdog.nodes = Vec::new();
-    }
+    let (thread, is_waiting) = (watchdog.dismiss_if_unneeded(), watchdog.is_waiting);
     drop(watchdog);
     drop(forgotten);
+    let Some(thread) = thread else { return };
+    thread.thread().unpark();
+    // Code of the program may be waiting for this thread. On Windows, a join in a thread-local's destructor never returns.
+    if is_waiting && cfg!(unix) {
+        let _ = thread.join();
+    }
 }
 
-/// Runs until no node is left.
+impl Watchdog {
+    /// Returns the thread if no node is left. It ends when it sees that.
+    fn dismiss_if_unneeded(&mut self) -> Option<JoinHandle<()>> {
+        self.nodes.retain(|node| node.inner.strong_count() > 0);
+        if !self.nodes.is_empty() {
+            return None;
+        }
+        self.nodes = Vec::new();
+        self.thread.take()
+    }
+
+    /// Locks the watchdog, unless this thread was dismissed.
+    fn of_this_thread() -> Option<MutexGuard<'static, Self>> {
+        let watchdog = lock(&WATCHDOG);
+        watchdog.thread.as_ref().is_some_and(|own| own.thread().id() == thread::current().id()).then_some(watchdog)
+    }
+}
+
+/// Runs until this thread is dismissed.
 fn run() {
-    let (mut is_busy, mut looked) = (false, Instant::now());
-    loop {
-        thread::sleep(if is_busy { BUSY_PAUSE } else { IDLE_PAUSE });
-        let before = std::mem::replace(&mut looked, Instant::now());
-        advance_coarse_clock(looked - before);
-        is_busy = false;
-        let (mut stalled, mut with_workers) = (Vec::new(), Vec::new());
-        {
-            let mut watchdog = lock(&WATCHDOG);
-            watchdog.nodes.retain(|node| node.inner.strong_count() > 0);
-            if watchdog.nodes.is_empty() {
-                watchdog.has_thread = false;
-                return;
-            }
-            for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
-                if runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread) {
-                    with_workers.push(inner.clone());
-                }
-                for runtime in runtimes {
-                    let look = runtime.look();
-                    is_busy |= look.is_busy;
-                    if look.has_stalled {
-                        stalled.push((inner.clone(), runtime.handle.clone(), look.has_spare));
-                    }
-                }
+    let mut next_look = Instant::now() + IDLE_PAUSE;
+    while let Some(mut watchdog) = Watchdog::of_this_thread() {
+        watchdog.is_waiting = true;
+        if let Some(left) = next_look.checked_duration_since(Instant::now()) {
+            drop(watchdog);
+            thread::park_timeout(left);
+            continue;
+        }
+        if watchdog.dismiss_if_unneeded().is_some() {
+            return;
+        }
+        watchdog.is_waiting = false;
+        let activity = look_at_nodes(watchdog);
+        if activity == Activity::None {
+            let Some(mut watchdog) = Watchdog::of_this_thread() else { return };
+            watchdog.is_waiting = true;
+            drop(watchdog);
+            park_until_clock_is_read();
+        }
+        next_look = Instant::now() + if activity == Activity::Busy { BUSY_PAUSE } else { IDLE_PAUSE };
+    }
+}
+
+/// Stands in for the workers that have stalled.
+fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
+    // Work that this look misses reads the clock afterwards.
+    let (mut is_needed, mut is_busy) = (expire_coarse_clock(), false);
+    let (mut stalled, mut nodes) = (Vec::new(), Vec::new());
+    for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
+        let has_workers = runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread);
+        nodes.push((inner.clone(), has_workers));
+        for runtime in runtimes {
+            let look = runtime.look();
+            is_busy |= look.is_busy;
+            // A runtime without workers also looks busy while the program does not drive it.
+            is_needed |= look.is_busy && has_workers;
+            if look.has_stalled {
+                stalled.push((inner.clone(), runtime.handle.clone(), look.has_spare));
             }
         }
-        // Wakers and destructors of the program run here.
-        let _ = catch_panic(|| {
-            takeover::take_blocked().for_each(reader::take_over);
+    }
+    drop(watchdog);
+    // Wakers and destructors of the program run here.
+    let has_looked = catch_panic(|| {
+        takeover::take_blocked().for_each(reader::take_over);
+        for (inner, has_workers) in
+            nodes.iter().filter_map(|(inner, has_workers)| Some((inner.upgrade()?, *has_workers)))
+        {
             // No worker stalls if a method blocks in `block_in_place`, but the actors that are ready on its thread do.
-            for inner in with_workers.iter().filter_map(Weak::upgrade) {
-                let look = look_at_rounds(&inner.settings);
-                is_busy |= look.is_busy;
-                if look.has_stalled {
-                    stand_in(&inner, &inner.runtimes.actors, true);
-                }
+            let look = if has_workers { look_at_rounds(&inner.settings) } else { RoundsLook::default() };
+            is_busy |= look.is_busy;
+            is_needed = is_needed || look.is_busy || inner.runtimes.stalls.has_backstops() || inner.peers.has_links();
+            if look.has_stalled {
+                stand_in(&inner, &inner.runtimes.actors, true);
             }
-            for (inner, runtime, has_spare) in stalled {
-                if let Some(inner) = inner.upgrade() {
-                    stand_in(&inner, &runtime, has_spare);
-                }
+        }
+        for (inner, runtime, has_spare) in stalled {
+            if let Some(inner) = inner.upgrade() {
+                stand_in(&inner, &runtime, has_spare);
             }
-        });
+        }
+    });
+    match (is_needed || has_looked.is_err(), is_busy) {
+        (false, _) => Activity::None,
+        (true, false) => Activity::Waiting,
+        (true, true) => Activity::Busy,
     }
 }
 

@@ -172,6 +172,11 @@ impl Peers {
         Ok((link, true))
     }
 
+    /// Returns `true` if there is a connection, or one is being made.
+    pub(crate) fn has_links(&self) -> bool {
+        lock(&self.table).peers.values().any(|peer| peer.link.is_some())
+    }
+
     /// Makes a connection the link to its node, unless there is another one. `wins` says whether it goes before a dial of
     /// this node that is under way.
     pub(crate) fn take_connection(
