@@ -27,8 +27,10 @@ use crate::Settings;
 
 /// How much deeper in the stack a method may begin than it does from the mailbox, in bytes.
 const STACK_USE_MAX: usize = 128 * 1024;
-/// How many places a thread remembers.
-const PLACES: usize = 16;
+/// How many places a thread remembers. Each task that makes calls has at least one.
+const PLACES: usize = 512;
+/// Spreads all bits of a place to the upper ones, which give its index.
+const MIX: usize = 0x9e37_79b9_7f4a_7c15_u64 as usize;
 
 struct Thread {
     /// The runtime whose tasks this thread has run last.
@@ -60,8 +62,8 @@ thread_local! {
 pub(crate) fn may_run_inline(settings: &Settings) -> bool {
     let depth = stack_address();
     let caller = THREAD.with(|thread| thread.caller.get().0);
-    let (place, index) =
-        ((key(settings) ^ caller.rotate_left(21)).wrapping_add(depth.rotate_left(42)), depth / 16 % PLACES);
+    let place = (key(settings) ^ caller.rotate_left(21)).wrapping_add(depth.rotate_left(42));
+    let index = place.wrapping_mul(MIX) >> (usize::BITS - PLACES.ilog2());
     THREAD.with(|thread| thread.places[index].get()) == place
         || THREAD.with(|thread| thread.qualifies(settings, depth, &thread.places[index], place))
 }
