@@ -28,6 +28,7 @@ mod mailbox;
 mod one_way;
 mod order;
 mod plain_for_async;
+mod polling;
 mod protocol_instances;
 mod protocols;
 mod reentrancy;

@@ -259,8 +259,9 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
     fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>) {
-        let Some(state) = self.mailbox.stop(Stop::AfterCurrent) else { return self.take_over_from_caller() };
+        let idle = self.mailbox.stop(Stop::AfterCurrent);
         drop(locked);
+        let Some(state) = idle else { return self.take_over_from_caller() };
         // Not on this stack, because linked actors may end each other in a long chain.
         self.schedule(state, None);
     }
