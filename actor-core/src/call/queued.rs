@@ -50,7 +50,8 @@ impl<S: ActorSystem> PendingReply<S> {
         delegates: bool,
     ) -> (Self, Box<CallParts>) {
         let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &header, method, delegates));
-        let reply = Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
+        let reply =
+            Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
         (reply, Box::new(CallParts { answer: Some(cell), header, cancel, is_local: true, ..CallParts::default() }))
     }
 

@@ -77,8 +77,23 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Runs the first job, and then the jobs in the mailbox. With `inline`, runs only the first job, because this is
     /// its caller's task.
     #[inline(always)]
-    pub(super) fn work(self: &Arc<Self>, state: Box<CellState<S>>, inline: bool) -> TurnEnd<S> {
-        self.work_on(state, Turn { inline, ..Turn::NEW })
+    pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<S>>, inline: bool) -> TurnEnd<S> {
+        let mut turn = Turn { inline, ..Turn::NEW };
+        // Most turns consist of one message that has found a plain actor idle. They skip the loop, which does the same.
+        if let Some(Envelope::Message(message)) = state.first
+            && self.rare.is_none()
+            && !self.actor_type.is_reentrant
+        {
+            state.first = None;
+            state = match self.run_job(state, Envelope::Message(message), &mut turn) {
+                Ok((state, JobEnd::Done)) => match self.mailbox.restore(state) {
+                    Some(state) => state,
+                    None => return turn.over(),
+                },
+                ran => return self.interrupt(ran, Some(message.method), turn),
+            };
+        }
+        self.work_on(state, turn)
     }
 
     /// Goes on after a method that has waited. `nanos` is what the turn has taken so far.
@@ -119,10 +134,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Ok((state, JobEnd::Done)) => state,
                 ran => {
                     self.mailbox.put_back(&mut taken);
-                    return match ran {
-                        Ok((state, end)) => self.end(state, &end, turn),
-                        Err(rest) => turn.waits_for(method.map(key_after_await), rest),
-                    };
+                    return self.interrupt(ran, method, turn);
                 }
             };
         }
@@ -280,6 +292,15 @@ impl<S: ActorSystem> ActorCell<S> {
         };
         job.report(self, *error);
         Ok((state, JobEnd::Panicked))
+    }
+
+    /// Ends a turn whose last job is pending, or has ended the actor.
+    #[inline]
+    fn interrupt(&self, ran: Ran<S>, method: Option<&'static MethodInfo>, turn: Turn) -> TurnEnd<S> {
+        match ran {
+            Ok((state, end)) => self.end(state, &end, turn),
+            Err(rest) => turn.waits_for(method.map(key_after_await), rest),
+        }
     }
 
     /// Ends the actor after a job that has ended this way.

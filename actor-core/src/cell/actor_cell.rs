@@ -8,7 +8,10 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorType, CellState, Envelope, StateOwner, caller_polled::CallerSlot, input_calls::InputCalls, mailbox::Mailbox};
+use super::{
+    ActorType, CellState, Envelope, MessageInfo, StateOwner, caller_polled::CallerSlot, input_calls::InputCalls,
+    mailbox::Mailbox,
+};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
     WeakAnyLocal,
@@ -402,6 +405,15 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn schedule(&self, mut state: Box<CellState<S>>, job: Option<Envelope<S>>) {
         let Some(cell) = self.me.upgrade() else { return };
         (state.first, state.cell) = (job, Some(cell));
+        self.run_soon(state);
+    }
+
+    /// Schedules an idle actor for a message whose arguments it has.
+    pub(super) fn schedule_message(self: &Arc<Self>, mut state: Box<CellState<S>>, message: &'static MessageInfo) {
+        // Unlike assignments, these have nothing to drop.
+        state.first.get_or_insert_with(|| Envelope::Message(message));
+        state.cell.get_or_insert_with(|| self.clone());
+        state.packed = 1;
         self.run_soon(state);
     }
 

@@ -24,7 +24,7 @@ use crate::{
         result_to::{Delivering, MethodSource},
     },
     scheduler::budget::without_budget,
-    system::any_result::BegunMethod,
+    system::any_result::{AnyResult, BegunMethod},
 };
 
 /// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
@@ -104,16 +104,15 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> Result<Box<CellState<S>>, Unfinished<S>> {
         state.enter(job);
         let returning = Returning::expect();
-        let mut method = source.begin(Access::Alone(Held::new(state)));
-        let polled = self.poll_first(&mut method, job, source, waker);
-        match returning.take() {
-            Some(mut state) if matches!(polled, Ok(Poll::Ready(()))) => {
-                state.leave(job);
-                job.close(self);
-                Ok(state)
-            }
-            state => Err(Unfinished { state, method, panic: polled.err() }),
+        if let Some((method, panic)) = self.poll_first(Access::Alone(Held::new(state)), job, source, waker) {
+            return Err(Unfinished { state: returning.take(), method: Some(method), panic });
         }
+        let Some(mut state) = returning.take() else {
+            return Err(Unfinished { state: None, method: None, panic: None });
+        };
+        state.leave(job);
+        job.close(self);
+        Ok(state)
     }
 
     /// Ends the job of a method that has panicked, or returns the rest of one that is pending.
@@ -151,35 +150,35 @@ impl<S: ActorSystem> ActorCell<S> {
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
     ) {
-        let mut method = source.begin(Access::Shared(set.lend(job)));
-        let polled = self.poll_first(&mut method, job, source, Waker::noop());
-        if let Ok(Poll::Ready(())) = polled {
+        let Some((method, panic)) = self.poll_first(Access::Shared(set.lend(job)), job, source, Waker::noop()) else {
             return job.close(self);
-        }
-        let rest = self.rest_of(method, job, source);
-        match polled {
-            Err(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
-            Ok(_) => set.add(Some(PendingJob::new(self.arc(), mem::take(job), rest))),
+        };
+        let rest = self.rest_of(Some(method), job, source);
+        match panic {
+            Some(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
+            None => set.add(Some(PendingJob::new(self.arc(), mem::take(job), rest))),
         }
     }
 
-    /// Polls a method for the first time, and takes it if it has returned, as most do.
+    /// Polls a method for the first time. Returns it, with the text of its panic, unless it has returned, as most do.
     #[inline(always)]
     fn poll_first(
         &self,
-        method: &mut Option<BegunMethod<S>>,
+        access: Access<S>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
         waker: &Waker,
-    ) -> Result<Poll<()>, PanicText> {
-        let Some(BegunMethod { future, .. }) = method else { return Ok(Poll::Ready(())) };
-        let polled = job.run(self, || {
-            future.poll_method(&mut Context::from_waker(waker), &mut |result| source.receive(result))
-        });
-        if let Some(method) = method.take_if(|_| matches!(polled, Ok(Poll::Ready(())))) {
-            spare::keep_future(method.key, method.future);
+    ) -> Option<(BegunMethod<S>, Option<PanicText>)> {
+        let BegunMethod { mut future, key } = source.begin(access)?;
+        let (poll, mut cx) = (&mut *future, Context::from_waker(waker));
+        let receive = &mut |result: &mut dyn AnyResult<S>| source.receive(result);
+        match job.run(self, || poll.poll_method(&mut cx, receive)) {
+            Ok(Poll::Ready(())) => {
+                spare::keep_future(key, future);
+                None
+            }
+            polled => Some((BegunMethod { future, key }, polled.err())),
         }
-        polled
     }
 
     /// Lets the caller wait for a method that has not returned.

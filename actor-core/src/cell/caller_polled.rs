@@ -86,6 +86,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Keeps a method that is pending after its first poll. Returns the number of its call.
+    #[inline(always)]
     pub(super) fn keep_for_caller(
         &self,
         info: &'static MethodInfo,
@@ -152,7 +153,11 @@ impl<S: ActorSystem> ActorCell<S> {
             return if stays { Polled::Pending } else { Polled::NotHere };
         }
         let Some(PolledMethod { mut job, method, .. }) = taken else { no_state() };
-        if polled.is_ok() { spare::keep_future(method.key, method.future) } else { drop_safely(method) }
+        if polled.is_ok() {
+            spare::keep_future(method.key, method.future)
+        } else {
+            drop_safely(method)
+        }
         let Some(mut state) = returning.take() else { no_state() };
         state.leave(&job);
         job.ends_at(ended);

@@ -225,7 +225,7 @@ impl RunningJob {
             return self.run_recorded(cell, &mut run);
         }
         let _running = note_running(&cell.system, self.frame.method);
-        self.frame.catch(Some(cell), run)
+        self.frame.catch(Some(cell), &mut run)
     }
 
     #[inline(never)]

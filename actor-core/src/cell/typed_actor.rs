@@ -162,8 +162,7 @@ impl<A: ?Sized + Callable> Local<A> {
         if cell.packs_messages() {
             if let Some(mut state) = cell.mailbox.take_for_later() {
                 A::Context::put_message(&mut *state.actor, message?);
-                state.packed = 1;
-                cell.schedule(state, Some(Envelope::Message(info)));
+                self.0.schedule_message(state, info);
                 return None;
             }
             cell.queue_plain(Envelope::Message(info), full, &mut |queued| {

@@ -76,7 +76,7 @@ impl Statistics {
     /// Counts a call that begins or has ended.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn count(&self, method: &'static MethodInfo, side: CallSide) {
-        match self.own_table().and_then(|table| table.known(method, side)) {
+        match self.known_entry(method, side) {
             Some(entry) => entry.count(true),
             None => self.count_first(method, side),
         }
@@ -84,12 +84,23 @@ impl Statistics {
 
     #[cold]
     fn count_first(&self, method: &'static MethodInfo, side: CallSide) {
-        let (entry, is_own) = self.entry(method, side);
+        let (entry, is_own) = self.find_entry(method, side);
         entry.count(is_own);
     }
 
     /// Returns the counters of a method, and whether only this thread writes to them.
+    #[inline]
     fn entry(&self, method: &'static MethodInfo, side: CallSide) -> (&MethodCounters, bool) {
+        self.known_entry(method, side).map_or_else(|| self.find_entry(method, side), |entry| (entry, true))
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn known_entry(&self, method: &MethodInfo, side: CallSide) -> Option<&MethodCounters> {
+        self.own_table()?.known(method, side)
+    }
+
+    #[inline(never)]
+    fn find_entry(&self, method: &'static MethodInfo, side: CallSide) -> (&MethodCounters, bool) {
         match self.own_table().or_else(|| self.make_own_table()) {
             Some(table) => (table.entry(method, side), true),
             None => (self.shared.entry(method, side), false),
