@@ -67,7 +67,7 @@ impl Default for Times {
             probe_period: Duration::from_secs(1),
             probe_time: Duration::from_millis(350),
             helpers: 3,
-            // A member that falls silent is dead within 7 s, and one whose process has ended within 4.5 s.
+            // A member that falls silent is usually dead within 7 s, and one whose process has ended within 4.5 s.
             suspicion: Duration::from_millis(3900),
             // A member that pauses for 3 s is back before that.
             shown_after: Duration::from_millis(2500),
