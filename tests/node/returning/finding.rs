@@ -49,6 +49,17 @@ async fn a_dial_outlives_a_lookup_that_is_dropped() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_server_of_a_host_is_dialed_first_where_it_has_answered() {
+    let (switch, [a, b, c]) = (Switch::default(), SERVERS);
+    (switch.wiring().latency, switch.wiring().host) = (10 * MS, SERVERS.into());
+    let _servers = (switch.server(a).await, switch.server(b).await, ledger_at(&switch, c, &Numbers::default()).await);
+    let ledger: ActorRef<Ledger> = switch.client().await.service(HOST, "ledger").unwrap();
+    ledger.add(0, MS).await.unwrap();
+    // Each further server takes one connection to learn its id, and one for its session.
+    assert_eq!(switch.wiring().attempts, 5);
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_server_of_a_host_name_is_asked() {
     let [a, b, c] = SERVERS;
     for host in [vec![a, b], vec![a, SILENT, "switch://dead", b], vec![c, b], vec!["switch://client", b]] {

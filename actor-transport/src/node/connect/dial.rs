@@ -421,10 +421,14 @@ async fn try_sockets(
     }
     let transports = &inner.connector.transports;
     let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits(address)))?;
-    let sockets = match socket {
+    let mut sockets = match socket {
         Some(socket) => vec![*socket],
         None => timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??,
     };
+    // Otherwise the node would be sought at each earlier server of its host.
+    sort_by_key(&mut sockets, |socket| {
+        inner.connector.known_at.get(&Endpoint { address: address.clone(), socket: Some(*socket) }) != Some(node)
+    });
     let is_asking = node == NO_NODE;
     // The outer error lets the next IP address be tried.
     let attempt = |target: Option<DialTarget>| async move {
