@@ -6,7 +6,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     net::SocketAddr,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, Weak},
     time::Duration,
 };
 
@@ -41,6 +41,8 @@ pub(crate) struct Wiring {
     listeners: BTreeMap<String, mpsc::UnboundedSender<DuplexStream>>,
     /// Each connection, with the address of its listener.
     pumps: Vec<(String, AbortHandle)>,
+    /// When each connection was made, for as long as its dialer has not closed it.
+    held: Vec<Weak<Instant>>,
     /// Number of attempts to connect.
     pub(crate) attempts: usize,
     /// The time in one direction, unless the listener has one of its own in `latencies`.
@@ -95,6 +97,11 @@ impl Switch {
         self.wiring().pumps.iter().filter(|(_, pump)| !pump.is_finished()).count()
     }
 
+    /// Returns the ages of the connections that their dialers have not closed.
+    pub(crate) fn held_connections(&self) -> Vec<Duration> {
+        self.wiring().held.iter().filter_map(|made_at| Some(made_at.upgrade()?.elapsed())).collect()
+    }
+
     /// Connects to a listener, as a program does that makes its own connections.
     pub(crate) async fn open(self, address: &str) -> io::Result<DuplexStream> {
         let (listener, is_away, refusal_time) = {
@@ -126,14 +133,23 @@ impl Switch {
     pub(crate) fn line(&self, to: &str) -> [DuplexStream; 2] {
         let ((dialer, near), (far, acceptor)) = (duplex(1 << 16), duplex(1 << 16));
         let ((near_in, near_out), (far_in, far_out)) = (split(near), split(far));
-        let there = self.clone().pump(to.to_owned(), near_in, far_out);
-        let back = self.clone().pump(to.to_owned(), far_in, near_out);
+        let made_at = Arc::new(Instant::now());
+        self.wiring().held.push(Arc::downgrade(&made_at));
+        let there = self.clone().pump(to.to_owned(), near_in, far_out, Some(made_at));
+        let back = self.clone().pump(to.to_owned(), far_in, near_out, None);
         let pumps = tokio::spawn(async { tokio::join!(there, back) });
         self.wiring().pumps.push((to.to_owned(), pumps.abort_handle()));
         [dialer, acceptor]
     }
 
-    async fn pump(self, listener: String, mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin) {
+    /// Carries one direction of a line. Drops `held` when `from` is closed.
+    async fn pump(
+        self,
+        listener: String,
+        mut from: impl AsyncRead + Unpin,
+        mut to: impl AsyncWrite + Unpin,
+        held: Option<Arc<Instant>>,
+    ) {
         const OPERATION: &[u8] = b"Node::service";
         let (sender, mut pieces) = mpsc::unbounded_channel();
         let read = async {
@@ -151,6 +167,7 @@ impl Switch {
                     sender.send((left_at + *wiring.latencies.get(&listener).unwrap_or(&wiring.latency), piece.clone()));
                 piece.clear();
             }
+            drop(held);
         };
         let write = async {
             while let Some((arrival, piece)) = pieces.recv().await {

@@ -25,6 +25,11 @@ fn a_restart_behind_a_host_name_keeps_dials_bounded() {
     check([1_683_096_346]);
 }
 
+#[test]
+fn two_dials_of_one_search_keep_connections_bounded() {
+    check([1_294_281_306]);
+}
+
 fn check(seeds: impl IntoIterator<Item = u64>) {
     let broken = seeds.into_iter().filter_map(|seed| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();

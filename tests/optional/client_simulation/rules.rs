@@ -125,10 +125,15 @@ fn connections_are_bounded(plan: &Plan, history: &History) -> Verdict {
     let attempts_max = 8 + for_event * plan.events.len() + per_second * history.time.as_secs() as usize;
     holds(has_dead_end || history.idle_attempts == 0, || format!("{} dials without a request", history.idle_attempts))?;
     holds(history.attempts <= attempts_max, || format!("{} dials in {:?}", history.attempts, history.time))?;
-    // Each server has one session. A dial may be under way beside them, and a slow one tries all servers of a host at once.
+    // Each server has one session. Any other connection ends with its handshake, unless that stalls.
+    let [held, lasting] = history.held_max;
+    let has_stall = plan.has(|event| matches!(event, Event::Stall(_)));
+    holds(lasting <= SERVERS.len() || has_stall, || format!("{lasting} connections have outlasted a handshake"))?;
+    // A search dials a host's further server while it dials the name again, which may be a load balancer's. A slow dial
+    // tries all servers of a host at once.
     let is_host = matches!(plan.way, Way::Host | Way::HostWithOneName | Way::HostWithSilent);
-    let for_dial = if is_host { SERVERS.len() } else { 1 };
-    let [busy, idle, in_the_end] = history.connections;
-    let is_bounded = busy <= SERVERS.len() + for_dial && idle <= SERVERS.len() && in_the_end == 0;
-    holds(is_bounded, || format!("open connections: {:?}", history.connections))
+    let for_dials = if is_host { 2 * SERVERS.len() } else { 1 };
+    holds(held <= SERVERS.len() + for_dials, || format!("the client has held {held} connections at once"))?;
+    let [idle, in_the_end] = history.connections;
+    holds(idle <= SERVERS.len() && in_the_end == 0, || format!("open connections: {:?}", history.connections))
 }

@@ -53,8 +53,10 @@ pub(super) struct History {
     /// The dials in a minute without requests, once the last search has had time to end.
     pub(super) idle_attempts: usize,
     pub(super) time: Duration,
-    /// The open connections: after the last request, after the idle minute (0 without one), and in the end.
-    pub(super) connections: [usize; 3],
+    /// The most connections that the client has held while it made requests: in all, and for longer than a handshake.
+    pub(super) held_max: [usize; 2],
+    /// The open connections: after the idle minute (0 without one), and in the end.
+    pub(super) connections: [usize; 2],
 }
 
 pub(super) async fn run(world: &World) -> History {
@@ -81,7 +83,8 @@ pub(super) async fn run(world: &World) -> History {
         sleep(2000 * MS).await;
         is_over.set(true);
     };
-    let (pending, ()) = tokio::join!(make_requests(world, &clerk, &is_over), events);
+    let (pending, (), held_max) =
+        tokio::join!(make_requests(world, &clerk, &is_over), events, count_connections(world, &is_over));
     let pending = join_all(pending.into_iter().map(|request| request.map(Result::unwrap))).shared();
     let mut has_recovered = None;
     if !plan.leaves_early {
@@ -89,7 +92,7 @@ pub(super) async fn run(world: &World) -> History {
         has_recovered = Some(recovers(world, &clerk, count).await);
     }
     let attempts = world.switch.wiring().attempts;
-    let (time, open) = (begun.elapsed(), world.switch.connections());
+    let time = begun.elapsed();
     let (mut idle_attempts, mut idle_open) = (0, 0);
     if !plan.leaves_early {
         sleep(RECOVERY_TIME).await;
@@ -111,7 +114,8 @@ pub(super) async fn run(world: &World) -> History {
         has_recovered,
         attempts,
         time,
-        connections: [open, idle_open, world.switch.connections()],
+        held_max,
+        connections: [idle_open, world.switch.connections()],
     }
 }
 
@@ -163,6 +167,17 @@ async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
             client.entity("clerk")
         }
     }
+}
+
+async fn count_connections(world: &World, is_over: &Cell<bool>) -> [usize; 2] {
+    let (mut all, mut lasting) = (0, 0);
+    while !is_over.get() {
+        let ages = world.switch.held_connections();
+        all = ages.len().max(all);
+        lasting = ages.iter().filter(|age| **age > world.plan.short_timeout()).count().max(lasting);
+        sleep(50 * MS).await;
+    }
+    [all, lasting]
 }
 
 type Pending = tokio::task::JoinHandle<(Kind, Instant, Result<(), SystemError>)>;
