@@ -140,6 +140,14 @@ impl Calls {
         self.entries.iter().any(|entry| matches!(&entry.state, CallState::Waiting(pending) if pending.is_delivery()))
     }
 
+    /// Returns the casts that have not begun.
+    pub(crate) fn waiting_casts(&self) -> impl Iterator<Item = &Pending> {
+        self.entries.iter().filter_map(|entry| match &entry.state {
+            CallState::Waiting(pending) if pending.is_cast => Some(&**pending),
+            _ => None,
+        })
+    }
+
     #[inline]
     pub(crate) fn generation(&self) -> u32 {
         self.generation

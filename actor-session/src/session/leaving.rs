@@ -1,5 +1,7 @@
 //! The last steps of a node that shuts down: it learns what the peer has received (`docs/protocol.md`, section 7).
 
+use std::collections::BTreeSet;
+
 use actor_wire::{ActorId, DeadLetter, NodeId, compat::RECEIPT_INSTANCE};
 
 use super::{Session, closing::errors_of};
@@ -98,6 +100,23 @@ impl Session {
     #[must_use]
     pub fn casts_arriving(&self) -> Vec<u64> {
         self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten().map(|cast| cast.head.instance).collect()
+    }
+
+    /// Returns `true` if a frame that is written now may overtake a message. Unlike
+    /// [`casts_behind`](Self::casts_behind), this takes constant time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_backlog(&self) -> bool {
+        let is_queued = !self.waiting.is_empty() || !self.paused.is_empty() || !self.lanes.is_empty();
+        is_queued || self.unconfirmed.on_bulk().next().is_some()
+    }
+
+    /// Returns the peer's actors that have a cast which a frame may overtake if it is written now.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn casts_behind(&self) -> BTreeSet<u64> {
+        let unsent = self.calls.waiting_casts().chain(self.lanes.casts()).map(|cast| cast.instance);
+        unsent.chain(self.unconfirmed.on_bulk().map(|(instance, _)| instance)).collect()
     }
 
     /// Returns `true` if the peer has confirmed all casts, replies and items, and none waits to be sent.

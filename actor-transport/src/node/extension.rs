@@ -80,6 +80,11 @@ pub(crate) trait Extension: Any + Send + Sync {
         false
     }
 
+    /// Returns the actors to which the extension's forwarders send at present.
+    fn destinations(&self) -> Vec<ActorId> {
+        Vec::new()
+    }
+
     /// Returns the extension's work for a step of a graceful shutdown.
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
         None

@@ -112,6 +112,43 @@ async fn a_backlog_moves_to_the_next_server_once_and_in_order() {
     backlog(switch(5, Some(2_000_000)), 6, MS, 2_000_000, |_| false).await;
 }
 
+/// Sends `calls` large calls and then a message. The first server begins to shut down after `pause`.
+async fn message_after_calls(switch: Switch, calls: u32, pause: Duration) {
+    let numbers = Numbers::default();
+    let servers = join_all(SERVERS[..2].iter().map(|address| ledger_at(&switch, address, &numbers))).await;
+    let client = switch.client().await;
+    let ledger: ActorRef<Ledger> = client.service(&SERVERS[..2], "ledger").unwrap();
+    let call = |number| ledger.work(number, MS, vec![7; 2_000_000].into()).timeout(60 * SECOND).into_future();
+    let (results, sent, ()) = tokio::join!(biased; join_all((0..calls).map(call)),
+        ledger.work(calls, MS, Bytes::new()).timeout(60 * SECOND).cast(),
+        sleep(pause).then(|()| servers[0].shutdown()),
+    );
+    assert_eq!(results.into_iter().chain([sent.map_err(Into::into)]).find_map(Result::err), None);
+    ledger.work(calls + 1, MS, Bytes::new()).timeout(60 * SECOND).await.unwrap();
+    assert_eq!(*numbers.lock().unwrap(), Vec::from_iter(0..calls + 2), "a shutdown after {pause:?}");
+    assert_eq!([&client, &servers[0], &servers[1]].map(Node::dead_letters), [0; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_a_message_behind_large_calls() {
+    // Each call takes 2 s. The connection has credit for four of them.
+    for (calls, pause) in [(2, 500), (2, 2500), (4, 6500), (6, 2500)] {
+        let switch = Switch::default();
+        (switch.wiring().latency, switch.wiring().bandwidth) = (5 * MS, Some(1_000_000));
+        message_after_calls(switch, calls, pause * MS).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_waits_for_a_message_that_follows_a_late_answer() {
+    // The server answers the look-up after 3.6 s, and the message arrives after 6 s.
+    for pause in (3700..6000).step_by(250) {
+        let switch = Switch::default();
+        switch.wiring().latency = 1200 * MS;
+        message_after_calls(switch, 0, pause * MS).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn messages_outlast_a_stall_during_a_shutdown_and_a_late_successor() {
     for stalls_after in (0..1000).step_by(125) {

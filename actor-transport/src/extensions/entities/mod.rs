@@ -23,7 +23,7 @@ pub(crate) mod types;
 
 use std::{any::TypeId, sync::Arc};
 
-use actor_core::{ActorRef, BoxFuture, DistributedActor, NodeId};
+use actor_core::{ActorId, ActorRef, BoxFuture, DistributedActor, NodeId};
 use actor_entity::{EntityId, kind_of};
 
 use self::{
@@ -38,6 +38,7 @@ use crate::node::{
     actors::lookup::LOOK_UP,
     calls::{operation::Handler, reply::NodeReply},
     extension::{Extension, ShutdownStep},
+    forwarder::Locator,
 };
 
 impl Node {
@@ -79,6 +80,10 @@ impl Extension for Entities {
 
     fn serves_while_leaving(&self, inner: &Inner, instance: u64, request: &NodeReply, body: &[u8]) -> bool {
         concerns_moving_entity(inner, instance, request, body)
+    }
+
+    fn destinations(&self) -> Vec<ActorId> {
+        self.routes.values().iter().filter_map(|route| route.forwarder().actor()).collect()
     }
 
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {

@@ -55,6 +55,10 @@ impl Extension for Services {
         offer::is_promised(instance, request)
     }
 
+    fn destinations(&self) -> Vec<ActorId> {
+        self.roles.values().iter().filter_map(|role| role.forwarder.actor()).collect()
+    }
+
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
         let ShutdownStep::Save = step else { return None };
         let inner = inner.clone();

@@ -7,14 +7,14 @@ use std::{
 };
 
 use actor_core::{ActorId, BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
-use actor_wire::now_or_never;
+use actor_wire::{compat::RECEIPT_INSTANCE, now_or_never};
 use tokio::sync::oneshot;
 
 use crate::{
     node::{
         Inner, Link, Node,
         calls::operation::{NODE_INSTANCE, Permission},
-        forwarder::forward_signal,
+        forwarder::{forward_signal, promise::give_receipt},
     },
     protocol::Session,
 };
@@ -126,6 +126,9 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
 
 /// Begins to watch an actor of this node for the peer.
 pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
+    if instance == RECEIPT_INSTANCE {
+        return give_receipt(link);
+    }
     // A peer that may not watch does not learn whether the actor exists.
     let actor = link.inner.actors.open_to_peers(instance).filter(|_| WATCH.check(link).is_ok());
     let how = match actor.map(|actor| Box::pin(actor.terminated())) {

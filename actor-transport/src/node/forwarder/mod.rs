@@ -103,6 +103,11 @@ impl Forwarder {
         lock(&self.queue)
     }
 
+    /// Returns the actor to which the latest request was sent, or which was found since.
+    pub(crate) fn actor(&self) -> Option<ActorId> {
+        self.queue().actor
+    }
+
     /// Records that the actor is lost, and lets the requests wait again that have not left their connection's queue. Those
     /// that cannot be repeated fail with `error`.
     pub(crate) fn take_back(&self, error: &SystemError) {

@@ -2,14 +2,19 @@
 //!
 //! They send messages without asking again, and would not learn of a refusal. So a node that shuts down waits until its
 //! answers are outdated. It then asks each of these peers for a receipt, which follows the messages that are still under way.
+//! A peer holds its receipt back for that, because a message that is queued behind calls shows the node no sign of itself.
 
 use std::{
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
-use actor_wire::{later, lock, now};
-use tokio::time::sleep_until;
+use actor_core::{Pauses, Terminated};
+use actor_wire::{compat::RECEIPT_INSTANCE, later, lock, now};
+use tokio::time::{sleep, sleep_until};
 
 use super::{RENEWAL_TIME, TRUST_TIME};
 use crate::{
@@ -21,10 +26,16 @@ use crate::{
 const PROMISE_TIME: Duration = Duration::from_millis(750);
 /// Pause between checks whether a large message is arriving.
 const ARRIVAL_POLL: Duration = Duration::from_millis(100);
+/// Pauses between checks whether the messages have left that a receipt has to follow.
+const DEPARTURE_POLLS: Pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(50));
 
 /// Until when the peer of a link may send messages. `None` if it has got no promise, or has sent its last one.
 #[derive(Default)]
 struct Promise(Mutex<Option<Instant>>);
+
+/// Set while a task holds back the receipt for the peer of a link.
+#[derive(Default)]
+struct HoldsReceipt(AtomicBool);
 
 impl Link {
     /// Records that the peer was just told where an actor is.
@@ -61,10 +72,12 @@ async fn keep_promise(link: Arc<Link>) {
         inner.kept.is_name_number(*instance) || inner.actors.get(*instance).is_some_and(|actor| actor.is_stored())
     };
     let has_part = || link.session.peek(Session::casts_arriving).iter().any(is_promised);
-    // A peer that has long been sending other things has no message under way. It need not answer.
+    // A peer that has long been sending other things has no message under way, unless one is behind its calls. It need not
+    // answer. A line that is still open has delayed the promise by less than `silence_max`.
     let (latest_data, latest_cast) = link.latest_arrivals();
-    if !has_part() {
-        lock(&link.state::<Promise>().0).take_if(|end| latest_data > later(latest_cast.max(*end), PROMISE_TIME));
+    if !has_part() && link.session.peek(Session::stats).calls_in == 0 {
+        let is_outdated = |end: &mut Instant| latest_data > later(latest_cast.max(*end), inner.limits.silence_max);
+        lock(&link.state::<Promise>().0).take_if(is_outdated);
     }
     let (mut asked_at, mut is_first) = (None, true);
     while let Some(end) = link.promise_end(has_part()).filter(|_| !link.is_closed()) {
@@ -77,6 +90,44 @@ async fn keep_promise(link: Arc<Link>) {
             link.round_trip().await;
             // On a slow line, the peer may have got this node's answer only now.
             link.promise_end(std::mem::take(&mut is_first) && now() > later(begun, RENEWAL_TIME));
+        }
+    }
+}
+
+/// Sends the receipt that the peer has asked for, after the messages that forwarders have queued for it.
+///
+/// Other messages are not waited for. Their senders ask nothing of the peer, so there may be no last one.
+pub(crate) fn give_receipt(link: &Arc<Link>) {
+    let give = |link: &Arc<Link>| link.with(|session| session.terminated(RECEIPT_INSTANCE, Terminated::NoSuchActor));
+    if !link.session.peek(Session::has_backlog) {
+        return give(link);
+    }
+    // A peer can begin and end watches faster than a runtime can clean up tasks.
+    if !link.state::<HoldsReceipt>().0.swap(true, Ordering::AcqRel) {
+        let link = link.clone();
+        link.inner.clone().runtimes.serve(Box::pin(async move {
+            await_departures(&link).await;
+            link.state::<HoldsReceipt>().0.store(false, Ordering::Release);
+            give(&link);
+        }));
+    }
+}
+
+async fn await_departures(link: &Link) {
+    let (mut pauses, mut awaited) = (DEPARTURE_POLLS, None);
+    while !link.is_closed() {
+        sleep(pauses.take()).await;
+        let behind = link.session.peek(Session::casts_behind);
+        if behind.is_empty() {
+            return;
+        }
+        let awaited = awaited.get_or_insert_with(|| {
+            let all = link.inner.extensions.iter().flat_map(|extension| extension.destinations());
+            Vec::from_iter(all.filter(|actor| actor.node() == link.peer()))
+        });
+        awaited.retain(|actor| behind.contains(&actor.instance()));
+        if awaited.is_empty() {
+            return;
         }
     }
 }
