@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, MemoryStore, Node, Streaming, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, Bytes, MemoryStore, Node, Streaming, SystemError, distributed_actor};
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -251,6 +251,37 @@ async fn calls_fail_with_the_error_of_a_store_that_all_members_have_lost() {
     for reply in join_all(journals.iter().map(|journal| journal.count())).await {
         assert_eq!(reply.unwrap().version, 1);
     }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Uploads(u32);
+
+#[distributed_actor]
+impl Uploads {
+    #[distributed]
+    fn add(&mut self, _content: Bytes) -> u32 {
+        self.0 += 1;
+        self.0
+    }
+
+    #[distributed]
+    fn check(&self, _content: Bytes) {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_host_that_shuts_down_waits_for_a_message_behind_large_calls() {
+    let (network, store) = (network(1), MemoryStore::new());
+    let host = network.node_with(|builder| builder.entities::<Uploads>(store.clone())).await;
+    let client = network.node().await;
+    network.bandwidth(&client, &host, Some(1_000_000));
+    let uploads = client.entity::<Uploads>("a");
+    let calls = (0..2).map(|_| uploads.check(vec![7; 2_000_000].into()).into_future());
+    let (_, sent, ()) = tokio::join!(biased; join_all(calls), uploads.add(Bytes::new()).cast(), async {
+        sleep(Duration::from_millis(500)).await;
+        host.shutdown().await;
+    });
+    let next = Node::builder().entities::<Uploads>(store).start().await.unwrap();
+    assert_eq!((sent, next.entity::<Uploads>("a").add(Bytes::new()).await), (Ok(()), Ok(2)));
 }
 
 #[derive(Default, Serialize, Deserialize)]

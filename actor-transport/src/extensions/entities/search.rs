@@ -48,15 +48,26 @@ pub(crate) struct Whereabouts {
 #[derive(Default)]
 struct Clues {
     found: Option<Found>,
+    /// The actor that was found last, until a search ends without it. Its node would refuse the messages that are still
+    /// under way if it were released.
+    held: Option<Arc<HeldActor>>,
     /// The node that has sent a reference to the entity, or that another one has named.
     via: Option<NodeId>,
     /// Counts the nodes that were asked because none was known to host the entity.
     guesses: usize,
 }
 
+impl Clues {
+    fn release_if_lost(&mut self) {
+        if self.found.is_none() {
+            self.held = None;
+        }
+    }
+}
+
 /// Where an entity was found.
 struct Found {
-    actor: Arc<HeldActor>,
+    actor: ActorId,
     asked_at: Instant,
     /// The members at that time, and which of them should have run the entity.
     view: ClusterView,
@@ -85,10 +96,7 @@ impl Locator for Whereabouts {
             found.view = view;
         }
         let trusted = || TRUST_TIME.saturating_sub(now().saturating_duration_since(found.asked_at));
-        Some((
-            destination(inner, found.actor.id()),
-            if kind == RequestKind::Message { trusted() } else { Duration::MAX },
-        ))
+        Some((destination(inner, found.actor), if kind == RequestKind::Message { trusted() } else { Duration::MAX }))
     }
 
     fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>> {
@@ -106,6 +114,7 @@ impl Locator for Whereabouts {
 
     /// On a host, references do not keep the whereabouts. They are kept for a while, so that the next calls need no search.
     fn after_search(&self, inner: &Inner) -> Option<BoxFuture<'static, ()>> {
+        lock(&self.clues).release_if_lost();
         let lingers = !arrive(inner, &self.id) && Entities::of(inner).host(self.id.kind()).is_some();
         lingers.then(|| Box::pin(sleep(TRUST_TIME)) as _)
     }
@@ -157,7 +166,8 @@ impl Whereabouts {
             }
             let actor = answer?;
             if actor.node() == node && actor.instance() != ASK_THERE {
-                lock(&self.clues).found = Some(Found { actor: inner.hold_from(node, &actor), asked_at, view, owner });
+                let (held, mut clues) = (inner.hold_from(node, &actor), lock(&self.clues));
+                (clues.found, clues.held) = (Some(Found { actor, asked_at, view, owner }), Some(held));
                 return Ok(Some(actor));
             }
             lock(&self.clues).found = None;
@@ -172,7 +182,7 @@ impl Whereabouts {
     }
 
     fn first_to_ask(&self, inner: &Inner, owner: Option<NodeId>) -> Result<NodeId, SystemError> {
-        let Clues { found, via, guesses } = &mut *lock(&self.clues);
+        let Clues { found, via, guesses, .. } = &mut *lock(&self.clues);
         let host = || Entities::of(inner).host(self.id.kind()).map(|_| inner.id);
         let any_peer = || {
             let mut peers = inner.peers.list();
@@ -182,7 +192,7 @@ impl Whereabouts {
             *guesses = guesses.wrapping_add(1);
             peers.get(guesses.wrapping_sub(1).checked_rem(peers.len())?).map(|peer| peer.id)
         };
-        let last = found.as_ref().map(|found| found.actor.id().node());
+        let last = found.as_ref().map(|found| found.actor.node());
         owner.or_else(host).or(last).or(*via).or_else(any_peer).ok_or_else(|| not_hosted(&self.id))
     }
 
