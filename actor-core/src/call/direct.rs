@@ -1,6 +1,6 @@
 //! Calls whose methods run on the caller's own task. A method that does not wait needs no job and no reply cell then.
 
-use std::any::Any;
+use std::{any::Any, task::Context};
 
 use actor_wire::now_or_never;
 
@@ -83,16 +83,13 @@ pub(crate) enum Begun {
 
 impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
     #[inline(always)]
-    fn begin(&mut self, access: Access<S>) -> Option<BegunMethod<S>> {
+    fn begin(&mut self, access: Access<S>, cx: &mut Context<'_>) -> Option<BegunMethod<S>> {
         self.recipient.begin();
-        (self.begin)(access, self.args)
-    }
-
-    #[inline]
-    fn receive(&mut self, result: &mut dyn AnyResult<S>) {
-        note_result(result.thrown(), true);
-        self.recipient.receive(result);
-        self.result.take_from(result);
+        (self.begin)(access, self.args, cx, &mut |result| {
+            note_result(result.thrown(), true);
+            self.recipient.receive(result);
+            self.result.take_from(result);
+        })
     }
 
     fn wait(&mut self, header: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {

@@ -55,15 +55,10 @@ impl<S: ActorSystem> Receiver<S> {
 
 /// Where a method that can wait comes from: its caller, or the mailbox.
 pub(crate) trait MethodSource<S: ActorSystem> {
-    /// Returns the method's future.
-    fn begin(&mut self, access: Access<S>) -> Option<BegunMethod<S>>;
+    /// Polls the method for the first time. Returns it if it is pending, and otherwise takes its result.
+    fn begin(&mut self, access: Access<S>, cx: &mut Context<'_>) -> Option<BegunMethod<S>>;
 
-    /// Takes the result of a method that has returned at its first poll.
-    fn receive(&mut self, result: &mut dyn AnyResult<S>) {
-        note_result(result.thrown(), false);
-    }
-
-    /// Called if it has not. Returns where the result goes, and the parts of a call whose caller has to wait now.
+    /// Called if it has not returned. Returns where the result goes, and the parts of a call whose caller has to wait now.
     fn wait(&mut self, _: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {
         (Receiver::OneWay, None)
     }
@@ -92,6 +87,12 @@ impl<S: ActorSystem> Future for Delivering<S> {
         }
         Poll::Ready(())
     }
+}
+
+/// Receives the result of a one-way message.
+#[inline]
+pub(crate) fn drop_result<S: ActorSystem>(result: &mut dyn AnyResult<S>) {
+    note_result(result.thrown(), false);
 }
 
 /// Notes how the running method ends, for its span and the statistics. An error counts only if there is a caller.

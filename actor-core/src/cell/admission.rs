@@ -184,9 +184,7 @@ impl<S: ActorSystem> ActorCell<S> {
             Err(unfinished) => unfinished,
         };
         match (unfinished, caller) {
-            (Unfinished { method: Some(begun), panic: None, .. }, Some(caller))
-                if self.may_stay_with_caller(method, &job) =>
-            {
+            (Unfinished::Pending(begun), Some(caller)) if self.may_stay_with_caller(method, &job) => {
                 return Some(Begun::WithCaller(self.keep_for_caller(method, job, begun, caller)));
             }
             (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt) {

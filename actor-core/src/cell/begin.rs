@@ -12,19 +12,18 @@ use std::{
 
 use super::{
     ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
-    access::{Access, Held, Returning},
+    access::{Access, Held, Returning, no_state},
     interleaving::PendingSet,
     running_job::{Interruption, PendingJob, RunningJob, note_running},
-    spare,
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
     call::{
         frame::{MethodKind, PanicText, catch_without_frame},
-        result_to::{Delivering, MethodSource},
+        result_to::{Delivering, MethodSource, Receiver},
     },
     scheduler::budget::without_budget,
-    system::any_result::{AnyResult, BegunMethod},
+    system::any_result::BegunMethod,
 };
 
 /// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
@@ -32,11 +31,9 @@ use crate::{
 pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), PendingMethod<S>>;
 
 /// An `async fn` that has not returned at its first poll.
-pub(super) struct Unfinished<S: ActorSystem> {
-    /// `None` while the method has it.
-    state: Option<Box<CellState<S>>>,
-    pub(super) method: Option<BegunMethod<S>>,
-    pub(super) panic: Option<PanicText>,
+pub(super) enum Unfinished<S: ActorSystem> {
+    Pending(BegunMethod<S>),
+    Panicked(Box<CellState<S>>, PanicText),
 }
 
 impl<S: ActorSystem> ActorCell<S> {
@@ -104,11 +101,13 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> Result<Box<CellState<S>>, Unfinished<S>> {
         state.enter(job);
         let returning = Returning::expect();
-        if let Some((method, panic)) = self.poll_first(Access::Alone(Held::new(state)), job, source, waker) {
-            return Err(Unfinished { state: returning.take(), method: Some(method), panic });
-        }
-        let Some(mut state) = returning.take() else {
-            return Err(Unfinished { state: None, method: None, panic: None });
+        let polled = self.poll_first(Access::Alone(Held::new(state)), job, source, waker);
+        let mut state = match (polled, returning.take()) {
+            (Ok(Some(method)), None) => return Err(Unfinished::Pending(method)),
+            (Err(text), Some(state)) => return Err(Unfinished::Panicked(state, text)),
+            (Ok(None), Some(state)) => state,
+            // The future has the state exactly as long as it is pending.
+            _ => no_state(),
         };
         state.leave(job);
         job.close(self);
@@ -119,14 +118,14 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline(never)]
     pub(super) fn go_on_alone(
         &self,
-        Unfinished { state, method, panic }: Unfinished<S>,
+        unfinished: Unfinished<S>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
     ) -> Ran<S> {
-        let rest = self.rest_of(method, job, source);
-        match state.zip(panic) {
-            Some((state, text)) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
-            None => Err(pending_alone(self.arc(), mem::take(job), rest)),
+        let receiver = self.let_caller_wait(job, source);
+        match unfinished {
+            Unfinished::Panicked(state, text) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
+            Unfinished::Pending(method) => Err(pending_alone(self.arc(), mem::take(job), receiver.send_later(method))),
         }
     }
 
@@ -150,17 +149,18 @@ impl<S: ActorSystem> ActorCell<S> {
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
     ) {
-        let Some((method, panic)) = self.poll_first(Access::Shared(set.lend(job)), job, source, Waker::noop()) else {
+        let Some(polled) = self.poll_first(Access::Shared(set.lend(job)), job, source, Waker::noop()).transpose()
+        else {
             return job.close(self);
         };
-        let rest = self.rest_of(Some(method), job, source);
-        match panic {
-            Some(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
-            None => set.add(Some(PendingJob::new(self.arc(), mem::take(job), rest))),
+        let receiver = self.let_caller_wait(job, source);
+        match polled {
+            Err(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
+            Ok(method) => set.add(Some(PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method)))),
         }
     }
 
-    /// Polls a method for the first time. Returns it, with the text of its panic, unless it has returned, as most do.
+    /// Polls a method for the first time. Returns it if it is pending.
     #[inline(always)]
     fn poll_first(
         &self,
@@ -168,31 +168,26 @@ impl<S: ActorSystem> ActorCell<S> {
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
         waker: &Waker,
-    ) -> Option<(BegunMethod<S>, Option<PanicText>)> {
-        let BegunMethod { mut future, key } = source.begin(access)?;
-        let (poll, mut cx) = (&mut *future, Context::from_waker(waker));
-        let receive = &mut |result: &mut dyn AnyResult<S>| source.receive(result);
-        match job.run(self, || poll.poll_method(&mut cx, receive)) {
-            Ok(Poll::Ready(())) => {
-                spare::keep_future(key, future);
-                None
-            }
-            polled => Some((BegunMethod { future, key }, polled.err())),
-        }
+    ) -> Result<Option<BegunMethod<S>>, PanicText> {
+        let (mut access, mut pending) = (Some(access), None);
+        let polled = job.run(self, || {
+            let Some(method) = access.take().and_then(|access| source.begin(access, &mut Context::from_waker(waker)))
+            else {
+                return Poll::Ready(());
+            };
+            pending = Some(method);
+            Poll::Pending
+        });
+        polled.map(|_| pending)
     }
 
-    /// Lets the caller wait for a method that has not returned.
-    fn rest_of(
-        &self,
-        method: Option<BegunMethod<S>>,
-        job: &mut RunningJob,
-        source: &mut impl MethodSource<S>,
-    ) -> Option<Delivering<S>> {
+    /// Lets the caller wait for a method that has not returned. Returns where its result goes.
+    fn let_caller_wait(&self, job: &mut RunningJob, source: &mut impl MethodSource<S>) -> Receiver<S> {
         let (receiver, call) = source.wait(job.frame.header.as_ref());
         if let Some(call) = call {
             job.follow_caller(self, call);
         }
-        method.map(|method| receiver.send_later(method))
+        receiver
     }
 }
 
@@ -223,7 +218,7 @@ impl<S: ActorSystem> CellState<S> {
 pub(super) fn pending_alone<S: ActorSystem>(
     cell: Arc<ActorCell<S>>,
     job: RunningJob,
-    rest: Option<Delivering<S>>,
+    rest: Delivering<S>,
 ) -> PendingMethod<S> {
     Box::pin(Alone(PendingJob::new(cell, job, rest)))
 }

@@ -207,7 +207,7 @@ impl<S: ActorSystem> CallerSlot<S> {
         job.takes_long(&cell);
         state.replies.insert(number, reply);
         drop(state);
-        let rest = pending_alone(cell.clone(), job, Some(receiver.send_later(method)));
+        let rest = pending_alone(cell.clone(), job, receiver.send_later(method));
         suspend(cell, Some(key_after_await(info)), rest);
         Some(caller)
     }

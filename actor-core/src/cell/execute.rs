@@ -1,6 +1,6 @@
 //! Executes calls from other nodes: decodes the arguments, runs the method, and replies.
 
-use std::{any::Any, fmt, marker::PhantomData, sync::Arc};
+use std::{any::Any, fmt, marker::PhantomData, sync::Arc, task::Context};
 
 use actor_wire::decode_with;
 
@@ -24,7 +24,7 @@ use crate::{
     },
     system::{
         AnyEntry,
-        any_result::{AnyResult, BegunMethod, ResultSlot},
+        any_result::{AnyResult, BegunMethod, Receive, ResultSlot},
         encoding::record_arguments,
         method::types_of,
     },
@@ -96,38 +96,44 @@ fn shared_job<A: DistributedActor, M: Method<A>>(
     Some(Job::invoke::<M, A>(None, args, receiver.downcast_mut::<Receiver<A::System>>()?.take(), call.take()))
 }
 
-/// Returns the future of `M`, for a caller that runs it on its own task.
+/// Begins `M` on its caller's task. Returns its future if it is pending.
 #[allow(clippy::question_mark, reason = "`?` adds functions for each method")]
 fn begin<A: DistributedActor, M: Method<A>>(
     access: Access<A::System>,
     args: &mut dyn Any,
+    cx: &mut Context<'_>,
+    receive: Receive<'_, A::System>,
 ) -> Option<BegunMethod<A::System>> {
     let Some(args) = args.downcast_mut::<Option<M::Args>>() else { return None };
     let Some(args) = args.take() else { return None };
     if const { M::INTERLEAVES } {
         let Access::Shared(state) = access else { return None };
-        return Some(spare::reuse(const { M::INFO.hash() }, move || async move {
+        let make = move || async move {
             let method = {
                 let (actor, context) = state.open::<A>();
                 M::invoke_shared(actor, context, args)
             };
             ResultSlot::<M::Reply, A::System>(Some(method.await))
-        }));
+        };
+        return spare::poll_first(const { M::INFO.hash() }, make, cx, receive);
     }
     let Access::Alone(state) = access else { return None };
-    Some(begin_alone::<A, M>(state, args))
+    begin_alone::<A, M>(state, args, cx, receive)
 }
 
-/// Returns the future of an `async fn` that has the actor to itself.
-#[inline(always)]
+/// Begins an `async fn` that has the actor to itself. Returns its future if it is pending.
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub(super) fn begin_alone<A: DistributedActor, M: Method<A>>(
     mut state: Held<A::System>,
     args: M::Args,
-) -> BegunMethod<A::System> {
-    spare::reuse(const { M::INFO.hash() }, move || async move {
+    cx: &mut Context<'_>,
+    receive: Receive<'_, A::System>,
+) -> Option<BegunMethod<A::System>> {
+    let make = move || async move {
         let (actor, context) = TypedActor::<A>::open(state.actor());
         ResultSlot::<M::Reply, A::System>(Some(M::invoke(actor, context, args).await))
-    })
+    };
+    spare::poll_first(const { M::INFO.hash() }, make, cx, receive)
 }
 
 fn execute<A: DistributedActor, M: Method<A>>(

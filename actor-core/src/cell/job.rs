@@ -1,6 +1,6 @@
 //! One piece of work for an actor.
 
-use std::{any::Any, marker::PhantomData, sync::Arc, time::Instant};
+use std::{any::Any, marker::PhantomData, sync::Arc, task::Context as TaskContext, time::Instant};
 
 use actor_wire::{drop_safely, now_or_never};
 
@@ -112,18 +112,18 @@ pub(super) struct NextMessage<S: ActorSystem>(pub(super) &'static ActorType<S>);
 
 impl<S: ActorSystem> MethodSource<S> for NextMessage<S> {
     #[inline(always)]
-    fn begin(&mut self, access: Access<S>) -> Option<BegunMethod<S>> {
+    fn begin(&mut self, access: Access<S>, cx: &mut TaskContext<'_>) -> Option<BegunMethod<S>> {
         let Access::Alone(state) = access else { return None };
-        self.0.begin_message?(state)
+        self.0.begin_message?(state, cx)
     }
 }
 
 /// A job from the mailbox has no caller to prepare, and delivers its result itself.
 impl<S: ActorSystem> MethodSource<S> for Option<Box<Job<S>>> {
     #[inline]
-    fn begin(&mut self, mut access: Access<S>) -> Option<BegunMethod<S>> {
+    fn begin(&mut self, mut access: Access<S>, cx: &mut TaskContext<'_>) -> Option<BegunMethod<S>> {
         let mut job = self.take()?;
-        Some(spare::reuse(0, move || async move { job.work.begin(&mut access).await }))
+        spare::poll_first(0, move || async move { job.work.begin(&mut access).await }, cx, &mut |_| ())
     }
 }
 

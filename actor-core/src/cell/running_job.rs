@@ -462,11 +462,11 @@ pub(super) struct PendingJob<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> PendingJob<S> {
-    pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Option<Delivering<S>>) -> Self {
+    pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Delivering<S>) -> Self {
         if job.frame.is_input {
             cell.input_calls().pending.fetch_add(1, Relaxed);
         }
-        Self { cell, job, future, expiry: None }
+        Self { cell, job, future: Some(future), expiry: None }
     }
 
     /// Polls the job, and drops its future when it ends.

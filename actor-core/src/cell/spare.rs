@@ -12,6 +12,7 @@ use std::{
         Mutex,
         atomic::{AtomicBool, Ordering},
     },
+    task::{Context, Poll},
 };
 
 use actor_wire::{OnDrop, lock};
@@ -19,7 +20,7 @@ use actor_wire::{OnDrop, lock};
 use super::CellState;
 use crate::{
     ActorSystem,
-    system::any_result::{BegunMethod, MethodOutput},
+    system::any_result::{BegunMethod, MethodFuture, MethodOutput, Receive},
 };
 
 type Spare = Vec<Box<dyn Any + Send>>;
@@ -89,24 +90,43 @@ fn take_any() -> Option<Box<dyn Any + Send>> {
     .ok()?
 }
 
-/// Puts a future into the box of an earlier one of its type, which was [kept](keep_future) under `key`.
+/// Polls a method for the first time, and returns it if it is pending. Otherwise `receive` gets its result.
 ///
-/// A future that may be pending has to be boxed before its first poll, and most end at once.
+/// A future that may be pending has to be boxed before its first poll, and most end at once. So it goes into the box of an
+/// earlier one of its type, which was [kept](keep_future) under `key`.
 #[inline(always)]
-pub(super) fn reuse<S: ActorSystem, F>(key: u64, make: impl FnOnce() -> F) -> BegunMethod<S>
+pub(super) fn poll_first<S: ActorSystem, F>(
+    key: u64,
+    make: impl FnOnce() -> F,
+    cx: &mut Context<'_>,
+    receive: Receive<'_, S>,
+) -> Option<BegunMethod<S>>
 where
     F: Future<Output: MethodOutput<S>> + Send + 'static,
 {
-    if const { size_of::<F>() > FUTURE_LENGTH_MAX } {
-        return BegunMethod { future: Box::new(Box::pin(make())), key: None };
-    }
-    if let Some(ended) = exchange(key, None)
+    let key = if const { size_of::<F>() > FUTURE_LENGTH_MAX } { None } else { Some(key) };
+    let mut future = if const { size_of::<F>() <= FUTURE_LENGTH_MAX }
+        && let Some(key) = key
+        && let Some(ended) = exchange(key, None)
         && let Ok(mut future) = ended.downcast::<Pin<Box<F>>>()
     {
         future.set(make());
-        return BegunMethod { future, key: Some(key) };
+        future
+    } else {
+        boxed(make)
+    };
+    if let Poll::Pending = future.poll_method(cx, receive) {
+        return Some(BegunMethod { future, key });
     }
-    BegunMethod { future: Box::new(Box::pin(make())), key: Some(key) }
+    keep_future(key, future);
+    None
+}
+
+/// A function of its own, so that a large future does not stay on the stack while it is polled.
+#[inline(never)]
+#[allow(clippy::redundant_allocation, reason = "only the outer box can be cast to `dyn Any` and back")]
+fn boxed<F>(make: impl FnOnce() -> F) -> Box<Pin<Box<F>>> {
+    Box::new(Box::pin(make()))
 }
 
 /// Keeps the box of a future that has ended, perhaps on another thread than it began.

@@ -6,6 +6,7 @@
 use std::{
     any::{Any, TypeId},
     sync::{Arc, OnceLock},
+    task::Context,
 };
 
 use actor_wire::drop_safely;
@@ -84,7 +85,7 @@ pub(crate) struct ActorType<S: ActorSystem> {
     pub(crate) own_methods_count: usize,
     /// Returns the implementations of protocols, each an `AnyImplementation`.
     pub(crate) protocols: fn() -> &'static [&'static (dyn Any + Send + Sync)],
-    /// Returns the future of the next message, which calls an `async fn`. `None` if the actor has no such method.
+    /// Begins the next message, which calls an `async fn`. `None` if the actor has no such method.
     pub(crate) begin_message: Option<BeginMessage<S>>,
     pub(crate) on_stop: Option<StopHook<S>>,
     /// `true` under `#[on_stop(always)]`.
@@ -99,7 +100,7 @@ pub(crate) struct ActorType<S: ActorSystem> {
 /// Returns the method at this position of an impl.
 pub(crate) type MethodTable<S> = fn(usize) -> Option<&'static AnyEntry<S>>;
 
-pub(crate) type BeginMessage<S> = fn(Held<S>) -> Option<BegunMethod<S>>;
+pub(crate) type BeginMessage<S> = fn(Held<S>, &mut Context<'_>) -> Option<BegunMethod<S>>;
 
 pub(crate) type StopHook<S> = for<'a> fn(&'a mut dyn AnyActor<S>, &'a ExitReason) -> BoxFuture<'a, ()>;
 

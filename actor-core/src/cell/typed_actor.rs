@@ -5,6 +5,7 @@ use std::{
     collections::VecDeque,
     mem,
     sync::{Arc, OnceLock},
+    task::Context as TaskContext,
 };
 
 use actor_wire::{drop_safely, now_or_never};
@@ -20,7 +21,11 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, CallScope, Callable, Context, DistributedActor, ExitReason, IdOf, Local, Method,
     Terminated,
-    call::{enqueue::WhenFull, frame::MethodKind, result_to::Receiver},
+    call::{
+        enqueue::WhenFull,
+        frame::MethodKind,
+        result_to::{Receiver, drop_result},
+    },
     system::{Message, MethodKinds, Open, SharedContext, any_result::BegunMethod, method::kind_of},
 };
 
@@ -64,9 +69,9 @@ impl<A: DistributedActor> TypedActor<A> {
     }
 
     #[allow(clippy::question_mark, reason = "`?` adds functions for each actor")]
-    fn begin_message(mut state: Held<A::System>) -> Option<BegunMethod<A::System>> {
+    fn begin_message(mut state: Held<A::System>, cx: &mut TaskContext<'_>) -> Option<BegunMethod<A::System>> {
         let Some(message) = Self::of(state.actor()).next_message() else { return None };
-        message.open(Begin(state))
+        message.open(Begin(state, cx))
     }
 
     fn on_stop<'a>(actor: &'a mut dyn AnyActor<A::System>, reason: &'a ExitReason) -> BoxFuture<'a, ()> {
@@ -189,16 +194,16 @@ impl<A: DistributedActor> Open<A> for Run<'_, A> {
     }
 }
 
-/// Opens a message by creating the future of its `async fn`.
-struct Begin<S: ActorSystem>(Held<S>);
+/// Opens a message by beginning its `async fn`.
+struct Begin<'a, 'waker, S: ActorSystem>(Held<S>, &'a mut TaskContext<'waker>);
 
-impl<A: DistributedActor> Open<A> for Begin<A::System> {
+impl<A: DistributedActor> Open<A> for Begin<'_, '_, A::System> {
     type Output = Option<BegunMethod<A::System>>;
 
     #[inline(always)]
     fn with<M: Method<A>>(self, args: M::Args) -> Self::Output {
         if const { matches!(kind_of::<M, A>(), MethodKind::Async) } {
-            Some(begin_alone::<A, M>(self.0, args))
+            begin_alone::<A, M>(self.0, args, self.1, &mut drop_result)
         } else {
             None
         }

@@ -88,14 +88,18 @@ pub(crate) struct BegunMethod<S: ActorSystem> {
     pub(crate) key: Option<u64>,
 }
 
+/// Takes the result of a method that has returned.
+pub(crate) type Receive<'a, S> = &'a mut dyn FnMut(&mut dyn AnyResult<S>);
+
 /// The future of a method, whatever its result is.
 pub(crate) trait MethodFuture<S: ActorSystem>: Any + Send {
     /// Polls the method, and passes its result to `receive`.
-    fn poll_method(&mut self, cx: &mut Context<'_>, receive: &mut dyn FnMut(&mut dyn AnyResult<S>)) -> Poll<()>;
+    fn poll_method(&mut self, cx: &mut Context<'_>, receive: Receive<'_, S>) -> Poll<()>;
 }
 
 impl<S: ActorSystem, F: Future<Output: MethodOutput<S>> + Send + 'static> MethodFuture<S> for Pin<Box<F>> {
-    fn poll_method(&mut self, cx: &mut Context<'_>, receive: &mut dyn FnMut(&mut dyn AnyResult<S>)) -> Poll<()> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn poll_method(&mut self, cx: &mut Context<'_>, receive: Receive<'_, S>) -> Poll<()> {
         let Poll::Ready(mut result) = self.as_mut().poll(cx) else { return Poll::Pending };
         if let Some(result) = result.as_result() {
             receive(result);

@@ -1,8 +1,11 @@
 //! The entries of an actor's dispatch table. `cell/execute.rs` fills them.
 
-use std::{any::Any, marker::PhantomData};
+use std::{any::Any, marker::PhantomData, task::Context};
 
-use super::{any_result::BegunMethod, instance::Instance};
+use super::{
+    any_result::{BegunMethod, Receive},
+    instance::Instance,
+};
 use crate::{
     ActorSystem, Callable, CancelToken, Incoming, MethodInfo, MethodTypes,
     call::parts::CallParts,
@@ -79,8 +82,9 @@ type Record<S> = fn(&mut dyn Any, &mut <S as ActorSystem>::Encoder) -> Result<()
 pub(crate) type SharedJob<S> =
     fn(args: &mut dyn Any, receiver: &mut dyn Any, call: &mut Option<Box<CallParts>>) -> Option<Box<Job<S>>>;
 
-/// Returns the future of a method. Takes the arguments out of an `Option`.
-pub(crate) type BeginMethod<S> = fn(Access<S>, args: &mut dyn Any) -> Option<BegunMethod<S>>;
+/// Begins a method, and returns its future if it is pending. Takes the arguments out of an `Option`.
+pub(crate) type BeginMethod<S> =
+    fn(Access<S>, args: &mut dyn Any, &mut Context<'_>, Receive<'_, S>) -> Option<BegunMethod<S>>;
 
 /// The kinds of methods that an actor has.
 pub(crate) struct MethodKinds {
