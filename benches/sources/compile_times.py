@@ -1,4 +1,4 @@
-"""Compiles a crate of 30 services with 8 methods each, with distributed-actor and with a peer.
+"""Compiles a crate of 30 services with 8 methods each, or one of 20 small actors, with distributed-actor and with a peer.
 
 compile_times.py ROW..
 
@@ -24,17 +24,24 @@ CRATES = [
     ("compile-local", "distributed-actor", "local", OURS),
     ("compile-local", "kameo", "kameo", TOKIO + 'kameo = "0.22"'),
 ]
+# The column, the file in `peers/small` that defines an actor, and its dependencies.
+SMALL_CRATES = [
+    ("distributed-actor", "ours", OURS),
+    ("actix", "actix", TOKIO + 'actix = { version = "0.13", default-features = false }'),
+]
 SERDE = 'serde = { version = "1", features = ["derive"] }'
 
 
-def create(folder: Path, definition: str, dependencies: str) -> None:
-    """Writes the package, with cargo's default profiles."""
+def create(name: str, dependencies: str, modules: dict[str, str]) -> Path:
+    """Writes a package with cargo's default profiles, and returns its folder. `modules` has each module's file in `peers`."""
+    folder = Path(os.environ["CARGO_TARGET_DIR"]) / name
     (folder / "src").mkdir(parents=True, exist_ok=True)
     head = '[workspace]\n[package]\nname = "services"\nedition = "2024"\n'
-    (folder / "Cargo.toml").write_text(f"{head}[dependencies]\n{SERDE}\n{dependencies}\n")
+    (folder / "Cargo.toml").write_text(f"{head}[dependencies]\n{dependencies}\n")
     shutil.copy(PEERS / "Cargo.lock", folder)
-    shutil.copy(PEERS / "services/types.rs", folder / "src")
-    shutil.copy(PEERS / f"services/{definition}.rs", folder / "src/service.rs")
+    for module, file in modules.items():
+        shutil.copy(PEERS / f"{file}.rs", folder / f"src/{module}.rs")
+    return folder
 
 
 def processor_seconds() -> float:
@@ -42,21 +49,27 @@ def processor_seconds() -> float:
     return used.ru_utime + used.ru_stime
 
 
-def build(folder: Path, profile: str) -> tuple[float, Path]:
-    """Builds the program and runs it. Returns the processor time of its own crate, and its file."""
-    main, output = folder / "src/main.rs", folder / "target" / ("debug" if profile == "dev" else profile)
+def compile_seconds(folder: Path, source: str, *command: str) -> float:
+    """Returns the processor time of a command of cargo for the program `source`, without its dependencies."""
+    main = folder / "src/main.rs"
     main.write_text("fn main() {}\n")
-    cargo(folder, "build", f"--profile={profile}")
-    shutil.rmtree(output / "incremental", ignore_errors=True)
-    services = " ".join(f"s{number}" for number in range(SERVICES))
-    main.write_text(f"#[macro_use]\nmod service;\n#[macro_use]\nmod types;\n\nservices!({services});\n")
+    cargo(folder, *command)
+    for cache in folder.glob("target/*/incremental"):
+        shutil.rmtree(cache)
+    main.write_text(source)
     before = processor_seconds()
-    cargo(folder, "build", f"--profile={profile}")
-    seconds = processor_seconds() - before
-    printed = subprocess.check_output([output / "services"], text=True).strip()
-    if printed != f"{SERVICES * METHODS} calls":
-        sys.exit(f"{output / 'services'} has printed {printed!r}")
-    return seconds, output / "services"
+    cargo(folder, *command)
+    return processor_seconds() - before
+
+
+def build(folder: Path, source: str, profile: str, calls: int) -> tuple[float, Path]:
+    """Builds the program and runs it. Returns the processor time of its own crate, and its file."""
+    seconds = compile_seconds(folder, source, "build", f"--profile={profile}")
+    program = folder / "target" / ("debug" if profile == "dev" else profile) / "services"
+    printed = subprocess.check_output([program], text=True).strip()
+    if printed != f"{calls} calls":
+        sys.exit(f"{program} has printed {printed!r}")
+    return seconds, program
 
 
 def functions(program: Path) -> int:
@@ -70,17 +83,35 @@ def stripped_megabytes(program: Path) -> float:
     return stripped.stat().st_size / 1e6
 
 
-def main() -> None:
-    rows = set(sys.argv[1:])
+def measure_services(rows: set[str]) -> None:
+    services = " ".join(f"s{number}" for number in range(SERVICES))
+    source = f"#[macro_use]\nmod service;\n#[macro_use]\nmod types;\n\nservices!({services});\n"
     for prefix, column, definition, dependencies in CRATES:
-        folder = Path(os.environ["CARGO_TARGET_DIR"]) / "services" / definition
-        create(folder, definition, dependencies)
+        modules = {"service": f"services/{definition}", "types": "services/types"}
+        folder = create(f"services/{definition}", f"{SERDE}\n{dependencies}", modules)
         if rows & {f"{prefix}-debug", f"{prefix}-functions"}:
-            seconds, program = build(folder, "dev")
+            seconds, program = build(folder, source, "dev", SERVICES * METHODS)
             print(f"{prefix}-debug\t{column}\t{seconds}\n{prefix}-functions\t{column}\t{functions(program)}")
         if rows & {f"{prefix}-release", f"{prefix}-size"}:
-            seconds, program = build(folder, "release")
+            seconds, program = build(folder, source, "release", SERVICES * METHODS)
             print(f"{prefix}-release\t{column}\t{seconds}\n{prefix}-size\t{column}\t{stripped_megabytes(program)}")
+
+
+def measure_small_actors(rows: set[str]) -> None:
+    source = (PEERS / "small/main.rs").read_text()
+    for column, definition, dependencies in SMALL_CRATES:
+        folder = create(f"small/{definition}", dependencies, {"actor": f"small/{definition}"})
+        if "compile-small-check" in rows:
+            print(f"compile-small-check\t{column}\t{compile_seconds(folder, source, 'check')}")
+        if "compile-small-debug" in rows:
+            seconds, _ = build(folder, source, "dev", calls=40)
+            print(f"compile-small-debug\t{column}\t{seconds}")
+
+
+def main() -> None:
+    rows = set(sys.argv[1:])
+    measure_services(rows)
+    measure_small_actors(rows)
 
 
 if __name__ == "__main__":
