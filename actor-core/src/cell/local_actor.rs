@@ -40,7 +40,8 @@ impl<A: ?Sized + Callable> WeakLocal<A> {
     /// Returns a weak reference without the actor's type, or `None` if the actor is gone.
     #[must_use]
     pub fn erase(&self) -> Option<WeakAnyLocal<A::System>> {
-        Some(WeakAnyLocal(self.0.clone())).filter(|actor| !actor.is_gone())
+        let actor = WeakAnyLocal(self.0.clone());
+        if actor.is_gone() { None } else { Some(actor) }
     }
 }
 

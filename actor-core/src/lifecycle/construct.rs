@@ -4,7 +4,7 @@ use std::{any::Any, fmt, future::poll_fn, mem, sync::Arc, time::Duration};
 
 use actor_wire::{OnDrop, after, decode_arguments, now, now_or_never};
 
-use super::{context::panicked_in, hooks, options::SpawnOptions, spawn::UnstartedActor};
+use super::{context::panicked_in, hooks, options::CellOptions, spawn::UnstartedActor};
 use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
@@ -219,7 +219,7 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
     pub(super) async fn spawn(self, system: A::System) -> Made<ActorRef<A>, E> {
         let (mut unstarted, mut call) = (UnstartedActor::<A>::new(&system), self.call.rest());
         let actor = match self.build(&mut unstarted.context).await? {
-            Ok(actor) => unstarted.spawn(actor, SpawnOptions::new()),
+            Ok(actor) => unstarted.spawn(actor, CellOptions::plain(None)),
             Err(error) => return Ok(Err(error)),
         };
         if !A::HAS_ON_START {

@@ -213,8 +213,7 @@ impl<A: ?Sized + Callable> Drop for Context<A> {
         if self.is_own
             && let Some(shared) = self.shared.get()
         {
-            let tokens = lock(&shared.tokens).take();
-            tokens.iter().flatten().for_each(CancelToken::cancel);
+            shared.cancel_tasks();
         }
     }
 }
@@ -278,6 +277,11 @@ impl<S: ActorSystem> SharedContext<S> {
 
     pub(crate) fn exit_reason(&self) -> Option<ExitReason> {
         lock(&self.exit).clone()
+    }
+
+    fn cancel_tasks(&self) {
+        let tokens = lock(&self.tokens).take();
+        tokens.iter().flatten().for_each(CancelToken::cancel);
     }
 
     pub(crate) fn note_exit(&self, reason: ExitReason) {

@@ -106,6 +106,14 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) is_local_only: bool,
 }
 
+impl<S: ActorSystem> CellOptions<S> {
+    /// Returns the options of a cell with the system's default mailbox.
+    #[inline]
+    pub(super) fn plain(dispatcher: Option<Dispatcher>) -> Self {
+        Self { mailbox_length_max: None, overflow: None, evicts: false, dispatcher, is_local_only: false }
+    }
+}
+
 impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
     fn from(SpawnOptions { mailbox_length_max, overflow, dispatcher, is_local_only, .. }: SpawnOptions<A>) -> Self {
         let evicts = matches!(overflow, Overflow::DropOldest | Overflow::Decide(_) | Overflow::Transform(_));

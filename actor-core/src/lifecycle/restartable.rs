@@ -97,7 +97,7 @@ where
     fn new(unstarted: UnstartedActor<A>, actor: A, options: SpawnOptions<A>) -> Self {
         let restart_state = Arc::new(RestartState::new(options.is_supervised));
         Self {
-            cell: unstarted.spawn_cell(actor, options, Some(restart_state.clone())),
+            cell: unstarted.spawn_cell(actor, options.into(), Some(restart_state.clone())),
             actor: PhantomData,
             restart_state,
             gate: None,

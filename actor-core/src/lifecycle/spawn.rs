@@ -1,12 +1,16 @@
 //! Spawns actors.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
-use super::options::SpawnOptions;
+use super::options::{CellOptions, SpawnOptions};
 use crate::{
-    ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, WeakLocal,
-    cell::{ActorCell, CellCore, StateOwner, access::TypedActor},
+    ActorRef, ActorSystem, Callable, Context, DistributedActor, Local, Never, Target, WeakLocal,
+    cell::{
+        ActorCell, CellCore, StateOwner,
+        access::{TypedActor, no_state},
+    },
     lifecycle::hooks,
+    system::SharedContext,
 };
 
 /// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.
@@ -14,7 +18,7 @@ use crate::{
 /// This is for actor systems of your own. The usual way is `Node::spawn`.
 #[must_use = "an actor ends when the last reference to it is dropped"]
 pub fn spawn<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> {
-    spawn_with(system, SpawnOptions::new(), |_| actor)
+    UnstartedActor::new(system).spawn(actor, CellOptions::plain(None))
 }
 
 /// Spawns the actor that `init` returns.
@@ -46,7 +50,7 @@ pub fn try_spawn_with<A: DistributedActor, E>(
 ) -> Result<ActorRef<A>, E> {
     let unstarted = UnstartedActor::new(system);
     let actor = init(&unstarted.context)?;
-    Ok(unstarted.spawn(actor, options))
+    Ok(unstarted.spawn(actor, options.into()))
 }
 
 /// An actor that is not spawned yet, with its id and its context. If dropped before `spawn`, it gives the id back.
@@ -57,6 +61,19 @@ pub(super) struct UnstartedActor<A: DistributedActor> {
 
 /// An id that no actor has yet, and its system.
 pub(super) struct AssignedId<S: ActorSystem>(Option<(S, S::ActorId)>);
+
+impl<S: ActorSystem> AssignedId<S> {
+    /// Returns the core of the actor's cell, which takes over the id. The arguments are those of the actor's context.
+    #[inline]
+    fn into_core(mut self, system: &S, id: &S::ActorId, shared: &OnceLock<Arc<SharedContext<S>>>) -> CellCore<S> {
+        let (system, id) = self.0.take().unwrap_or_else(|| (system.clone(), id.clone()));
+        let core = CellCore::new(id, system);
+        if let Some(shared) = shared.get().filter(|shared| shared.has_children()) {
+            core.show_children(shared);
+        }
+        core
+    }
+}
 
 impl<S: ActorSystem> Drop for AssignedId<S> {
     fn drop(&mut self) {
@@ -75,33 +92,30 @@ impl<A: DistributedActor> UnstartedActor<A> {
     }
 
     /// Spawns the actor.
-    pub(crate) fn spawn(self, actor: A, options: SpawnOptions<A>) -> ActorRef<A> {
-        ActorRef::of_local(Local(self.spawn_cell(actor, options, None), None))
+    pub(crate) fn spawn(self, actor: A, options: CellOptions<A::System>) -> ActorRef<A> {
+        ActorRef::from_target(Target::resident(Local(self.spawn_cell(actor, options, None), None)))
     }
 
     /// Spawns the actor and returns its cell. An `owner` can replace its state, and has to start it.
     pub(super) fn spawn_cell(
         self,
         actor: A,
-        options: SpawnOptions<A>,
+        options: CellOptions<A::System>,
         owner: Option<Arc<dyn StateOwner<A::System>>>,
     ) -> Arc<ActorCell<A::System>> {
-        let Self { context, mut assigned } = self;
-        let known = || (context.system().clone(), context.id().clone());
-        let (system, id) = assigned.0.take().unwrap_or_else(known);
-        let starts_itself = A::HAS_ON_START && owner.is_none();
-        let core = CellCore::new(id, system);
-        if let Some(shared) = context.shared.get().filter(|shared| shared.has_children()) {
-            core.show_children(shared);
-        }
+        let Self { context, assigned } = self;
+        let core = assigned.into_core(&context.system, &context.id, &context.shared);
+        // In a constant, the branch that is not taken adds no code to the program.
+        let start: Option<fn() -> _> = const { if A::HAS_ON_START { Some(hooks::start::<A>) } else { None } };
+        let start = if owner.is_none() { start } else { None };
         let mut parts = Some((actor, context));
-        let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, options.into(), owner, &mut |me| {
-            let (actor, mut context) = parts.take()?;
-            context.me = WeakLocal(me.clone(), None);
+        let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, options, owner, &mut |me| {
+            let Some((actor, mut context)) = parts.take() else { no_state() };
+            context.me.0 = me.clone();
             Some(TypedActor::state(actor, context))
         });
-        if starts_itself {
-            cell.notify(hooks::start::<A>());
+        if let Some(start) = start {
+            cell.notify(start());
         }
         cell.system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
         cell

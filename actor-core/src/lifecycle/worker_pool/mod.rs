@@ -24,10 +24,11 @@ use std::{
 
 use self::{
     front::{Front, stop_workers},
-    workers::{AnyFactory, OnStarted, cell_options},
+    workers::{AnyFactory, OnStarted},
 };
 use super::{
     hooks::{run_start, unattended},
+    options::CellOptions,
     restart_state::RestartState,
     start_gate::StartGate,
 };
@@ -78,8 +79,13 @@ impl<A: DistributedActor> WorkerFactory<A> {
         let (restart_state, gate) = supervised.unzip();
         let front =
             Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, dispatcher, restart_state, workers: Mutex::default() });
-        let cell =
-            ActorCell::spawn(self.factory.core(system), Self::FRONT, cell_options(None), Some(front), &mut |_| None);
+        let cell = ActorCell::spawn(
+            self.factory.core(system),
+            Self::FRONT,
+            CellOptions::plain(None),
+            Some(front),
+            &mut |_| None,
+        );
         self.occupy(&cell, gate);
         self.factory.announce(&cell);
         cell

@@ -45,10 +45,6 @@ pub(super) trait AnyFactory<S: ActorSystem>: Send + Sync {
 
 pub(super) type OnStarted = Box<dyn FnOnce() + Send>;
 
-pub(super) fn cell_options<S: ActorSystem>(dispatcher: Option<Dispatcher>) -> CellOptions<S> {
-    CellOptions { mailbox_length_max: None, overflow: None, evicts: false, dispatcher, is_local_only: false }
-}
-
 pub(super) struct Workers<S: ActorSystem> {
     front: WeakAnyLocal<S>,
     pub(super) cells: Arc<[Arc<ActorCell<S>>]>,
@@ -83,7 +79,7 @@ impl<S: ActorSystem> Workers<S> {
         let has_conditions = factory.worker_type().has_conditions;
         let this = Arc::new_cyclic(|workers| {
             let cell = |worker| {
-                let (core, options) = (factory.core(&front.system), cell_options(dispatcher.cloned()));
+                let (core, options) = (factory.core(&front.system), CellOptions::plain(dispatcher.cloned()));
                 let owner = Arc::new(WorkerOwner { workers: workers.clone(), worker, has_conditions });
                 ActorCell::spawn(core, factory.worker_type(), options, Some(owner), &mut |_| None)
             };

@@ -20,7 +20,7 @@ use crate::{
         access::{Access, Borrowed, Held, no_state},
         nothing,
     },
-    lifecycle::worker_pool::workers::{cell_options, queue},
+    lifecycle::{options::CellOptions, worker_pool::workers::queue},
     scheduler::yielding::may_be_long,
     system::SharedContext,
 };
@@ -42,7 +42,7 @@ pub(super) fn new_worker<S: ActorSystem>(
 ) -> Arc<ActorCell<S>> {
     let core = CellCore::new(front.id.clone(), front.system.clone());
     let owner = Arc::new(PartOfServer(Arc::downgrade(calls)));
-    ActorCell::spawn(core, worker_type, cell_options(None), Some(owner), &mut |_| {
+    ActorCell::spawn(core, worker_type, CellOptions::plain(None), Some(owner), &mut |_| {
         Some(CellState::new(Box::new(WorkerState { scope: None, shared: OnceLock::new() })))
     })
 }

@@ -17,11 +17,10 @@ use std::{
 };
 
 use self::{calls::Calls, serving::Serving};
-use super::workers::cell_options;
 use crate::{
     ActorRef, ActorSystem, Context, DistributedActor, Local, MethodInfo, WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
-    lifecycle::hooks,
+    lifecycle::{hooks, options::CellOptions},
 };
 
 /// Spawns a server whose calls each run on a clone of it: see `Node::spawn_cloned`.
@@ -36,7 +35,7 @@ pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) 
         calls: Arc::default(),
         key: MethodInfo::hash_of(type_name::<A>()),
     });
-    let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, cell_options(None), Some(owner), &mut |me| {
+    let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, CellOptions::plain(None), Some(owner), &mut |me| {
         let (server, CellCore { system, id, .. }) = parts.take()?;
         Some(TypedActor::state(server, Context::new(system, id, WeakLocal(me.clone(), None))))
     });
