@@ -195,7 +195,14 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
     ) -> Enqueued<S> {
         match self.args.take() {
             Some(args) => cell.enqueue(Job::invoke::<M, A>(self.view, args, to, Some(parts)), mode),
-            None => Err(Refused { error: SystemError::Cancelled, answer: parts.answer }),
+            None => Err(without_arguments(parts)),
         }
     }
+}
+
+/// Refuses a call whose arguments are gone. Taking its parts apart is much code, which each method would have.
+#[cold]
+#[allow(clippy::boxed_local, reason = "see above")]
+fn without_arguments(parts: Box<CallParts>) -> Refused {
+    Refused { error: SystemError::Cancelled, answer: parts.answer }
 }

@@ -170,6 +170,9 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         return over(Err(refused(target, info_of!(M, A))));
     }
     let Some(local) = target.as_local() else {
+        if const { M::INFO.is_local() } {
+            not_encoded();
+        }
         return match RemoteMessage::of::<M, A>(target, args, options) {
             Ok(message) => Some(Box::new(CastStage::Remote(message.cast(target.system(), target.id())))),
             Err(error) => over(Err(error)),
@@ -230,15 +233,31 @@ fn send_job<M: Method<A>, A: ?Sized + Callable>(
     mut options: CallOptions,
 ) -> Result<(), FailureOf<A>> {
     let Some(local) = target.as_local() else {
+        if const { M::INFO.is_local() } {
+            not_encoded();
+        }
         return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(
             target.system(),
             target.id(),
             target.notes(),
         );
     };
-    local.0.note_call(info_of!(M, A));
-    let parts = CallParts::of_message(options.open_one_way(target.system())?);
-    queue(&local.0, Job::invoke::<M, A>(local.1, args, Receiver::OneWay, parts))
+    match open_message(&local.0, target.system(), info_of!(M, A), options) {
+        Ok(parts) => queue(&local.0, Job::invoke::<M, A>(local.1, args, Receiver::OneWay, parts)),
+        Err(error) => Err(error),
+    }
+}
+
+/// Counts a message to a local actor, and returns what its job needs of the options.
+#[inline(never)]
+fn open_message<S: ActorSystem>(
+    cell: &ActorCell<S>,
+    system: &S,
+    method: &'static MethodInfo,
+    options: CallOptions,
+) -> Result<Option<Box<CallParts>>, S::Error> {
+    cell.note_call(method);
+    Ok(CallParts::of_message(options.open_one_way(system)?))
 }
 
 #[inline(never)]
@@ -312,9 +331,6 @@ impl<S: ActorSystem> RemoteMessage<S> {
         args: M::Args,
         options: &mut CallOptions,
     ) -> Result<Self, S::Error> {
-        if const { M::INFO.is_local() } {
-            not_encoded();
-        }
         let method = info_of!(M, A);
         let span = options.span(target.system().settings(), method, target.id());
         let mut header = options.open_one_way(target.system())?;

@@ -211,21 +211,41 @@ impl<S: ActorSystem> Job<S> {
     }
 
     /// Creates a job that invokes `M`.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn invoke<M: Method<A>, A: ?Sized + Callable<System = S>>(
         view: ViewOf<A>,
         args: M::Args,
         receiver: Receiver<S>,
         call: Option<Box<CallParts>>,
     ) -> Box<Self> {
-        let method = info_of!(M, A);
-        let head = JobHead { method: Some(method), kind: const { kind_of::<M, A>() }, call };
-        if const { M::DELEGATES } {
-            let waiting = Some(DelegatedCall::of(method, head.call.as_deref()));
-            let work = Delegating::<M, _, _> { args: Some(args), receiver, waiting, method: PhantomData };
-            return A::Context::job(view, head, work);
-        }
+        // Behind an `if const`, the compiler would still instantiate and check all that the other function needs.
+        let create: fn(_, _, _, _) -> _ =
+            const { if M::DELEGATES { Self::delegating::<M, A> } else { Self::invocation::<M, A> } };
+        create(view, args, receiver, call)
+    }
+
+    #[inline(never)]
+    fn invocation<M: Method<A>, A: ?Sized + Callable<System = S>>(
+        view: ViewOf<A>,
+        args: M::Args,
+        receiver: Receiver<S>,
+        call: Option<Box<CallParts>>,
+    ) -> Box<Self> {
+        let head = JobHead { method: Some(info_of!(M, A)), kind: const { kind_of::<M, A>() }, call };
         A::Context::job(view, head, Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData })
+    }
+
+    #[inline(never)]
+    fn delegating<M: Method<A>, A: ?Sized + Callable<System = S>>(
+        view: ViewOf<A>,
+        args: M::Args,
+        receiver: Receiver<S>,
+        call: Option<Box<CallParts>>,
+    ) -> Box<Self> {
+        let method = info_of!(M, A);
+        let waiting = Some(DelegatedCall::of(method, call.as_deref()));
+        let head = JobHead { method: Some(method), kind: const { kind_of::<M, A>() }, call };
+        A::Context::job(view, head, Delegating::<M, _, _> { args: Some(args), receiver, waiting, method: PhantomData })
     }
 
     /// Creates a job that only marks a place in the mailbox. `held` is dropped when no job is left before it.
@@ -315,29 +335,16 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
     }
 
     fn begin<'a>(&mut self, actor: &'a mut A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        if const { M::CAN_WAIT && !M::INTERLEAVES }
-            && let Some(args) = self.args.take()
-        {
-            let receiver = self.receiver.take();
-            return Box::pin(async move {
-                let result = M::invoke(actor, context, args).await;
-                receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
-            });
-        }
-        nothing()
+        // In a constant, the branch that is not taken costs no compile time.
+        let begin: Option<fn(_, _, _) -> _> =
+            const { if M::CAN_WAIT && !M::INTERLEAVES { Some(begin_invocation::<M, A>) } else { None } };
+        if let Some(begin) = begin { begin(self, actor, context) } else { nothing() }
     }
 
     fn share<'a>(&mut self, actor: &'a A, context: &'a A::Context) -> BoxFuture<'a, ()> {
-        if const { M::INTERLEAVES }
-            && let Some(args) = self.args.take()
-        {
-            let (method, receiver) = (M::invoke_shared(actor, context, args), self.receiver.take());
-            return Box::pin(async move {
-                let result = method.await;
-                receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
-            });
-        }
-        nothing()
+        let share: Option<fn(_, _, _) -> _> =
+            const { if M::INTERLEAVES { Some(share_invocation::<M, A>) } else { None } };
+        if let Some(share) = share { share(self, actor, context) } else { nothing() }
     }
 
     fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
@@ -354,6 +361,34 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
         let args @ Some(_) = self.args.take() else { return None };
         Some(Box::new(args))
     }
+}
+
+#[inline(always)]
+fn begin_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
+    invocation: &mut Invocation<M, M::Args, A::System>,
+    actor: &'a mut A,
+    context: &'a A::Context,
+) -> BoxFuture<'a, ()> {
+    let Some(args) = invocation.args.take() else { return nothing() };
+    let receiver = invocation.receiver.take();
+    Box::pin(async move {
+        let result = M::invoke(actor, context, args).await;
+        receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
+    })
+}
+
+#[inline(always)]
+fn share_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
+    invocation: &mut Invocation<M, M::Args, A::System>,
+    actor: &'a A,
+    context: &'a A::Context,
+) -> BoxFuture<'a, ()> {
+    let Some(args) = invocation.args.take() else { return nothing() };
+    let (method, receiver) = (M::invoke_shared(actor, context, args), invocation.receiver.take());
+    Box::pin(async move {
+        let result = method.await;
+        receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));
+    })
 }
 
 struct Now<F>(Option<F>);
