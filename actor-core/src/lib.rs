@@ -137,11 +137,10 @@ pub mod __macro {
     pub use inventory;
 
     pub use crate::{
-        __error_form as error_form, __find_protocols as find_protocols, __joined as joined,
-        __local_error_form as local_error_form, ActorRef, As, BoxFuture, Call, Callable, Codec, Constructed,
-        Constructor, ConstructorEntry, Context, DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward,
-        IdOf, Method, MethodInfo, MethodList, Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn,
-        SystemError, Target, Terminated,
+        __error_form as error_form, __find_protocols as find_protocols, __local_error_form as local_error_form,
+        ActorRef, As, BoxFuture, Call, Callable, Codec, Constructed, Constructor, ConstructorEntry, Context,
+        DeclaredOf, Delegated, DistributedActor, Entry, ExitReason, Forward, IdOf, Method, MethodInfo, MethodList,
+        Never, Parameter, Postcard, Proxy, Reply, RequirementOf, Returned, Spawn, SystemError, Target, Terminated,
         cell::Downcast,
         cell::implementation::{
             AnyImplementation, EmptySlot, FilledSlot, ImplSlot, Implementation, RegisteredImplementation,
@@ -173,8 +172,7 @@ pub mod __macro {
             },
             error_form::{AnyValue, Forms, InForm, NoForm, ReplyOf, first_form},
             extension::{
-                Extended, Extension, ExtensionLength, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends, join,
-                joined_name,
+                Extended, Extension, ExtensionLength, Joined, NoExtension, NoOwnImpl, OwnImplInfo, assert_extends,
             },
             instance::{Instance, instance},
             local_method::{LocalArguments, LocalReply, LocalValue},
@@ -185,6 +183,7 @@ pub mod __macro {
                 Implements, IsProtocol, MaybeProtocol, NotProtocol, Protocol, ProtocolContext, ProtocolSlot, Reachable,
                 Sharing, SupertraitOf, interleaves, lend_for, own_context, share, sharing,
             },
+            thread_safety::AssumedSend,
         },
     };
     pub use actor_wire::{MethodParts, NotResult, Probe, Registered};

@@ -2,12 +2,12 @@
 
 use std::any::Any;
 
-use super::entry::MethodKinds;
+use super::{entry::MethodKinds, thread_safety::SendActor};
 use crate::{ActorSystem, Context, Entry, ExitReason, Method, MethodInfo, Target, Terminated, cell::Downcast};
 
 /// An actor that can be called through a reference.
 ///
-/// Implemented by `#[distributed_actor]`.
+/// Implemented by `#[distributed_actor]`. It implies `Send`.
 ///
 /// It is implemented for every actor and every system, without codec bounds, so that a field may be an
 /// `ActorRef<Self>`.
@@ -16,7 +16,7 @@ use crate::{ActorSystem, Context, Entry, ExitReason, Method, MethodInfo, Target,
     label = "put `#[distributed_actor]` on its impl",
     note = "if the actor is generic, the types in its methods have to meet the system's serialization requirement"
 )]
-pub trait Callable: Send {
+pub trait Callable: SendActor {
     /// The system that the actor's references and calls go through.
     type System: ActorSystem;
     /// The proxy, with one method for each distributed method.

@@ -99,42 +99,40 @@ pub trait NoExtension<A: Callable + 'static> {
 
 impl<A: Callable + 'static, const INDEX: usize> NoExtension<A> for Extended<A, INDEX> {}
 
-/// Returns the table `$own`, followed by the table `$table` of the [`Extension`] at `$index`.
-#[doc(hidden)]
-#[macro_export]
-macro_rules! __joined {
-    ($actor:ty, $index:expr, $table:ident: $item:ty, $length:expr, $own:expr) => {{
-        use $crate::__macro::NoExtension as _;
-        const __FIRST: &[$item] = $own;
-        const __ALL: &::core::option::Option<[$item; $length + <$crate::__macro::Extended<$actor, $index>>::FROM]> =
-            &$crate::__macro::join(__FIRST, <$crate::__macro::Extended<$actor, $index>>::$table);
-        match __ALL {
-            ::core::option::Option::Some(__all) => __all,
-            ::core::option::Option::None => __FIRST,
+/// Two lists in one, with `LENGTH` items. `None` if both are empty.
+#[derive(Debug)]
+pub struct Joined<T, const LENGTH: usize>(Option<[T; LENGTH]>);
+
+impl<T: Copy, const LENGTH: usize> Joined<T, LENGTH> {
+    /// Joins the lists.
+    #[must_use]
+    pub const fn new(first: &[T], second: &[T]) -> Self {
+        let (([filler, ..], _) | (_, [filler, ..])) = (first, second) else { return Self(None) };
+        let (mut all, mut position) = ([*filler; LENGTH], 0);
+        while position < LENGTH {
+            all[position] = if position < first.len() { first[position] } else { second[position - first.len()] };
+            position += 1;
         }
-    }};
+        Self(Some(all))
+    }
+
+    /// Returns the items.
+    #[must_use]
+    pub const fn items(&self) -> &[T] {
+        if let Some(all) = &self.0 { all } else { &[] }
+    }
 }
 
-/// Returns both lists in one, or `None` if the second is empty. `LENGTH` is the sum of their lengths.
-#[must_use]
-pub const fn join<T: Copy, const LENGTH: usize>(first: &[T], second: &[T]) -> Option<[T; LENGTH]> {
-    let [filler, ..] = second else { return None };
-    let mut all = [*filler; LENGTH];
-    let (start, end) = all.split_at_mut(first.len());
-    start.copy_from_slice(first);
-    end.copy_from_slice(second);
-    Some(all)
-}
-
-/// Returns the name that [`join`] has put together.
-///
-/// # Panics
-/// Never, if both parts were text and the second was not empty.
-#[must_use]
-pub const fn joined_name<const LENGTH: usize>(bytes: &Option<[u8; LENGTH]>) -> &str {
-    let Some(bytes) = bytes else { panic!("a method has a name") };
-    let Ok(name) = str::from_utf8(bytes) else { panic!("two texts make a text") };
-    name
+impl<const LENGTH: usize> Joined<u8, LENGTH> {
+    /// Returns the bytes as a name.
+    ///
+    /// # Panics
+    /// Never, if both parts were text.
+    #[must_use]
+    pub const fn name(&self) -> &str {
+        let Ok(name) = str::from_utf8(self.items()) else { panic!("two texts make a text") };
+        name
+    }
 }
 
 /// Fails the compilation if the methods of a further impl, from `start` to `LENGTH`, do not go with the actor's others.

@@ -18,11 +18,15 @@ pub(crate) mod method;
 pub(crate) mod packed;
 pub(crate) mod protocol;
 pub(crate) mod settings;
+pub(crate) mod thread_safety;
 
 use std::{any::Any, sync::Arc, task::Waker, time::Instant};
 
-use self::any_result::{Awaited, untyped};
 pub use self::{actor::*, entry::*, handles::*};
+use self::{
+    any_result::{Awaited, untyped},
+    thread_safety::SendSyncSystem,
+};
 use crate::{
     ActorIdentity, BoxFuture, CallError, DeadLetter, Header, InvocationDecoder, InvocationEncoder, LinkSignal,
     MethodInfo, MethodTypes, OnceNumbers, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError,
@@ -34,7 +38,7 @@ pub type Hold = Arc<dyn Any + Send + Sync>;
 
 /// An actor system: it assigns ids to actors, resolves references, and delivers calls to remote actors.
 ///
-/// The type that implements it is a handle that is cheap to clone: every reference has a clone of it.
+/// The type that implements it is a handle that is `Send`, `Sync` and cheap to clone: every reference has a clone of it.
 ///
 /// # Contract
 /// - For each actor, [`assign_id`](Self::assign_id) is called once, before the actor can be reached. Then
@@ -46,7 +50,7 @@ pub type Hold = Arc<dyn Any + Send + Sync>;
 ///
 /// The other duties stand at the methods, and at [`ResultHandler`]. `actor_testkit::system_contract!` tests all of them.
 #[allow(unused_variables, reason = "default methods name their parameters for implementers")]
-pub trait ActorSystem: Clone + Send + Sync + 'static {
+pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Identifies an actor across all nodes.
     type ActorId: ActorIdentity;
     /// The serialization requirement for parameters, results and errors: a type with [`Codec`](crate::Codec) impls.

@@ -16,9 +16,10 @@ use crate::{
     tokens,
 };
 
-/// Generates the constant, whose value is `true` if the method returns a `Result`, and the one with the form of its error.
+/// Generates the constant, whose value is `true` if the method returns a `Result`, the alias that depends on it, and
+/// the constant with the form of its error.
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (condition, Names { is_result, form, .. }) = (&method.condition, Names::of(method));
+    let (condition, Names { is_result, checked, form, .. }) = (&method.condition, Names::of(method));
     let declared = reply::declared(common, method);
     let answer = match reply::kind(common, method) {
         Kind::Probed => reply::probe(common, &declared),
@@ -45,9 +46,10 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
             __IS_RESULT
         })
     };
-    let number = reply::form(common, method);
+    let (support, number) = (&common.support, reply::form(common, method));
     quote! {
         #condition const #is_result: ::core::primitive::bool = #body;
+        #condition type #checked<__Type> = #support::Checked<__Type, { #is_result }>;
         #condition const #form: ::core::primitive::u8 = #number;
     }
 }
@@ -87,7 +89,7 @@ fn travel(common: &Common<'_>, method: &Method, parts: Vec<TokenStream>) -> Toke
 /// Returns the types that a method's result is sent as: its value and its error.
 fn parts_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let declared = reply::declared(common, method);
-    if !common.is_concrete(&declared) {
+    if !common.is_concrete(&declared) || (method.options.local && method.result.is_none() && !method.options.result) {
         return Vec::new();
     }
     let (first, last) = result_ends(method);

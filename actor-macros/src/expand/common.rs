@@ -113,11 +113,11 @@ impl<'a> Common<'a> {
     }
 
     /// Returns the generics with the bound that the state is `Send`. If it is not, an impl with this bound is no error of
-    /// its own: the lifetime keeps rustc from checking the bound.
+    /// its own.
     pub(crate) fn with_state(&self, generics: &Generics) -> Generics {
-        let (mut generics, ty) = (generics.clone(), &self.ty);
+        let (mut generics, Self { support, ty, .. }) = (generics.clone(), self);
         if self.number.is_some() {
-            generics.make_where_clause().predicates.push(syn::parse_quote!(for<'__any> #ty: ::core::marker::Send));
+            generics.make_where_clause().predicates.push(syn::parse_quote!(#ty: #support::AssumedSend));
         }
         generics
     }
@@ -147,10 +147,10 @@ impl<'a> Common<'a> {
 
     /// Returns the owned types of a method's parameters, as a tuple that depends on the method's checks.
     pub(crate) fn arguments(&self, method: &Method) -> TokenStream {
-        let (support, Names { is_result, .. }) = (&self.support, Names::of(method));
+        let checked = Names::of(method).checked;
         let types = method.parameters().map(|parameter| self.spelled_out(&parameter.ty));
         let arguments = self.arguments_type(method, quote!((#(#types,)*)));
-        quote!(#support::Checked<#arguments, { #is_result }>)
+        quote!(#checked<#arguments>)
     }
 
     /// Returns the type of the arguments of `method`, given that of their `tuple`.
@@ -217,6 +217,8 @@ pub(crate) struct Names {
     pub(crate) marker: Ident,
     pub(crate) info: Ident,
     pub(crate) is_result: Ident,
+    /// The alias for its type argument, or for an error that rustc has reported if the method's checks have failed.
+    pub(crate) checked: Ident,
     /// The constant with the form in which the error travels.
     pub(crate) form: Ident,
 }
@@ -228,6 +230,7 @@ impl Names {
             marker: tokens::ident(&format!("__{name}"), span),
             info: tokens::ident(&format!("__{name}_info"), span),
             is_result: tokens::ident(&format!("__{name}_is_result"), span),
+            checked: tokens::ident(&format!("__Checked_{name}"), span),
             form: tokens::ident(&format!("__{name}_error_form"), span),
         }
     }

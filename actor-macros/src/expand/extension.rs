@@ -23,9 +23,8 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let length = info::count(&actor.methods);
     let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
-    let next = quote!({ __EXTENSION + 1 });
-    let [entries, forwards, called] =
-        [table::entries, table::forwards, table::called].map(|table| table(&common, &next));
+    let later = table::later(&common, &quote!({ __EXTENSION + 1 }));
+    let [entries, forwards, called] = [table::entries, table::forwards, table::called].map(|table| table(&common));
     let (view, link) = (view(&common), chain::part(support, &actor.generics, (ty, ty), &quote!(__Extension), false));
     quote! {
         #condition
@@ -42,11 +41,9 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
 
             const __INDEX: ::core::primitive::usize = #parts_before;
             const __EXTENSION: ::core::primitive::usize = 1 + #extensions_before;
-            const __BEFORE: ::core::primitive::usize = {
-                use #support::NoExtension as _;
-                <#support::Extended<__Checked, { __EXTENSION - 1 }>>::UP_TO
-            };
+            const __BEFORE: ::core::primitive::usize = <#support::Extended<__Checked, { __EXTENSION - 1 }>>::UP_TO;
             const __START: ::core::primitive::usize = __OWN_IMPL.length + __BEFORE;
+            #later
 
             #[automatically_derived]
             impl #support::NumberedPart<#part> for #ty {}
@@ -56,10 +53,7 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
             #[automatically_derived]
             impl #support::ExtensionLength<__EXTENSION> for #ty {
                 const UP_TO: ::core::primitive::usize = __BEFORE + #length;
-                const FROM: ::core::primitive::usize = {
-                    use #support::NoExtension as _;
-                    #length + <#support::Extended<__Checked, #next>>::FROM
-                };
+                const FROM: ::core::primitive::usize = #length + __LaterImpls::FROM;
             }
 
             #[automatically_derived]

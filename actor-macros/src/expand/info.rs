@@ -106,11 +106,15 @@ fn name(common: &Common<'_>, method: &Method) -> TokenStream {
             let prefix = prefix(common.actor);
             quote!(::core::concat!(#prefix, #rest))
         }
-        (None, Some(_)) => quote!({
-            const __NAME: &::core::option::Option<[::core::primitive::u8; __OWN_IMPL.prefix.len() + #rest.len()]> =
-                &#support::join(__OWN_IMPL.prefix.as_bytes(), #rest.as_bytes());
-            #support::joined_name(__NAME)
-        }),
+        (None, Some(_)) => quote! {
+            const {
+                &#support::Joined::<_, { __OWN_IMPL.prefix.len() + #rest.len() }>::new(
+                    __OWN_IMPL.prefix.as_bytes(),
+                    #rest.as_bytes(),
+                )
+            }
+            .name()
+        },
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     if common.instance.is_none() {
         return TokenStream::new();
     }
-    let (support, called) = (&common.support, table::called(common, &quote!(1)));
+    let (support, called) = (&common.support, table::called(common));
     let generics = unbounded(&common.actor.instance_generics());
     let types = generics.type_params().map(|parameter| &parameter.ident);
     quote! {

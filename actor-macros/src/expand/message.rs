@@ -59,7 +59,7 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
     if !has_variant(common, method) {
         return TokenStream::new();
     }
-    let (Common { support, ty, .. }, Names { marker, is_result, .. }) = (common, Names::of(method));
+    let (Common { support, ty, .. }, Names { marker, checked, .. }) = (common, Names::of(method));
     // In a second impl of an actor, the two types of messages differ. Its check has reported that.
     quote! {
         #[inline]
@@ -67,8 +67,7 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
             __arguments: Self::Args,
             __send: impl ::core::ops::FnOnce(<#ty as #support::Callable>::Message) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: #support::Checked<__Message, { #is_result }> =
-                __Message::#marker(#support::Packing::pack(__arguments));
+            let __message: #checked<__Message> = __Message::#marker(#support::Packing::pack(__arguments));
             ::core::result::Result::Ok(__send(__message))
         }
     }

@@ -246,9 +246,12 @@ fn unpack(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Generates the reply for what the user's function has `returned`.
 fn converted(common: &Common<'_>, method: &Method, split: &TokenStream, returned: &TokenStream) -> TokenStream {
+    let owned = if common.is_object { returned.clone() } else { borrowing::returned(common, method, returned) };
+    if !reply::may_convert(common, method) {
+        return quote!(#split(#owned));
+    }
     let conversion = reply::conversion(common, method);
     let convert = if method.delegates { quote!(delegated) } else { quote!(returned) };
-    let owned = if common.is_object { returned.clone() } else { borrowing::returned(common, method, returned) };
     quote!(#split(#conversion::#convert(#owned)))
 }
 

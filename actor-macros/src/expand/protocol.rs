@@ -47,7 +47,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let object_signatures = protocol.methods.iter().map(|method| object_signature(&common, method));
     let (codec, object_impl) = (generic::codec_trait(&common), object_impl(&implementor));
     let (ident, actor, names) = (common.protocol(), &implementor.ty, table::names_are_new(&common));
-    let (entries, list) = (table::entries(&implementor, &quote!()), table::list(&common));
+    let (entries, list) = (table::entries(&implementor), table::list(&common));
     let (view, probes) = (view(&common, &supertraits), &supertraits.probes);
     let (instance, upcast) = (instance::declaration(&common), upcast(&common, &any_object));
     let unbounded = instance::unbounded(&common.of_codec);

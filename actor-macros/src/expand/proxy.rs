@@ -51,8 +51,7 @@ fn module(common: &Common<'_>) -> Option<Ident> {
 pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, checked, proxy, generics, bounded, actor, .. } = common;
     let (declared, arguments, bounds) = generics.split_for_impl();
-    let with_state = common.with_state(bounded);
-    let (_, _, codec_bounds) = with_state.split_for_impl();
+    let (_, _, codec_bounds) = bounded.split_for_impl();
     let methods = actor.methods.iter().map(|method| self::method(common, method, &quote!(self.0), None));
     let (field, proxy) = match module(common) {
         Some(module) => {
@@ -89,7 +88,7 @@ pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
 fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let Common { support, implementor, generics, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
-    let (message, called) = (message::name(common), table::called(common, &quote!(1)));
+    let (message, called) = (message::name(common), table::called(common));
     let instance = instance::of_protocol(common);
     let ((system_name, system), (context_name, context)) = match common.number {
         Some(1..) => (

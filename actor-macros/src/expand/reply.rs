@@ -20,6 +20,8 @@ pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> Kind<'a> {
     let written = method.result.as_ref().and_then(written_result);
     if method.options.result {
         Kind::Result(written)
+    } else if method.result.is_none() {
+        Kind::Value
     } else if !is_generic(common, declared(common, method)) {
         Kind::Probed
     } else if method.result.as_ref().is_some_and(|ty| tokens::is_named(ty, "Result")) {

@@ -17,12 +17,14 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     // Without the codec bounds: to check them, rustc would have to know whether a protocol makes the type an actor, which
     // depends on this mark.
     let (marked, _, own_bounds) = generics.split_for_impl();
-    let entries = entries(common, &quote!(1));
+    let (entries, later) = (entries(common), later(common, &quote!(1)));
     let is_reentrant = chain::is_reentrant_from(support, &quote!(Self), &quote!(#first_part));
     let (names, list) = (names_are_new(common), list(common));
     let (hooks, marks, about) = (hooks::items(common), hooks::marks(common), about(common));
     let replies = on_reply::table(common);
     quote! {
+        #later
+
         #[automatically_derived]
         impl #declared #support::DistributedActor for #implementor #bounds {
             const METHODS: &'static [#support::Entry<Self>] = #entries;
@@ -60,52 +62,59 @@ fn about(common: &Common<'_>) -> TokenStream {
     }
 }
 
-/// Generates the entries of all methods. Those of the further impls follow, from the index `next` on.
-pub(crate) fn entries(common: &Common<'_>, next: &TokenStream) -> TokenStream {
+/// Declares the types by which the tables of an impl get the methods of the further impls, from the index `next` on.
+pub(crate) fn later(common: &Common<'_>, next: &TokenStream) -> TokenStream {
+    let Common { support, checked, actor, .. } = common;
+    if !is_extensible(common) {
+        return TokenStream::new();
+    }
+    let length = info::count(&actor.methods);
+    quote! {
+        use #support::NoExtension as _;
+        type __LaterImpls = #support::Extended<#checked, #next>;
+        type __JoinedTable<__Item> = #support::Joined<__Item, { #length + __LaterImpls::FROM }>;
+    }
+}
+
+fn is_extensible(Common { actor, .. }: &Common<'_>) -> bool {
+    !actor.is_protocol && !tokens::has_arguments(&actor.ty)
+}
+
+/// Generates the entries of all methods, followed by those of the [`later`] impls.
+pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
-    joined(common, next, &quote!(METHODS: #support::Entry<#checked>), |method| {
+    joined(common, &quote!(METHODS), |method| {
         let marker = common.marker(method);
         quote!(#support::Entry::<#checked>::of::<#marker>())
     })
 }
 
 /// Generates the same methods for `MethodList`.
-pub(crate) fn forwards(common: &Common<'_>, next: &TokenStream) -> TokenStream {
+pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
     let actor = if common.is_object { &quote!(Self) } else { checked };
-    joined(common, next, &quote!(FORWARDS: #support::Forward<#checked>), |method| {
+    joined(common, &quote!(FORWARDS), |method| {
         let marker = common.marker(method);
         quote!(#support::Forward::<#actor>::of::<#marker>())
     })
 }
 
 /// Generates the descriptions of the same methods.
-pub(crate) fn called(common: &Common<'_>, next: &TokenStream) -> TokenStream {
-    let support = &common.support;
-    joined(common, next, &quote!(CALLED: &#support::MethodInfo), |method| {
+pub(crate) fn called(common: &Common<'_>) -> TokenStream {
+    joined(common, &quote!(CALLED), |method| {
         let info = Names::of(method).info;
         quote!(&#info)
     })
 }
 
-/// Generates a table with one item for each method. `table` is its name and the type of its items.
-fn joined(
-    common: &Common<'_>,
-    next: &TokenStream,
-    table: &TokenStream,
-    item: impl Fn(&Method) -> TokenStream,
-) -> TokenStream {
-    let Common { support, checked, actor, .. } = common;
-    let items = actor.methods.iter().map(|method| {
+/// Generates a table with one item for each method. `table` is its name.
+fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> TokenStream) -> TokenStream {
+    let items = common.actor.methods.iter().map(|method| {
         let (condition, item) = (&method.condition, item(method));
         quote!(#condition #item)
     });
     let own = quote!(&[#(#items),*]);
-    if actor.is_protocol || tokens::has_arguments(&actor.ty) {
-        return own;
-    }
-    let length = info::count(&actor.methods);
-    quote!(#support::joined!(#checked, #next, #table, #length, #own))
+    if is_extensible(common) { quote!(const { &__JoinedTable::new(#own, __LaterImpls::#table) }.items()) } else { own }
 }
 
 /// Generates the list by which calls are passed on to an actor on another node, without its type.
@@ -119,7 +128,7 @@ pub(crate) fn list(common: &Common<'_>) -> TokenStream {
         let (protocol, (declared, ..)) = (common.protocol(), common.of_codec.split_for_impl());
         header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
     }
-    let forwards = forwards(common, &quote!(1));
+    let forwards = forwards(common);
     quote! {
         #[automatically_derived]
         #header {

@@ -74,11 +74,13 @@ const _: () = {
         type Methods = AccountMethods;
         type Message = __Message;
         type Context = actors::__macro::Context<shop::Account>;
-        const CALLED: &'static [&'static actors::__macro::MethodInfo] = actors::__macro::joined!(
-            __Checked, 1, CALLED : & actors::__macro::MethodInfo, 1usize +
-            ::core::cfg!(feature = "cash") as ::core::primitive::usize, & [#[cfg(feature
-            = "cash")] & __withdraw_info, & __move_info]
-        );
+        const CALLED: &'static [&'static actors::__macro::MethodInfo] = const {
+            &__JoinedTable::new(
+                &[#[cfg(feature = "cash")] &__withdraw_info, &__move_info],
+                __LaterImpls::CALLED,
+            )
+        }
+            .items();
     }
     #[automatically_derived]
     impl actors::__macro::Proxy<__Checked> for AccountMethods {
@@ -105,10 +107,7 @@ const _: () = {
             > as actors::__macro::Chain<shop::Account>>::methods(&self.0)
         }
     }
-    impl AccountMethods
-    where
-        for<'__any> shop::Account: ::core::marker::Send,
-    {
+    impl AccountMethods {
         #[cfg(feature = "cash")]
         pub fn withdraw(
             &self,
@@ -188,6 +187,11 @@ const _: () = {
         __IS_RESULT
     };
     #[cfg(feature = "cash")]
+    type __Checked_withdraw<__Type> = actors::__macro::Checked<
+        __Type,
+        { __withdraw_is_result },
+    >;
+    #[cfg(feature = "cash")]
     const __withdraw_error_form: ::core::primitive::u8 = actors::__macro::error_form!(
         actors::__macro::RequirementIn < MySystem >, Answer < u64 >, true
     );
@@ -195,9 +199,9 @@ const _: () = {
     #[cfg(feature = "cash")]
     impl actors::__macro::Method<shop::Account> for __withdraw
     where
-        for<'__any> shop::Account: ::core::marker::Send,
+        shop::Account: actors::__macro::AssumedSend,
     {
-        type Args = actors::__macro::Checked<(u64,), { __withdraw_is_result }>;
+        type Args = __Checked_withdraw<(u64,)>;
         type Reply = actors::__macro::ReplyOf<
             Answer<u64>,
             { __withdraw_is_result },
@@ -244,10 +248,9 @@ const _: () = {
                 <shop::Account as actors::__macro::Callable>::Message,
             ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: actors::__macro::Checked<
-                __Message,
-                { __withdraw_is_result },
-            > = __Message::__withdraw(actors::__macro::Packing::pack(__arguments));
+            let __message: __Checked_withdraw<__Message> = __Message::__withdraw(
+                actors::__macro::Packing::pack(__arguments),
+            );
             ::core::result::Result::Ok(__send(__message))
         }
     }
@@ -289,10 +292,7 @@ const _: () = {
         actors::__macro::Registered(& __move_info)
     }
     const __move_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use actors::__macro::NotResult as _;
-            <actors::__macro::Probe<()>>::IS_RESULT
-        };
+        const __IS_RESULT: ::core::primitive::bool = false;
         fn r#move<__T: ::core::marker::Send + 'static>()
         where
             actors::__macro::RequirementIn<MySystem>: actors::__macro::Codec<__T>,
@@ -320,15 +320,15 @@ const _: () = {
         }
         __IS_RESULT
     };
+    type __Checked_move<__Type> = actors::__macro::Checked<__Type, { __move_is_result }>;
     const __move_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl actors::__macro::Method<shop::Account> for __move
     where
-        for<'__any> shop::Account: ::core::marker::Send,
+        shop::Account: actors::__macro::AssumedSend,
     {
-        type Args = actors::__macro::Checked<
+        type Args = __Checked_move<
             ((ActorRef<shop::Account>, u8), u8, [u8; <shop::Account>::N]),
-            { __move_is_result },
         >;
         type Reply = actors::__macro::ReplyOf<
             (),
@@ -349,20 +349,13 @@ const _: () = {
                 <Self::Reply as actors::__macro::Reply<
                     actors::__macro::RequirementOf<shop::Account>,
                 >>::split(
-                    <actors::__macro::As<
-                        (),
-                        { __move_is_result },
-                    > as actors::__macro::InForm<
-                        { __move_error_form },
-                    >>::returned(
-                        <shop::Account>::r#move(
-                                __actor,
-                                __argument0,
-                                __argument1,
-                                __argument2,
-                            )
-                            .await,
-                    ),
+                    <shop::Account>::r#move(
+                            __actor,
+                            __argument0,
+                            __argument1,
+                            __argument2,
+                        )
+                        .await,
                 )
             }
         }
@@ -373,7 +366,7 @@ const _: () = {
                 <shop::Account as actors::__macro::Callable>::Message,
             ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: actors::__macro::Checked<__Message, { __move_is_result }> = __Message::__move(
+            let __message: __Checked_move<__Message> = __Message::__move(
                 actors::__macro::Packing::pack(__arguments),
             );
             ::core::result::Result::Ok(__send(__message))
@@ -385,29 +378,19 @@ const _: () = {
         #[cfg(feature = "cash")]
         __withdraw(
             actors::__macro::Packed<
-                actors::__macro::Checked<(u64,), { __withdraw_is_result }>,
-                {
-                    actors::__macro::is_short::<
-                        actors::__macro::Checked<(u64,), { __withdraw_is_result }>,
-                    >()
-                },
+                __Checked_withdraw<(u64,)>,
+                { actors::__macro::is_short::<__Checked_withdraw<(u64,)>>() },
             >,
         ),
         __move(
             actors::__macro::Packed<
-                actors::__macro::Checked<
+                __Checked_move<
                     ((ActorRef<shop::Account>, u8), u8, [u8; <shop::Account>::N]),
-                    { __move_is_result },
                 >,
                 {
                     actors::__macro::is_short::<
-                        actors::__macro::Checked<
-                            (
-                                (ActorRef<shop::Account>, u8),
-                                u8,
-                                [u8; <shop::Account>::N],
-                            ),
-                            { __move_is_result },
+                        __Checked_move<
+                            ((ActorRef<shop::Account>, u8), u8, [u8; <shop::Account>::N]),
                         >,
                     >()
                 },
@@ -434,17 +417,31 @@ const _: () = {
             }
         }
     }
+    use actors::__macro::NoExtension as _;
+    type __LaterImpls = actors::__macro::Extended<__Checked, 1>;
+    type __JoinedTable<__Item> = actors::__macro::Joined<
+        __Item,
+        {
+            1usize + ::core::cfg!(feature = "cash") as ::core::primitive::usize
+                + __LaterImpls::FROM
+        },
+    >;
     #[automatically_derived]
     impl actors::__macro::DistributedActor for shop::Account
     where
-        for<'__any> shop::Account: ::core::marker::Send,
+        shop::Account: actors::__macro::AssumedSend,
     {
-        const METHODS: &'static [actors::__macro::Entry<Self>] = actors::__macro::joined!(
-            __Checked, 1, METHODS : actors::__macro::Entry < __Checked >, 1usize +
-            ::core::cfg!(feature = "cash") as ::core::primitive::usize, & [#[cfg(feature
-            = "cash")] actors::__macro::Entry:: < __Checked > ::of:: < __withdraw > (),
-            actors::__macro::Entry:: < __Checked > ::of:: < __move > ()]
-        );
+        const METHODS: &'static [actors::__macro::Entry<Self>] = const {
+            &__JoinedTable::new(
+                &[
+                    #[cfg(feature = "cash")]
+                    actors::__macro::Entry::<__Checked>::of::<__withdraw>(),
+                    actors::__macro::Entry::<__Checked>::of::<__move>(),
+                ],
+                __LaterImpls::METHODS,
+            )
+        }
+            .items();
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use actors::__macro::NoParts as _;
             <actors::__macro::Parts<Self, 0usize>>::IS_REENTRANT
@@ -458,14 +455,19 @@ const _: () = {
     #[automatically_derived]
     impl actors::__macro::MethodList for shop::Account
     where
-        for<'__any> shop::Account: ::core::marker::Send,
+        shop::Account: actors::__macro::AssumedSend,
     {
-        const FORWARDS: &'static [actors::__macro::Forward<Self>] = actors::__macro::joined!(
-            __Checked, 1, FORWARDS : actors::__macro::Forward < __Checked >, 1usize +
-            ::core::cfg!(feature = "cash") as ::core::primitive::usize, & [#[cfg(feature
-            = "cash")] actors::__macro::Forward:: < __Checked > ::of:: < __withdraw > (),
-            actors::__macro::Forward:: < __Checked > ::of:: < __move > ()]
-        );
+        const FORWARDS: &'static [actors::__macro::Forward<Self>] = const {
+            &__JoinedTable::new(
+                &[
+                    #[cfg(feature = "cash")]
+                    actors::__macro::Forward::<__Checked>::of::<__withdraw>(),
+                    actors::__macro::Forward::<__Checked>::of::<__move>(),
+                ],
+                __LaterImpls::FORWARDS,
+            )
+        }
+            .items();
     }
     const __hashes: &[::core::primitive::u64] = &[
         #[cfg(feature = "cash")]

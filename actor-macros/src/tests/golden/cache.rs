@@ -397,6 +397,10 @@ const _: () = {
         let _ = get::<String>;
         __IS_RESULT
     };
+    type __Checked_get<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __get_is_result },
+    >;
     const __get_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, ::core::result::Result < (),
@@ -412,10 +416,7 @@ const _: () = {
         T: Serialize,
         ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
     {
-        type Args = ::distributed_actor::__macro::Checked<
-            (String,),
-            { __get_is_result },
-        >;
+        type Args = __Checked_get<(String,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<T, Missing>,
             { __get_is_result },
@@ -481,6 +482,11 @@ const _: () = {
     #[cfg(feature = "more")]
     const __peers_is_result: ::core::primitive::bool = true;
     #[cfg(feature = "more")]
+    type __Checked_peers<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __peers_is_result },
+    >;
+    #[cfg(feature = "more")]
     const __peers_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     #[cfg(feature = "more")]
@@ -493,10 +499,7 @@ const _: () = {
         T: Serialize,
         ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
     {
-        type Args = ::distributed_actor::__macro::Checked<
-            (ActorRef<Cache<T, N>>,),
-            { __peers_is_result },
-        >;
+        type Args = __Checked_peers<(ActorRef<Cache<T, N>>,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Answer<T>,
             { __peers_is_result },
@@ -514,14 +517,7 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        Answer<T>,
-                        { __peers_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __peers_error_form },
-                    >>::returned(<Cache<T, N>>::peers(__actor, __argument0)),
-                ),
+                >>::split(<Cache<T, N>>::peers(__actor, __argument0)),
             )
         }
     }
@@ -578,6 +574,10 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_size<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __size_is_result },
+    >;
     const __size_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, usize, true
@@ -592,7 +592,7 @@ const _: () = {
         T: Serialize,
         ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
     {
-        type Args = ::distributed_actor::__macro::Checked<(), { __size_is_result }>;
+        type Args = __Checked_size<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             usize,
             { __size_is_result },

@@ -341,6 +341,10 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_now<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __now_is_result },
+    >;
     const __now_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, u64, true
@@ -416,6 +420,11 @@ const _: () = {
         __IS_RESULT
     };
     #[cfg(feature = "alarm")]
+    type __Checked_wake<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __wake_is_result },
+    >;
+    #[cfg(feature = "alarm")]
     const __wake_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, Result < (), Late >, true
@@ -449,10 +458,7 @@ const _: () = {
         ::distributed_actor::__macro::Registered(& __ring_info)
     }
     const __ring_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NotResult as _;
-            <::distributed_actor::__macro::Probe<()>>::IS_RESULT
-        };
+        const __IS_RESULT: ::core::primitive::bool = false;
         fn ring<__T: ::core::marker::Send + 'static>()
         where
             ::distributed_actor::__macro::RequirementIn<
@@ -475,6 +481,10 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_ring<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __ring_is_result },
+    >;
     const __ring_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl<
@@ -484,7 +494,7 @@ const _: () = {
                 Context = ::distributed_actor::__macro::ProtocolContext,
             >,
     > ::distributed_actor::__macro::Method<__Object> for __now {
-        type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
+        type Args = __Checked_now<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             u64,
             { __now_is_result },
@@ -522,10 +532,7 @@ const _: () = {
                 Context = ::distributed_actor::__macro::ProtocolContext,
             >,
     > ::distributed_actor::__macro::Method<__Object> for __wake {
-        type Args = ::distributed_actor::__macro::Checked<
-            (u64, ActorRef<dyn Clock>),
-            { __wake_is_result },
-        >;
+        type Args = __Checked_wake<(u64, ActorRef<dyn Clock>)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<(), Late>,
             { __wake_is_result },
@@ -570,7 +577,7 @@ const _: () = {
                 Context = ::distributed_actor::__macro::ProtocolContext,
             >,
     > ::distributed_actor::__macro::Method<__Object> for __ring {
-        type Args = ::distributed_actor::__macro::Checked<(), { __ring_is_result }>;
+        type Args = __Checked_ring<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
             { __ring_is_result },
@@ -588,16 +595,7 @@ const _: () = {
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Object>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        (),
-                        { __ring_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __ring_error_form },
-                    >>::returned(
-                        <__Object as __ClockObject>::__ring(__actor, __context).await,
-                    ),
-                )
+                >>::split(<__Object as __ClockObject>::__ring(__actor, __context).await)
             }
         }
     }
@@ -609,7 +607,7 @@ const _: () = {
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
     > ::distributed_actor::__macro::Method<__Actor>
     for __now<::distributed_actor::__macro::OnActor> {
-        type Args = ::distributed_actor::__macro::Checked<(), { __now_is_result }>;
+        type Args = __Checked_now<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             u64,
             { __now_is_result },
@@ -677,10 +675,7 @@ const _: () = {
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
     > ::distributed_actor::__macro::Method<__Actor>
     for __wake<::distributed_actor::__macro::OnActor> {
-        type Args = ::distributed_actor::__macro::Checked<
-            (u64, ActorRef<dyn Clock>),
-            { __wake_is_result },
-        >;
+        type Args = __Checked_wake<(u64, ActorRef<dyn Clock>)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<(), Late>,
             { __wake_is_result },
@@ -729,7 +724,7 @@ const _: () = {
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
     > ::distributed_actor::__macro::Method<__Actor>
     for __ring<::distributed_actor::__macro::OnActor> {
-        type Args = ::distributed_actor::__macro::Checked<(), { __ring_is_result }>;
+        type Args = __Checked_ring<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
             { __ring_is_result },
@@ -756,14 +751,7 @@ const _: () = {
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Actor>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        (),
-                        { __ring_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __ring_error_form },
-                    >>::returned(<__Actor as Clock>::ring(__actor).await),
-                )
+                >>::split(<__Actor as Clock>::ring(__actor).await)
             }
         }
         fn invoke_shared<'__call>(
@@ -785,14 +773,7 @@ const _: () = {
                 };
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Actor>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        (),
-                        { __ring_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __ring_error_form },
-                    >>::returned(__method.await),
-                )
+                >>::split(__method.await)
             }
         }
     }

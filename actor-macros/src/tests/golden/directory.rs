@@ -63,10 +63,10 @@ const _: () = {
         type Methods = DirectoryMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Directory>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 2usize, &
-            [& __resolve_info, & __insert_info]
-        );
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = const {
+            &__JoinedTable::new(&[&__resolve_info, &__insert_info], __LaterImpls::CALLED)
+        }
+            .items();
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Proxy<__Checked> for DirectoryMethods {
@@ -93,10 +93,7 @@ const _: () = {
             > as ::distributed_actor::__macro::Chain<Directory>>::methods(&self.0)
         }
     }
-    impl DirectoryMethods
-    where
-        for<'__any> Directory: ::core::marker::Send,
-    {
+    impl DirectoryMethods {
         fn resolve(
             &self,
             name: String,
@@ -171,6 +168,10 @@ const _: () = {
         let _ = ::distributed_actor::__macro::lend::<__Checked>;
         __IS_RESULT
     };
+    type __Checked_resolve<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __resolve_is_result },
+    >;
     const __resolve_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, Option < Entry >, true
@@ -178,12 +179,9 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Directory> for __resolve
     where
-        for<'__any> Directory: ::core::marker::Send,
+        Directory: ::distributed_actor::__macro::AssumedSend,
     {
-        type Args = ::distributed_actor::__macro::Checked<
-            (String,),
-            { __resolve_is_result },
-        >;
+        type Args = __Checked_resolve<(String,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Option<Entry>,
             { __resolve_is_result },
@@ -278,10 +276,7 @@ const _: () = {
         ::distributed_actor::__macro::Registered(& __insert_info)
     }
     const __insert_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NotResult as _;
-            <::distributed_actor::__macro::Probe<()>>::IS_RESULT
-        };
+        const __IS_RESULT: ::core::primitive::bool = false;
         fn insert<__T: ::core::marker::Send + 'static>()
         where
             ::distributed_actor::__macro::RequirementIn<
@@ -306,16 +301,17 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_insert<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __insert_is_result },
+    >;
     const __insert_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Directory> for __insert
     where
-        for<'__any> Directory: ::core::marker::Send,
+        Directory: ::distributed_actor::__macro::AssumedSend,
     {
-        type Args = ::distributed_actor::__macro::Checked<
-            (String, Entry),
-            { __insert_is_result },
-        >;
+        type Args = __Checked_insert<(String, Entry)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
             { __insert_is_result },
@@ -333,14 +329,7 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Directory>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        (),
-                        { __insert_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __insert_error_form },
-                    >>::returned(<Directory>::insert(__actor, __argument0, __argument1)),
-                ),
+                >>::split(<Directory>::insert(__actor, __argument0, __argument1)),
             )
         }
         #[inline]
@@ -350,10 +339,7 @@ const _: () = {
                 <Directory as ::distributed_actor::__macro::Callable>::Message,
             ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: ::distributed_actor::__macro::Checked<
-                __Message,
-                { __insert_is_result },
-            > = __Message::__insert(
+            let __message: __Checked_insert<__Message> = __Message::__insert(
                 ::distributed_actor::__macro::Packing::pack(__arguments),
             );
             ::core::result::Result::Ok(__send(__message))
@@ -364,16 +350,10 @@ const _: () = {
     pub enum __Message {
         __insert(
             ::distributed_actor::__macro::Packed<
-                ::distributed_actor::__macro::Checked<
-                    (String, Entry),
-                    { __insert_is_result },
-                >,
+                __Checked_insert<(String, Entry)>,
                 {
                     ::distributed_actor::__macro::is_short::<
-                        ::distributed_actor::__macro::Checked<
-                            (String, Entry),
-                            { __insert_is_result },
-                        >,
+                        __Checked_insert<(String, Entry)>,
                     >()
                 },
             >,
@@ -398,17 +378,27 @@ const _: () = {
             }
         }
     }
+    use ::distributed_actor::__macro::NoExtension as _;
+    type __LaterImpls = ::distributed_actor::__macro::Extended<__Checked, 1>;
+    type __JoinedTable<__Item> = ::distributed_actor::__macro::Joined<
+        __Item,
+        { 2usize + __LaterImpls::FROM },
+    >;
     #[automatically_derived]
     impl ::distributed_actor::__macro::DistributedActor for Directory
     where
-        for<'__any> Directory: ::core::marker::Send,
+        Directory: ::distributed_actor::__macro::AssumedSend,
     {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
-            2usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
-            __resolve > (), ::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
-            __insert > ()]
-        );
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = const {
+            &__JoinedTable::new(
+                &[
+                    ::distributed_actor::__macro::Entry::<__Checked>::of::<__resolve>(),
+                    ::distributed_actor::__macro::Entry::<__Checked>::of::<__insert>(),
+                ],
+                __LaterImpls::METHODS,
+            )
+        }
+            .items();
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NoParts as _;
             <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
@@ -423,14 +413,20 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::MethodList for Directory
     where
-        for<'__any> Directory: ::core::marker::Send,
+        Directory: ::distributed_actor::__macro::AssumedSend,
     {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
-            2usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
-            __resolve > (), ::distributed_actor::__macro::Forward:: < __Checked > ::of::
-            < __insert > ()]
-        );
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = const {
+            &__JoinedTable::new(
+                &[
+                    ::distributed_actor::__macro::Forward::<
+                        __Checked,
+                    >::of::<__resolve>(),
+                    ::distributed_actor::__macro::Forward::<__Checked>::of::<__insert>(),
+                ],
+                __LaterImpls::FORWARDS,
+            )
+        }
+            .items();
     }
     const __hashes: &[::core::primitive::u64] = &[
         __resolve_info.hash(),

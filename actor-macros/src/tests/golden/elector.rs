@@ -271,6 +271,10 @@ const _: () = {
         use ::distributed_actor::__macro::NotResult as _;
         <::distributed_actor::__macro::Probe<bool>>::IS_RESULT
     };
+    type __Checked_elect<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __elect_is_result },
+    >;
     const __elect_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::Postcard, bool, false
     );
@@ -279,7 +283,7 @@ const _: () = {
     where
         ::distributed_actor::__macro::RequirementOf<Elector<S>>: ElectorCodec<S>,
     {
-        type Args = ::distributed_actor::__macro::Checked<(u64,), { __elect_is_result }>;
+        type Args = __Checked_elect<(u64,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             bool,
             { __elect_is_result },
@@ -341,6 +345,10 @@ const _: () = {
         ::distributed_actor::__macro::Registered(& __meet_info)
     }
     const __meet_is_result: ::core::primitive::bool = true;
+    type __Checked_meet<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __meet_is_result },
+    >;
     const __meet_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::Postcard, ::core::result::Result < (), String >,
         false
@@ -350,10 +358,7 @@ const _: () = {
     where
         ::distributed_actor::__macro::RequirementOf<Elector<S>>: ElectorCodec<S>,
     {
-        type Args = ::distributed_actor::__macro::Checked<
-            (Vec<ActorRef<Elector<S>>>,),
-            { __meet_is_result },
-        >;
+        type Args = __Checked_meet<(Vec<ActorRef<Elector<S>>>,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<ActorRef<Elector<S>>, String>,
             { __meet_is_result },

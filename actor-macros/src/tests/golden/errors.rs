@@ -61,10 +61,10 @@ const _: () = {
         type Methods = FaultyMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Faulty>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 1usize, &
-            [& __sound_info]
-        );
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = const {
+            &__JoinedTable::new(&[&__sound_info], __LaterImpls::CALLED)
+        }
+            .items();
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Proxy<__Checked> for FaultyMethods {
@@ -91,10 +91,7 @@ const _: () = {
             > as ::distributed_actor::__macro::Chain<Faulty>>::methods(&self.0)
         }
     }
-    impl FaultyMethods
-    where
-        for<'__any> Faulty: ::core::marker::Send,
-    {
+    impl FaultyMethods {
         fn sound(&self) -> ::distributed_actor::__macro::Call<'_, __sound, Faulty> {
             self.0.call::<__sound>(())
         }
@@ -126,10 +123,7 @@ const _: () = {
         ::distributed_actor::__macro::Registered(& __sound_info)
     }
     const __sound_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NotResult as _;
-            <::distributed_actor::__macro::Probe<()>>::IS_RESULT
-        };
+        const __IS_RESULT: ::core::primitive::bool = false;
         fn sound<__T: ::core::marker::Send + 'static>()
         where
             ::distributed_actor::__macro::RequirementIn<
@@ -152,13 +146,17 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_sound<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __sound_is_result },
+    >;
     const __sound_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Faulty> for __sound
     where
-        for<'__any> Faulty: ::core::marker::Send,
+        Faulty: ::distributed_actor::__macro::AssumedSend,
     {
-        type Args = ::distributed_actor::__macro::Checked<(), { __sound_is_result }>;
+        type Args = __Checked_sound<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
             { __sound_is_result },
@@ -176,14 +174,7 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Faulty>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        (),
-                        { __sound_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __sound_error_form },
-                    >>::returned(<Faulty>::sound(__actor)),
-                ),
+                >>::split(<Faulty>::sound(__actor)),
             )
         }
         #[inline]
@@ -193,10 +184,7 @@ const _: () = {
                 <Faulty as ::distributed_actor::__macro::Callable>::Message,
             ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: ::distributed_actor::__macro::Checked<
-                __Message,
-                { __sound_is_result },
-            > = __Message::__sound(
+            let __message: __Checked_sound<__Message> = __Message::__sound(
                 ::distributed_actor::__macro::Packing::pack(__arguments),
             );
             ::core::result::Result::Ok(__send(__message))
@@ -207,12 +195,8 @@ const _: () = {
     pub enum __Message {
         __sound(
             ::distributed_actor::__macro::Packed<
-                ::distributed_actor::__macro::Checked<(), { __sound_is_result }>,
-                {
-                    ::distributed_actor::__macro::is_short::<
-                        ::distributed_actor::__macro::Checked<(), { __sound_is_result }>,
-                    >()
-                },
+                __Checked_sound<()>,
+                { ::distributed_actor::__macro::is_short::<__Checked_sound<()>>() },
             >,
         ),
         __Impossible(::distributed_actor::__macro::Never),
@@ -235,16 +219,24 @@ const _: () = {
             }
         }
     }
+    use ::distributed_actor::__macro::NoExtension as _;
+    type __LaterImpls = ::distributed_actor::__macro::Extended<__Checked, 1>;
+    type __JoinedTable<__Item> = ::distributed_actor::__macro::Joined<
+        __Item,
+        { 1usize + __LaterImpls::FROM },
+    >;
     #[automatically_derived]
     impl ::distributed_actor::__macro::DistributedActor for Faulty
     where
-        for<'__any> Faulty: ::core::marker::Send,
+        Faulty: ::distributed_actor::__macro::AssumedSend,
     {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
-            1usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
-            __sound > ()]
-        );
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Entry::<__Checked>::of::<__sound>()],
+                __LaterImpls::METHODS,
+            )
+        }
+            .items();
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NoParts as _;
             <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
@@ -259,13 +251,15 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::MethodList for Faulty
     where
-        for<'__any> Faulty: ::core::marker::Send,
+        Faulty: ::distributed_actor::__macro::AssumedSend,
     {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
-            1usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
-            __sound > ()]
-        );
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Forward::<__Checked>::of::<__sound>()],
+                __LaterImpls::FORWARDS,
+            )
+        }
+            .items();
     }
 };
 ::core::compile_error! {

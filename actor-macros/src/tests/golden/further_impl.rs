@@ -41,11 +41,20 @@ const _: () = {
     type __Checked = ::distributed_actor::__macro::Checked<super::Shop, __IS_PLACED>;
     const __INDEX: ::core::primitive::usize = 0;
     const __EXTENSION: ::core::primitive::usize = 1 + 0;
-    const __BEFORE: ::core::primitive::usize = {
-        use ::distributed_actor::__macro::NoExtension as _;
-        <::distributed_actor::__macro::Extended<__Checked, { __EXTENSION - 1 }>>::UP_TO
-    };
+    const __BEFORE: ::core::primitive::usize = <::distributed_actor::__macro::Extended<
+        __Checked,
+        { __EXTENSION - 1 },
+    >>::UP_TO;
     const __START: ::core::primitive::usize = __OWN_IMPL.length + __BEFORE;
+    use ::distributed_actor::__macro::NoExtension as _;
+    type __LaterImpls = ::distributed_actor::__macro::Extended<
+        __Checked,
+        { __EXTENSION + 1 },
+    >;
+    type __JoinedTable<__Item> = ::distributed_actor::__macro::Joined<
+        __Item,
+        { 1usize + __LaterImpls::FROM },
+    >;
     #[automatically_derived]
     impl ::distributed_actor::__macro::NumberedPart<0usize> for super::Shop {}
     #[automatically_derived]
@@ -53,31 +62,28 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::ExtensionLength<__EXTENSION> for super::Shop {
         const UP_TO: ::core::primitive::usize = __BEFORE + 1usize;
-        const FROM: ::core::primitive::usize = {
-            use ::distributed_actor::__macro::NoExtension as _;
-            1usize
-                + <::distributed_actor::__macro::Extended<
-                    __Checked,
-                    { __EXTENSION + 1 },
-                >>::FROM
-        };
+        const FROM: ::core::primitive::usize = 1usize + __LaterImpls::FROM;
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Extension<__EXTENSION> for super::Shop {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, { __EXTENSION + 1 }, METHODS : ::distributed_actor::__macro::Entry
-            < __Checked >, 1usize, & [::distributed_actor::__macro::Entry:: < __Checked >
-            ::of:: < __find > ()]
-        );
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, { __EXTENSION + 1 }, FORWARDS :
-            ::distributed_actor::__macro::Forward < __Checked >, 1usize, &
-            [::distributed_actor::__macro::Forward:: < __Checked > ::of:: < __find > ()]
-        );
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
-            __Checked, { __EXTENSION + 1 }, CALLED : &
-            ::distributed_actor::__macro::MethodInfo, 1usize, & [& __find_info]
-        );
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Entry::<__Checked>::of::<__find>()],
+                __LaterImpls::METHODS,
+            )
+        }
+            .items();
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Forward::<__Checked>::of::<__find>()],
+                __LaterImpls::FORWARDS,
+            )
+        }
+            .items();
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = const {
+            &__JoinedTable::new(&[&__find_info], __LaterImpls::CALLED)
+        }
+            .items();
     }
     const _: () = ::distributed_actor::__macro::assert_extends::<
         __Checked,
@@ -180,15 +186,13 @@ const _: () = {
     #[doc(hidden)]
     enum __find {}
     static __find_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-            name: {
-                const __NAME: &::core::option::Option<
-                    [::core::primitive::u8; __OWN_IMPL.prefix.len() + "::find".len()],
-                > = &::distributed_actor::__macro::join(
-                    __OWN_IMPL.prefix.as_bytes(),
-                    "::find".as_bytes(),
-                );
-                ::distributed_actor::__macro::joined_name(__NAME)
-            },
+            name: const {
+                &::distributed_actor::__macro::Joined::<
+                    _,
+                    { __OWN_IMPL.prefix.len() + "::find".len() },
+                >::new(__OWN_IMPL.prefix.as_bytes(), "::find".as_bytes())
+            }
+                .name(),
             module: __OWN_IMPL.module,
             actor: "Shop",
             method: "find",
@@ -260,6 +264,10 @@ const _: () = {
         }
         __IS_RESULT
     };
+    type __Checked_find<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __find_is_result },
+    >;
     const __find_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn < < __Checked as
         ::distributed_actor::__macro::Callable > ::System >, Result < u64,
@@ -267,10 +275,7 @@ const _: () = {
     );
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<super::Shop> for __find {
-        type Args = ::distributed_actor::__macro::Checked<
-            (::std::vec::Vec<::std::string::String>, String),
-            { __find_is_result },
-        >;
+        type Args = __Checked_find<(::std::vec::Vec<::std::string::String>, String)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<u64, ::std::string::String>,
             { __find_is_result },

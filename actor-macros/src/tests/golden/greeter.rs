@@ -66,10 +66,10 @@ const _: () = {
         type Methods = GreeterMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Greeter>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 1usize, &
-            [& __hello_info]
-        );
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = const {
+            &__JoinedTable::new(&[&__hello_info], __LaterImpls::CALLED)
+        }
+            .items();
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Proxy<__Checked> for GreeterMethods {
@@ -96,10 +96,7 @@ const _: () = {
             > as ::distributed_actor::__macro::Chain<Greeter>>::methods(&self.0)
         }
     }
-    impl GreeterMethods
-    where
-        for<'__any> Greeter: ::core::marker::Send,
-    {
+    impl GreeterMethods {
         /// Runs on whichever node the greeter lives on.
         fn hello(
             &self,
@@ -177,6 +174,10 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_hello<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __hello_is_result },
+    >;
     const __hello_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, String, true
@@ -184,12 +185,9 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Greeter> for __hello
     where
-        for<'__any> Greeter: ::core::marker::Send,
+        Greeter: ::distributed_actor::__macro::AssumedSend,
     {
-        type Args = ::distributed_actor::__macro::Checked<
-            (String,),
-            { __hello_is_result },
-        >;
+        type Args = __Checked_hello<(String,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             String,
             { __hello_is_result },
@@ -224,10 +222,7 @@ const _: () = {
                 <Greeter as ::distributed_actor::__macro::Callable>::Message,
             ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: ::distributed_actor::__macro::Checked<
-                __Message,
-                { __hello_is_result },
-            > = __Message::__hello(
+            let __message: __Checked_hello<__Message> = __Message::__hello(
                 ::distributed_actor::__macro::Packing::pack(__arguments),
             );
             ::core::result::Result::Ok(__send(__message))
@@ -238,13 +233,10 @@ const _: () = {
     pub enum __Message {
         __hello(
             ::distributed_actor::__macro::Packed<
-                ::distributed_actor::__macro::Checked<(String,), { __hello_is_result }>,
+                __Checked_hello<(String,)>,
                 {
                     ::distributed_actor::__macro::is_short::<
-                        ::distributed_actor::__macro::Checked<
-                            (String,),
-                            { __hello_is_result },
-                        >,
+                        __Checked_hello<(String,)>,
                     >()
                 },
             >,
@@ -269,16 +261,24 @@ const _: () = {
             }
         }
     }
+    use ::distributed_actor::__macro::NoExtension as _;
+    type __LaterImpls = ::distributed_actor::__macro::Extended<__Checked, 1>;
+    type __JoinedTable<__Item> = ::distributed_actor::__macro::Joined<
+        __Item,
+        { 1usize + __LaterImpls::FROM },
+    >;
     #[automatically_derived]
     impl ::distributed_actor::__macro::DistributedActor for Greeter
     where
-        for<'__any> Greeter: ::core::marker::Send,
+        Greeter: ::distributed_actor::__macro::AssumedSend,
     {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
-            1usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
-            __hello > ()]
-        );
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Entry::<__Checked>::of::<__hello>()],
+                __LaterImpls::METHODS,
+            )
+        }
+            .items();
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NoParts as _;
             <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
@@ -293,12 +293,14 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::MethodList for Greeter
     where
-        for<'__any> Greeter: ::core::marker::Send,
+        Greeter: ::distributed_actor::__macro::AssumedSend,
     {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
-            1usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
-            __hello > ()]
-        );
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Forward::<__Checked>::of::<__hello>()],
+                __LaterImpls::FORWARDS,
+            )
+        }
+            .items();
     }
 };

@@ -68,10 +68,10 @@ const _: () = {
         type Methods = WorkerMethods;
         type Message = __Message;
         type Context = ::distributed_actor::__macro::Context<Worker>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, CALLED : & ::distributed_actor::__macro::MethodInfo, 1usize, &
-            [& __work_info]
-        );
+        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = const {
+            &__JoinedTable::new(&[&__work_info], __LaterImpls::CALLED)
+        }
+            .items();
     }
     #[automatically_derived]
     impl ::distributed_actor::__macro::Proxy<__Checked> for WorkerMethods {
@@ -98,10 +98,7 @@ const _: () = {
             > as ::distributed_actor::__macro::Chain<Worker>>::methods(&self.0)
         }
     }
-    impl WorkerMethods
-    where
-        for<'__any> Worker: ::core::marker::Send,
-    {
+    impl WorkerMethods {
         fn work(&self) -> ::distributed_actor::__macro::Call<'_, __work, Worker> {
             self.0.call::<__work>(())
         }
@@ -133,10 +130,7 @@ const _: () = {
         ::distributed_actor::__macro::Registered(& __work_info)
     }
     const __work_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NotResult as _;
-            <::distributed_actor::__macro::Probe<()>>::IS_RESULT
-        };
+        const __IS_RESULT: ::core::primitive::bool = false;
         fn work<__T: ::core::marker::Send + 'static>()
         where
             ::distributed_actor::__macro::RequirementIn<
@@ -159,13 +153,17 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_work<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __work_is_result },
+    >;
     const __work_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
     impl ::distributed_actor::__macro::Method<Worker> for __work
     where
-        for<'__any> Worker: ::core::marker::Send,
+        Worker: ::distributed_actor::__macro::AssumedSend,
     {
-        type Args = ::distributed_actor::__macro::Checked<(), { __work_is_result }>;
+        type Args = __Checked_work<()>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             (),
             { __work_is_result },
@@ -183,14 +181,7 @@ const _: () = {
             ::core::future::ready(
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<Worker>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        (),
-                        { __work_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __work_error_form },
-                    >>::returned(<Worker>::work(__actor)),
-                ),
+                >>::split(<Worker>::work(__actor)),
             )
         }
         #[inline]
@@ -200,10 +191,7 @@ const _: () = {
                 <Worker as ::distributed_actor::__macro::Callable>::Message,
             ) -> __Sent,
         ) -> ::core::result::Result<__Sent, Self::Args> {
-            let __message: ::distributed_actor::__macro::Checked<
-                __Message,
-                { __work_is_result },
-            > = __Message::__work(
+            let __message: __Checked_work<__Message> = __Message::__work(
                 ::distributed_actor::__macro::Packing::pack(__arguments),
             );
             ::core::result::Result::Ok(__send(__message))
@@ -214,12 +202,8 @@ const _: () = {
     pub enum __Message {
         __work(
             ::distributed_actor::__macro::Packed<
-                ::distributed_actor::__macro::Checked<(), { __work_is_result }>,
-                {
-                    ::distributed_actor::__macro::is_short::<
-                        ::distributed_actor::__macro::Checked<(), { __work_is_result }>,
-                    >()
-                },
+                __Checked_work<()>,
+                { ::distributed_actor::__macro::is_short::<__Checked_work<()>>() },
             >,
         ),
         __Impossible(::distributed_actor::__macro::Never),
@@ -242,16 +226,24 @@ const _: () = {
             }
         }
     }
+    use ::distributed_actor::__macro::NoExtension as _;
+    type __LaterImpls = ::distributed_actor::__macro::Extended<__Checked, 1>;
+    type __JoinedTable<__Item> = ::distributed_actor::__macro::Joined<
+        __Item,
+        { 1usize + __LaterImpls::FROM },
+    >;
     #[automatically_derived]
     impl ::distributed_actor::__macro::DistributedActor for Worker
     where
-        for<'__any> Worker: ::core::marker::Send,
+        Worker: ::distributed_actor::__macro::AssumedSend,
     {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, METHODS : ::distributed_actor::__macro::Entry < __Checked >,
-            1usize, & [::distributed_actor::__macro::Entry:: < __Checked > ::of:: <
-            __work > ()]
-        );
+        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Entry::<__Checked>::of::<__work>()],
+                __LaterImpls::METHODS,
+            )
+        }
+            .items();
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NoParts as _;
             <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
@@ -266,13 +258,15 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::MethodList for Worker
     where
-        for<'__any> Worker: ::core::marker::Send,
+        Worker: ::distributed_actor::__macro::AssumedSend,
     {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = ::distributed_actor::__macro::joined!(
-            __Checked, 1, FORWARDS : ::distributed_actor::__macro::Forward < __Checked >,
-            1usize, & [::distributed_actor::__macro::Forward:: < __Checked > ::of:: <
-            __work > ()]
-        );
+        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = const {
+            &__JoinedTable::new(
+                &[::distributed_actor::__macro::Forward::<__Checked>::of::<__work>()],
+                __LaterImpls::FORWARDS,
+            )
+        }
+            .items();
     }
     #[doc(hidden)]
     pub enum __create {}
@@ -331,16 +325,17 @@ const _: () = {
         >;
         __IS_RESULT
     };
+    type __Checked_create<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __create_is_result },
+    >;
     const __create_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, Worker, true
     );
     #[automatically_derived]
     impl ::distributed_actor::__macro::Constructor<Worker> for __create {
-        type Args = ::distributed_actor::__macro::Checked<
-            (String, Vec<ActorRef<Worker>>),
-            { __create_is_result },
-        >;
+        type Args = __Checked_create<(String, Vec<ActorRef<Worker>>)>;
         type Error = <::distributed_actor::__macro::ReplyOf<
             Worker,
             { __create_is_result },
@@ -450,6 +445,11 @@ const _: () = {
         __IS_RESULT
     };
     #[cfg(feature = "files")]
+    type __Checked_load<__Type> = ::distributed_actor::__macro::Checked<
+        __Type,
+        { __load_is_result },
+    >;
+    #[cfg(feature = "files")]
     const __load_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, Loaded < Worker >, true
@@ -457,7 +457,7 @@ const _: () = {
     #[automatically_derived]
     #[cfg(feature = "files")]
     impl ::distributed_actor::__macro::Constructor<Worker> for __load {
-        type Args = ::distributed_actor::__macro::Checked<(u64,), { __load_is_result }>;
+        type Args = __Checked_load<(u64,)>;
         type Error = <::distributed_actor::__macro::ReplyOf<
             Loaded<Worker>,
             { __load_is_result },
