@@ -183,7 +183,7 @@ pub mod __macro {
                 Implements, IsProtocol, MaybeProtocol, NotProtocol, Protocol, ProtocolContext, ProtocolSlot, Reachable,
                 Sharing, SupertraitOf, interleaves, lend_for, own_context, share, sharing,
             },
-            thread_safety::AssumedSend,
+            thread_safety::{AssumedSend, SendActor, SendSyncSystem},
         },
     };
     pub use actor_wire::{MethodParts, NotResult, Probe, Registered};

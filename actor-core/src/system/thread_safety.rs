@@ -3,6 +3,8 @@
 //! The compiler proves a trait's direct supertraits again wherever code names one of its items, as in `FailureOf<A>`. For
 //! `Send` and `Sync` it visits each type inside a node, over a thousand, and so for each state that holds a reference.
 //! Indirect supertraits are implied all the same, but are proved only once, at the impl.
+//!
+//! `__macro` exports them all, or the compiler's errors would call `ActorSystem` and `Callable` sealed.
 
 use crate::{ActorSystem, Callable};
 
