@@ -91,11 +91,6 @@ pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
 
 impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     #[inline]
-    pub(crate) fn new(target: &'a Target<A>, args: M::Args) -> Self {
-        Self::with(target, args, CallOptions::default())
-    }
-
-    #[inline]
     pub(crate) fn with(target: &'a Target<A>, args: M::Args, options: CallOptions) -> Self {
         Self { target, args: Some(args), options, stage: CallStage::New, reply: None }
     }
@@ -118,7 +113,7 @@ impl<A: ?Sized + Callable> Target<A> {
     /// Creates the call of `M` with these arguments. Nothing is sent until it is awaited.
     #[inline]
     pub fn call<M: Method<A>>(&self, args: M::Args) -> Call<'_, M, A> {
-        Call::new(self, args)
+        Call { target: self, args: Some(args), options: CallOptions::default(), stage: CallStage::New, reply: None }
     }
 }
 

@@ -91,10 +91,10 @@ impl<A: ?Sized + Callable> Target<A> {
     pub(crate) fn as_local(&self) -> Option<&Local<A>> {
         match &self.0 {
             TargetPlace::Local(local) => Some(local),
-            TargetPlace::Remote(remote) => {
-                let (local, presence) = remote.home.as_ref()?;
-                presence.is_here().then_some(local)
-            }
+            TargetPlace::Remote(remote) => match &remote.home {
+                Some((local, presence)) if presence.is_here() => Some(local),
+                _ => None,
+            },
         }
     }
 

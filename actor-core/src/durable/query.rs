@@ -206,7 +206,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         let mut frame = Frame::from(self.scope.clone());
         Box::pin(async move {
             let (target, args) = parts.map_err(CallError::System)?;
-            let mut call = Call::<M, A>::new(&target, args);
+            let mut call = target.call::<M>(args);
             poll_fn(|cx| within(&mut frame, || Pin::new(&mut call).poll(cx))).await
         })
     }
