@@ -6,7 +6,6 @@
 use std::{
     cell::{Cell, OnceCell},
     sync::Arc,
-    task::Poll,
 };
 
 use super::{header::Header, metadata::Metadata, scope::Named};
@@ -120,14 +119,8 @@ impl Frame {
     }
 
     /// Runs user code as a part of this call, and catches its panic.
-    ///
-    /// This is not generic, because only code of this crate reaches [`CURRENT`] without calls through pointers.
-    #[inline(never)]
-    pub(crate) fn catch(
-        &self,
-        actor: Option<&dyn OpensScope>,
-        run: &mut dyn FnMut() -> Poll<()>,
-    ) -> Result<Poll<()>, PanicText> {
+    #[inline(always)]
+    pub(crate) fn catch<R>(&self, actor: Option<&dyn OpensScope>, run: impl FnOnce() -> R) -> Result<R, PanicText> {
         self.enter(actor, || catch_panic(run))
     }
 

@@ -1,6 +1,7 @@
 //! Runs the jobs of an actor until none is left.
 
 use std::{
+    mem::ManuallyDrop,
     ops::ControlFlow::{self, Break, Continue},
     sync::Arc,
     time::Duration,
@@ -262,9 +263,14 @@ impl<S: ActorSystem> ActorCell<S> {
 
     #[inline(never)]
     fn begin_message(&self, state: Box<CellState<S>>, method: &'static MethodInfo, mode: RunMode) -> Ran<S> {
-        let mut job = RunningJob::new(Some(method), MethodKind::Async);
+        let mut job = ManuallyDrop::new(RunningJob::new(Some(method), MethodKind::Async));
         job.begin(self, method, mode.measured());
-        self.begin_async(state, &mut job, &mut NextMessage(self.actor_type))
+        let ran = self.begin_async(state, &mut job, &mut NextMessage(self.actor_type));
+        // The job has ended or was moved, so at most its scope is left to drop.
+        if job.frame.scope().is_some() {
+            drop(ManuallyDrop::into_inner(job));
+        }
+        ran
     }
 
     fn run_queued(

@@ -50,7 +50,7 @@ impl<S: ActorSystem> ActorCell<S> {
             state.enter(job);
             let ran = job.run(self, || {
                 without_budget(|| run(&mut *state.actor));
-                Poll::Ready(())
+                None::<()>
             });
             state.leave(job);
             ran.map(|_| job.close(self))
@@ -100,8 +100,8 @@ impl<S: ActorSystem> ActorCell<S> {
         waker: &Waker,
     ) -> Result<Box<CellState<S>>, Unfinished<S>> {
         state.enter(job);
-        let returning = Returning::expect();
-        let polled = self.poll_first(Access::Alone(Held::new(state)), job, source, waker);
+        let (returning, access) = (Returning::expect(), Access::Alone(Held::new(state)));
+        let polled = job.run(self, || source.begin(access, &mut Context::from_waker(waker)));
         let mut state = match (polled, returning.take()) {
             (Ok(Some(method)), None) => return Err(Unfinished::Pending(method)),
             (Err(text), Some(state)) => return Err(Unfinished::Panicked(state, text)),
@@ -149,36 +149,14 @@ impl<S: ActorSystem> ActorCell<S> {
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
     ) {
-        let Some(polled) = self.poll_first(Access::Shared(set.lend(job)), job, source, Waker::noop()).transpose()
-        else {
-            return job.close(self);
-        };
+        let access = Access::Shared(set.lend(job));
+        let polled = job.run(self, || source.begin(access, &mut Context::from_waker(Waker::noop())));
+        let Some(polled) = polled.transpose() else { return job.close(self) };
         let receiver = self.let_caller_wait(job, source);
         match polled {
             Err(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
             Ok(method) => set.add(Some(PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method)))),
         }
-    }
-
-    /// Polls a method for the first time. Returns it if it is pending.
-    #[inline(always)]
-    fn poll_first(
-        &self,
-        access: Access<S>,
-        job: &mut RunningJob,
-        source: &mut impl MethodSource<S>,
-        waker: &Waker,
-    ) -> Result<Option<BegunMethod<S>>, PanicText> {
-        let (mut access, mut pending) = (Some(access), None);
-        let polled = job.run(self, || {
-            let Some(method) = access.take().and_then(|access| source.begin(access, &mut Context::from_waker(waker)))
-            else {
-                return Poll::Ready(());
-            };
-            pending = Some(method);
-            Poll::Pending
-        });
-        polled.map(|_| pending)
     }
 
     /// Lets the caller wait for a method that has not returned. Returns where its result goes.

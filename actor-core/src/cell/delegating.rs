@@ -115,11 +115,8 @@ impl DelegatedCall {
                 return Poll::Ready(Err(SystemError::Cancelled));
             }
             let mut polled = Poll::Pending;
-            match frame.catch(None, &mut || {
-                polled = pending.as_mut().poll(cx);
-                Poll::Ready(())
-            }) {
-                Ok(_) => polled,
+            match frame.catch(None, || polled = pending.as_mut().poll(cx)) {
+                Ok(()) => polled,
                 Err(message) => Poll::Ready(Err(panicked(this.method.name(), message))),
             }
         })

@@ -214,18 +214,24 @@ impl RunningJob {
         }
     }
 
-    /// Runs the job to its end or its first await.
+    /// Runs the job to its end or its first await. `run` returns what is pending then.
     #[inline(always)]
-    pub(super) fn run<S: ActorSystem>(
+    pub(super) fn run<S: ActorSystem, P>(
         &mut self,
         cell: &ActorCell<S>,
-        mut run: impl FnMut() -> Poll<()>,
-    ) -> Result<Poll<()>, PanicText> {
+        run: impl FnOnce() -> Option<P>,
+    ) -> Result<Option<P>, PanicText> {
         if self.record.is_some() {
-            return self.run_recorded(cell, &mut run);
+            let (mut run, mut pending) = (Some(run), None);
+            self.run_recorded(cell, &mut || {
+                pending = run.take().and_then(|run| run());
+                if pending.is_some() { Poll::Pending } else { Poll::Ready(()) }
+            })
+            .map(|_| pending)
+        } else {
+            let _running = note_running(&cell.system, self.frame.method);
+            self.frame.catch(Some(cell), run)
         }
-        let _running = note_running(&cell.system, self.frame.method);
-        self.frame.catch(Some(cell), &mut run)
     }
 
     #[inline(never)]
