@@ -11,7 +11,8 @@ use std::{
 use super::{header::Header, metadata::Metadata, scope::Named};
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 
-scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> Current<'a>);
+// One pointer, because the processor stalls if it copies a wider value that was just written in parts.
+scoped_tls_hkt::scoped_thread_local!(static CURRENT: for<'a> &'a Current<'a>);
 
 thread_local! {
     static MODE: Cell<Mode> = const { Cell::new(Mode(0)) };
@@ -19,7 +20,6 @@ thread_local! {
     static HAS_YIELDED: Cell<bool> = const { Cell::new(false) };
 }
 
-#[derive(Clone, Copy)]
 struct Current<'a> {
     frame: &'a Frame,
     /// `None` for code that is not a method, but acts for a call.
@@ -136,7 +136,7 @@ impl Frame {
             None => HAS_FRAME,
         };
         let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD | facts)));
-        CURRENT.set(Current { frame: self, actor }, run)
+        CURRENT.set(&Current { frame: self, actor }, run)
     }
 }
 
@@ -172,7 +172,7 @@ impl CallScope {
 }
 
 fn current_scope() -> Option<CallScope> {
-    CURRENT.with(|Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?)).cloned())
+    CURRENT.with(|&Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?)).cloned())
 }
 
 /// Returns `true` if this thread runs a method, hook or constructor of an actor. Messages sent there must not wait for

@@ -71,6 +71,18 @@ impl Turn {
     }
 }
 
+/// The job of a plain message. When that has ended or was moved, at most its scope is left to drop.
+struct MessageJob(ManuallyDrop<RunningJob>);
+
+impl Drop for MessageJob {
+    #[inline]
+    fn drop(&mut self) {
+        if self.0.frame.scope().is_some() {
+            *self.0 = RunningJob::default();
+        }
+    }
+}
+
 /// Messages that were taken out of the mailbox together, if any were.
 type Taken<S> = Option<Batch<Envelope<S>>>;
 
@@ -149,10 +161,13 @@ impl<S: ActorSystem> ActorCell<S> {
         turn: &Turn,
         taken: &mut Taken<S>,
     ) -> ControlFlow<TurnEnd<S>, Box<CellState<S>>> {
+        let has_conditions = self.actor_type.has_conditions;
         if self.mailbox.is_stopping() || turn.nanos >= TURN_MAX {
             self.mailbox.put_back(taken);
+        } else if !has_conditions && let Some(job) = taken.as_mut().and_then(Batch::next) {
+            state.first = Some(job);
+            return Continue(state);
         }
-        let has_conditions = self.actor_type.has_conditions;
         loop {
             if has_conditions
                 && state.first.is_none()
@@ -250,11 +265,27 @@ impl<S: ActorSystem> ActorCell<S> {
         if message.kind == MethodKind::Async {
             return self.begin_message(state, method, mode);
         }
-        let mut job = None;
         if RunningJob::is_needed(method, mode) {
-            job.insert(RunningJob::new(Some(method), MethodKind::Sync)).begin(self, method, mode.measured());
+            return self.run_message_as_job(state, method, mode);
         }
-        let Err(error) = self.run_sync(&mut state, Some(method), job.as_mut(), |actor| actor.run_message()) else {
+        self.run_sync_message(state, method, None)
+    }
+
+    #[inline(never)]
+    fn run_message_as_job(&self, state: Box<CellState<S>>, method: &'static MethodInfo, mode: RunMode) -> Ran<S> {
+        let mut job = RunningJob::new(Some(method), MethodKind::Sync);
+        job.begin(self, method, mode.measured());
+        self.run_sync_message(state, method, Some(&mut job))
+    }
+
+    #[inline(always)]
+    fn run_sync_message(
+        &self,
+        mut state: Box<CellState<S>>,
+        method: &'static MethodInfo,
+        job: Option<&mut RunningJob>,
+    ) -> Ran<S> {
+        let Err(error) = self.run_sync(&mut state, Some(method), job, |actor| actor.run_message()) else {
             return Ok((state, JobEnd::Done));
         };
         self.dead_letter(Some(method), *error);
@@ -263,14 +294,9 @@ impl<S: ActorSystem> ActorCell<S> {
 
     #[inline(never)]
     fn begin_message(&self, state: Box<CellState<S>>, method: &'static MethodInfo, mode: RunMode) -> Ran<S> {
-        let mut job = ManuallyDrop::new(RunningJob::new(Some(method), MethodKind::Async));
+        let MessageJob(job) = &mut MessageJob(ManuallyDrop::new(RunningJob::new(Some(method), MethodKind::Async)));
         job.begin(self, method, mode.measured());
-        let ran = self.begin_async(state, &mut job, &mut NextMessage(self.actor_type));
-        // The job has ended or was moved, so at most its scope is left to drop.
-        if job.frame.scope().is_some() {
-            drop(ManuallyDrop::into_inner(job));
-        }
-        ran
+        self.begin_async(state, job, &mut NextMessage(self.actor_type))
     }
 
     fn run_queued(

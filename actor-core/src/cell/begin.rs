@@ -100,8 +100,8 @@ impl<S: ActorSystem> ActorCell<S> {
         waker: &Waker,
     ) -> Result<Box<CellState<S>>, Unfinished<S>> {
         state.enter(job);
-        let (returning, access) = (Returning::expect(), Access::Alone(Held::new(state)));
-        let polled = job.run(self, || source.begin(access, &mut Context::from_waker(waker)));
+        let returning = Returning::expect();
+        let polled = job.run(self, || source.begin(Access::Alone(Held::new(state)), &mut Context::from_waker(waker)));
         let mut state = match (polled, returning.take()) {
             (Ok(Some(method)), None) => return Err(Unfinished::Pending(method)),
             (Err(text), Some(state)) => return Err(Unfinished::Panicked(state, text)),

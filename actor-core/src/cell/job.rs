@@ -459,8 +459,8 @@ impl<A: Callable<Context = Self> + 'static> Downcast<A> for Context<A> {
     }
 
     #[inline(always)]
-    fn put_message(actor: &mut dyn AnyActor<A::System>, message: A::Message) {
-        TypedActor::<A>::of(actor).first = Some(message);
+    fn put_message(actor: &mut dyn AnyActor<A::System>, message: &mut Option<A::Message>) {
+        TypedActor::<A>::of(actor).first = message.take();
     }
 }
 
@@ -478,7 +478,7 @@ impl<P: ?Sized + Callable<Context = Self>> Downcast<P> for ProtocolContext {
     }
 
     /// A protocol has no type of messages.
-    fn put_message(_: &mut dyn AnyActor<P::System>, _: P::Message) {}
+    fn put_message(_: &mut dyn AnyActor<P::System>, _: &mut Option<P::Message>) {}
 }
 
 /// Returns the job of a protocol for an actor that implements it. `entry` finds the actor's methods.

@@ -142,7 +142,9 @@ pub(crate) fn keep_future(key: Option<u64>, future: Box<dyn Any>) {
 
 #[inline]
 fn exchange(key: u64, future: Option<Box<dyn Any>>) -> Option<Box<dyn Any>> {
-    ManuallyDrop::into_inner(ENDED.with(|ended| ended[key as usize % FUTURES].replace(ManuallyDrop::new(future))))
+    // This cannot fail. Unlike `with`, `try_with` is inlined in builds with several codegen units.
+    let ended = ENDED.try_with(|ended| ended[key as usize % FUTURES].replace(ManuallyDrop::new(future)));
+    ManuallyDrop::into_inner(ended.ok()?)
 }
 
 fn free_ended() {

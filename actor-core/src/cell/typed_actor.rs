@@ -150,23 +150,24 @@ impl<A: ?Sized + Callable> Local<A> {
     #[inline(always)]
     pub(crate) fn send_message<M: Method<A>>(&self, args: M::Args, full: WhenFull) -> Option<Box<Job<A::System>>> {
         let info = const { &MessageInfo { method: M::INFO, kind: kind_of::<M, A>() } };
-        match M::pack(args, |message| self.send_packed(info, message, full)) {
+        match M::pack(args, |message| self.send_packed(info, &mut Some(message), full)) {
             Ok(job) => job,
             Err(args) => Some(Job::invoke::<M, A>(self.1, args, Receiver::OneWay, None)),
         }
     }
 
+    /// The message stays in its place until it is stored: moving it just after it was written would stall the processor.
     #[inline(never)]
     fn send_packed(
         &self,
         info: &'static MessageInfo,
-        message: A::Message,
+        message: &mut Option<A::Message>,
         full: WhenFull,
     ) -> Option<Box<Job<A::System>>> {
-        let (cell, mut message) = (&*self.0, Some(message));
+        let cell = &*self.0;
         if cell.packs_messages() {
             if let Some(mut state) = cell.mailbox.take_for_later() {
-                A::Context::put_message(&mut *state.actor, message?);
+                A::Context::put_message(&mut *state.actor, message);
                 self.0.schedule_message(state, info);
                 return None;
             }
@@ -176,7 +177,7 @@ impl<A: ?Sized + Callable> Local<A> {
                 }
             });
         }
-        Some(message?.open(IntoJob))
+        Some(message.take()?.open(IntoJob))
     }
 }
 

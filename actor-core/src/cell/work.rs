@@ -72,7 +72,7 @@ pub trait Downcast<A: ?Sized + Callable> {
     /// Creates a job.
     fn job(view: ViewOf<A>, head: JobHead, work: impl Work<A> + 'static) -> Box<Job<A::System>>;
     /// Gives an idle actor its next message.
-    fn put_message(actor: &mut dyn AnyActor<A::System>, message: A::Message);
+    fn put_message(actor: &mut dyn AnyActor<A::System>, message: &mut Option<A::Message>);
 }
 
 /// `None` if `A` is the actor's own type.

@@ -80,7 +80,7 @@ pub(crate) fn submit<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
 
 /// Adds `ready` to the queue of this thread. Returns it if this thread has lost its queue.
 fn submit_here(ready: Box<dyn Ready>) -> Option<Box<dyn Ready>> {
-    READY.with_borrow_mut(|queue| match &mut **queue {
+    with_thread_queue(|queue| match queue {
         Some(queue) => queue.push(ready),
         None => Some(ready),
     })
@@ -139,10 +139,17 @@ fn next(in_order: bool) -> Option<Box<dyn Ready>> {
 /// Calls `run` with all work that is ready on this thread.
 #[inline]
 fn with_ready<R>(run: impl FnOnce(&mut Queue) -> R) -> R {
-    READY.with_borrow_mut(|queue| match &mut **queue {
+    with_thread_queue(|queue| match queue {
         Some(queue) => queue.with(run),
         None => run(&mut Queue::new()),
     })
+}
+
+/// Unlike `with_borrow_mut`, this is inlined in builds with several codegen units.
+#[inline]
+#[allow(clippy::expect_used, reason = "a thread-local without a destructor is always there")]
+fn with_thread_queue<R>(run: impl FnOnce(&mut Option<ThreadQueue>) -> R) -> R {
+    READY.try_with(|queue| run(&mut queue.borrow_mut())).expect("the queue of this thread")
 }
 
 /// Calls `run`, which runs actors on a task of the system with these settings. Meanwhile, `ready` is the queue of this
