@@ -250,7 +250,7 @@ impl NodeBuilder {
     /// Sets whether a method that has proved short may run on its caller's task. The default is `true`.
     ///
     /// With `false`, every call goes through the mailbox, which is slower. No method then sees its caller's task-local
-    /// values, or blocks its caller's task.
+    /// values, blocks its caller's task, or pauses while its caller does not poll the call.
     #[must_use]
     pub fn run_on_callers(mut self, is_allowed: bool) -> Self {
         self.node.settings.run_on_callers = is_allowed;

@@ -57,6 +57,8 @@ pub(crate) enum Backend {
     Task,
     /// That task, on a current-thread runtime.
     TaskOnOneThread,
+    /// That task, with one actor that all callers share.
+    TaskOfOneActor,
     /// An echo over a TCP connection for each actor.
     Sockets,
 }

@@ -1,5 +1,4 @@
-//! Local calls of a method that really waits: for a backend task, or for a socket. Each caller is a task with an actor of
-//! its own.
+//! Local calls of a method that really waits: for a backend task, or for a socket. Each caller is a task.
 //!
 //! The adapters of the Savina suite would box the future of each handler, so each framework has its own actor here.
 
@@ -34,6 +33,7 @@ pub(crate) const ROWS: &[Row] = &[
     row("backend-1-one-thread", 1, Backend::TaskOnOneThread),
     row("backend-64-one-thread", 64, Backend::TaskOnOneThread),
     row("backend-socket", 64, Backend::Sockets),
+    row("backend-shared", 64, Backend::TaskOfOneActor),
 ];
 
 /// The calls between two readings of the clock.
@@ -72,8 +72,12 @@ pub(crate) async fn measure<F: Frontend>(work: Work, time: Duration) -> Figures 
         let host = F::host().await;
         let (requests, task) = client::backend();
         F::spawn_task(task);
-        let mut calls = Vec::new();
+        let mut calls: Vec<Caller<F>> = Vec::new();
         for number in 0..callers {
+            if let Some(first) = calls.first().filter(|_| backend == Backend::TaskOfOneActor) {
+                calls.push(Caller { actor: first.actor.clone(), number });
+                continue;
+            }
             let client = match echo {
                 Some(address) => Client::connect(address).await,
                 None => Client::Channel(requests.clone()),
