@@ -94,7 +94,7 @@ fn no_kind_of_call_allocates_more_than_it_has_to() {
         ];
         // A lone call that waits also pays for a round, a write and a timer, which many calls share. Remote calls count on
         // both nodes. Lower a limit when its count has fallen.
-        let limits = [0, 0, 0, 0, 12, 16, 5, 5, 2, 17, 21];
+        let limits = [0, 0, 0, 0, 1, 1, 5, 5, 2, 16, 20];
         assert!(counted.iter().zip(limits).all(|((_, count), limit)| *count <= limit), "{counted:#?}");
     });
 }
