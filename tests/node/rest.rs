@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use distributed_actor::Node;
-use futures::future::join_all;
+use futures::{FutureExt, future::join_all};
 use tokio::{
     io::AsyncReadExt,
     net::TcpStream,
@@ -97,6 +97,11 @@ fn the_watchdog_sleeps_while_nothing_runs_and_ends_with_the_last_node() {
             let (actor, before) = (node.spawn(Worker::default()), watchdog_sleeps().await);
             actor.seen().await.unwrap();
             assert!(watchdog_sleeps().await > before, "a method has not woken it");
+            // A caller outside the runtime relies on the watchdog for its deadline, which is far away.
+            let mut call = actor.hang().timeout(Duration::MAX);
+            assert!(std::thread::scope(|scope| scope.spawn(|| (&mut call).now_or_never()).join().unwrap()).is_none());
+            watchdog_sleeps().await;
+            drop(call);
             if shuts_down {
                 node.shutdown().await;
             } else {

@@ -113,6 +113,7 @@ impl<A: ?Sized + Callable> Target<A> {
     /// Creates the call of `M` with these arguments. Nothing is sent until it is awaited.
     #[inline]
     pub fn call<M: Method<A>>(&self, args: M::Args) -> Call<'_, M, A> {
+        // `Call::with` would be one more function for each method.
         Call { target: self, args: Some(args), options: CallOptions::default(), stage: CallStage::New, reply: None }
     }
 }

@@ -25,19 +25,19 @@ pub fn expire_coarse_clock() -> bool {
     MILLIS.swap(0, Relaxed) != 0
 }
 
-/// Parks this thread until an expired clock is read. Like `thread::park`, it may return earlier.
+/// Parks this thread until an expired clock is read, or for `time`. Like `thread::park`, it may return earlier.
 #[doc(hidden)]
-pub fn park_until_clock_is_read() {
+pub fn park_until_clock_is_read(time: Duration) {
     let (mut sleepers, me) = (lock(&SLEEPERS), thread::current());
     if MILLIS.load(Relaxed) == 0 {
         sleepers.push(me.clone());
         drop(sleepers);
-        thread::park();
+        thread::park_timeout(time);
         lock(&SLEEPERS).retain(|sleeper| sleeper.id() != me.id());
     }
 }
 
-/// Wakes the watchdog if it sleeps. Call this after leaving something for it to watch.
+/// Reads the clock, which wakes the watchdog if it sleeps. Call this after leaving something for it to watch.
 #[doc(hidden)]
 #[inline(always)]
 pub fn wake_watchdog() {

@@ -54,8 +54,9 @@ impl Stalls {
         poll_fn(poll).await;
     }
 
-    pub(crate) fn has_backstops(&self) -> bool {
-        !lock(&self.backstops).is_empty()
+    /// Returns the earliest deadline of a backstop.
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        lock(&self.backstops).first_key_value().map(|((deadline, _), _)| *deadline)
     }
 
     /// Completes the backstops whose deadline has passed.

@@ -38,6 +38,8 @@ impl ActorSystem for Node {
     const ENFORCES_DEADLINES: bool = true;
 
     fn assign_id<A: DistributedActor<System = Self>>(&self) -> ActorId {
+        // The actor's constructor may block.
+        actor_core::wake_watchdog();
         ActorId::new(self.inner.id, self.inner.actors.mint())
     }
 

@@ -3,9 +3,10 @@
 //! A method may block its thread, or the program may not drive a runtime at all. No task can notice that: tokio leaves
 //! the sockets and timers unattended if the thread that has looked after them last is blocked, and the others sleep.
 //!
-//! The thread sleeps while no node has a connection and nothing runs. It ends with the last node.
+//! The thread sleeps while no node has a connection, nothing runs, and no deadline is near. It ends with the last node.
 
 use std::{
+    mem, process,
     sync::{Arc, Mutex, MutexGuard, Weak},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -15,7 +16,7 @@ use actor_core::{
     BoxFuture, RoundsLook, catch_panic, expire_coarse_clock, look_at_rounds, park_until_clock_is_read,
     run_ready_actors, wake_yielded_on,
 };
-use actor_wire::{lock, now};
+use actor_wire::{FOR_EVER, lock, now};
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::{
@@ -28,12 +29,17 @@ const BUSY_PAUSE: Duration = Duration::from_millis(25);
 const IDLE_PAUSE: Duration = Duration::from_millis(100);
 /// For how long after a deadline the runtime's own timers have the chance to notice it.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(20);
+/// How long before a deadline the thread wakes up. It needs two looks to see that a runtime has stalled.
+const DEADLINE_LEAD: Duration = Duration::from_millis(300);
 
-static WATCHDOG: Mutex<Watchdog> = Mutex::new(Watchdog { nodes: Vec::new(), thread: None, is_waiting: false });
+static WATCHDOG: Mutex<Watchdog> =
+    Mutex::new(Watchdog { nodes: Vec::new(), thread: None, process: 0, is_waiting: false });
 
 struct Watchdog {
     nodes: Vec<WatchedNode>,
     thread: Option<JoinHandle<()>>,
+    /// The id of the process that has the thread.
+    process: u32,
     /// `true` while the thread is between two looks, and so runs no code of the program.
     is_waiting: bool,
 }
@@ -53,8 +59,8 @@ struct WatchedRuntime {
 /// What one look at all nodes has found.
 #[derive(Clone, Copy, PartialEq)]
 enum Activity {
-    /// There is nothing to watch.
-    None,
+    /// There is nothing to watch for this long.
+    None(Duration),
     /// The workers sleep, but there are connections or deadlines, or something has just run.
     Waiting,
     Busy,
@@ -76,6 +82,7 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
     let runtimes = handles.map(WatchedRuntime::new).collect();
     let mut watchdog = lock(&WATCHDOG);
     watchdog.nodes.push(WatchedNode { inner: Arc::downgrade(inner), runtimes });
+    watchdog.notice_fork();
     if watchdog.thread.is_none() {
         // The clock has stood still.
         expire_coarse_clock();
@@ -86,11 +93,12 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
     }
 }
 
-/// Stops watching a node. After the last one, this waits for the thread's end, so that the program can fork.
+/// Stops watching a node. After the last one, this waits for the thread's end if that is safe, so that the program can fork.
 pub(crate) fn forget(inner: &Arc<Inner>) {
     let mut watchdog = lock(&WATCHDOG);
     let is_it = |node: &WatchedNode| node.inner.as_ptr() == Arc::as_ptr(inner);
     let forgotten = watchdog.nodes.iter().position(is_it).map(|place| watchdog.nodes.swap_remove(place));
+    watchdog.notice_fork();
     let (thread, is_waiting) = (watchdog.dismiss_if_unneeded(), watchdog.is_waiting);
     drop(watchdog);
     drop(forgotten);
@@ -103,6 +111,13 @@ pub(crate) fn forget(inner: &Arc<Inner>) {
 }
 
 impl Watchdog {
+    /// The child of a fork inherits the handle without its thread, and must neither join nor detach it.
+    fn notice_fork(&mut self) {
+        if cfg!(unix) && mem::replace(&mut self.process, process::id()) != self.process {
+            mem::forget(self.thread.take());
+        }
+    }
+
     /// Returns the thread if no node is left. It ends when it sees that.
     fn dismiss_if_unneeded(&mut self) -> Option<JoinHandle<()>> {
         self.nodes.retain(|node| node.inner.strong_count() > 0);
@@ -135,11 +150,11 @@ fn run() {
         }
         watchdog.is_waiting = false;
         let activity = look_at_nodes(watchdog);
-        if activity == Activity::None {
+        if let Activity::None(time) = activity {
             let Some(mut watchdog) = Watchdog::of_this_thread() else { return };
             watchdog.is_waiting = true;
             drop(watchdog);
-            park_until_clock_is_read();
+            park_until_clock_is_read(time);
         }
         next_look = Instant::now() + if activity == Activity::Busy { BUSY_PAUSE } else { IDLE_PAUSE };
     }
@@ -148,7 +163,7 @@ fn run() {
 /// Stands in for the workers that have stalled.
 fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Work that this look misses reads the clock afterwards.
-    let (mut is_needed, mut is_busy) = (expire_coarse_clock(), false);
+    let (mut is_needed, mut is_busy, mut rest) = (expire_coarse_clock(), false, FOR_EVER);
     let (mut stalled, mut nodes) = (Vec::new(), Vec::new());
     for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
         let has_workers = runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread);
@@ -173,7 +188,12 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
             // No worker stalls if a method blocks in `block_in_place`, but the actors that are ready on its thread do.
             let look = if has_workers { look_at_rounds(&inner.settings) } else { RoundsLook::default() };
             is_busy |= look.is_busy;
-            is_needed = is_needed || look.is_busy || inner.runtimes.stalls.has_backstops() || inner.peers.has_links();
+            is_needed = is_needed || look.is_busy || inner.peers.has_links();
+            if let Some(deadline) = inner.runtimes.stalls.next_deadline() {
+                // For its clock, which may be virtual.
+                let _runtime = inner.runtimes.actors.enter();
+                rest = rest.min(deadline.saturating_duration_since(now()).saturating_sub(DEADLINE_LEAD));
+            }
             if look.has_stalled {
                 stand_in(&inner, &inner.runtimes.actors, true);
             }
@@ -184,8 +204,8 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
             }
         }
     });
-    match (is_needed || has_looked.is_err(), is_busy) {
-        (false, _) => Activity::None,
+    match (is_needed || rest.is_zero() || has_looked.is_err(), is_busy) {
+        (false, _) => Activity::None(rest),
         (true, false) => Activity::Waiting,
         (true, true) => Activity::Busy,
     }

@@ -72,8 +72,8 @@ async fn keep_promise(link: Arc<Link>) {
         inner.kept.is_name_number(*instance) || inner.actors.get(*instance).is_some_and(|actor| actor.is_stored())
     };
     let has_part = || link.session.peek(Session::casts_arriving).iter().any(is_promised);
-    // A peer that has long been sending other things has no message under way, unless one is behind its calls. It need not
-    // answer. A line that is still open has delayed the promise by less than `silence_max`.
+    // A peer that has long been sending other things has no message under way, unless one is behind its calls. Such a peer
+    // need not send a receipt. The promise has reached it within `silence_max`, or else its connection would have ended.
     let (latest_data, latest_cast) = link.latest_arrivals();
     if !has_part() && link.session.peek(Session::stats).calls_in == 0 {
         let is_outdated = |end: &mut Instant| latest_data > later(latest_cast.max(*end), inner.limits.silence_max);
