@@ -33,6 +33,8 @@ pub(crate) struct CallFrame {
     peer: Option<Peer>,
     /// Cancelled when the parent no longer waits for this call.
     given_up: OnceLock<CancelToken>,
+    /// Set if this is a changed copy. Only its original learns later that the caller may give up.
+    original: Option<CallScope>,
     /// Zero if this is not a call, but stands for code outside of any actor.
     depth: u32,
 }
@@ -64,7 +66,17 @@ impl CallScope {
     fn enter(call: u64, actor: ActorName, method: Cow<'static, str>, header: Header, peer: Option<Peer>) -> Self {
         let depth = header.parent.as_ref().map_or(0, Self::depth) + 1;
         let metadata = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
-        Self(Arc::new(CallFrame { call, actor, method, header, metadata, peer, given_up: OnceLock::new(), depth }))
+        Self(Arc::new(CallFrame {
+            call,
+            actor,
+            method,
+            header,
+            metadata,
+            peer,
+            given_up: OnceLock::new(),
+            original: None,
+            depth,
+        }))
     }
 
     /// Creates the scope for a call that is an attempt of the post with this id. For actor systems.
@@ -94,6 +106,7 @@ impl CallScope {
             metadata,
             peer,
             given_up: OnceLock::new(),
+            original: None,
             depth: 0,
         }))
     }
@@ -130,6 +143,7 @@ impl CallScope {
     fn changed(&self, call: u64, metadata: Option<Arc<Metadata>>) -> Self {
         let mut frame = CallFrame::clone(&self.0);
         (frame.call, frame.metadata) = (call, metadata);
+        frame.original.get_or_insert_with(|| self.clone());
         Self(Arc::new(frame))
     }
 
@@ -270,7 +284,8 @@ impl CallScope {
     }
 
     fn waiting_parent(&self) -> Option<&Self> {
-        self.parent().filter(|_| !self.0.given_up.get().is_some_and(CancelToken::is_cancelled))
+        let original = self.0.original.as_ref().unwrap_or(self);
+        self.parent().filter(|_| !original.0.given_up.get().is_some_and(CancelToken::is_cancelled))
     }
 }
 

@@ -124,3 +124,33 @@ async fn a_call_back_is_a_deadlock_only_while_the_first_caller_waits() {
         assert_eq!(call_back([&here, other], is_warm, 3 * SECOND).await, ["deadlock"]);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_call_with_metadata_learns_that_an_earlier_caller_has_given_up() {
+    const MS: Duration = Duration::from_millis(1);
+    let node = Node::builder().start().await.unwrap();
+    for (is_warm, awaits_first) in [(false, false), (true, false), (true, true)] {
+        let ([a, b, c], log) = ([(); 3].map(|()| node.spawn(Probe::default())), Log::default());
+        if is_warm {
+            b.whole(Script::default()).await.unwrap();
+        }
+        let (first, seen) = (a.clone(), log.clone());
+        let calls_back = Script::of(async move {
+            sleep(5 * MS).await;
+            seen.note(format!("{:?}", first.plain(Script::default()).await));
+        });
+        let passes_on = Script::of(async move {
+            if awaits_first {
+                sleep(MS).await;
+            }
+            c.whole(calls_back).metadata("tenant", "a").await.unwrap();
+        });
+        let gives_up = Script::of(async move {
+            timeout(3 * MS, b.whole(passes_on)).await.unwrap_err();
+            sleep(10 * MS).await;
+        });
+        a.waits(gives_up).await.unwrap();
+        sleep(MS).await;
+        assert_eq!(log.entries(), [r#"Ok("")"#], "{is_warm}, {awaits_first}");
+    }
+}
