@@ -97,6 +97,7 @@ pub use self::{
         coarse_clock::{expire_coarse_clock, park_until_clock_is_read, wake_watchdog},
         pool::RoundsLook,
         round::{look_at_rounds, run_ready_actors},
+        tick::{next_tick, tick_now},
         woken_queue::{KeyWaker, WokenQueue},
         yielding::{release_woken_task, wake_yielded_on},
     },

@@ -32,7 +32,7 @@ use super::{
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
-    yielding::{wake_later, wake_yielded, workers},
+    yielding::{free_next_task, wake_later, wake_yielded, workers},
 };
 use crate::{ActorSystem, Settings, call::frame::as_method};
 
@@ -222,14 +222,6 @@ pub(crate) fn free_thread<S: ActorSystem>(system: &S) {
     // tokio wakes another thread when a task moves to the shared queue. The first empty task does so, even if none was ready.
     free_next_task(system);
     free_next_task(system);
-}
-
-/// Lets other threads have the task that tokio would run next on this thread.
-///
-/// tokio keeps the task that was woken last for the current thread. Spawning one more task releases it, so that it does
-/// not wait for a long method.
-fn free_next_task<S: ActorSystem>(system: &S) {
-    drop(system.execute(Box::pin(async {})));
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.

@@ -5,7 +5,6 @@
 
 use std::{
     cell::Cell,
-    mem,
     sync::{Arc, Mutex, Weak},
     task::Waker,
     time::{Duration, Instant},
@@ -13,7 +12,8 @@ use std::{
 
 use actor_wire::{OnDrop, after, lock};
 
-use crate::ActorSystem;
+use super::yielding::{free_next_task, workers};
+use crate::{ActorSystem, Settings};
 
 /// The longest time until the next tick. Most waits for a database, a channel or another actor are shorter.
 pub(crate) const TICK: Duration = Duration::from_millis(20);
@@ -31,23 +31,32 @@ pub(crate) trait Listed: Send + Sync {
 
 /// What the next tick of a system looks at. Its timer runs only while something is listed.
 #[derive(Default, Clone)]
-pub(crate) struct Ticker(Arc<Mutex<Vec<Weak<dyn Listed>>>>);
+pub(crate) struct Ticker(Arc<Mutex<Option<NextTick>>>);
+
+struct NextTick {
+    at: Instant,
+    places: Vec<Weak<dyn Listed>>,
+}
 
 impl Ticker {
     /// Has the next tick look at `place`. Without a runtime, it does so at once.
     pub(crate) fn list(&self, system: &impl ActorSystem, place: Weak<dyn Listed>) {
-        let mut places = lock(&self.0);
-        places.push(place);
-        if places.len() > 1 {
-            return;
+        let mut next = lock(&self.0);
+        if let Some(next) = &mut *next {
+            return next.places.push(place);
         }
-        drop(places);
-        let (ticker, timer) = (self.clone(), system.sleep_until(after(TICK)));
+        let at = next.insert(NextTick { at: after(TICK), places: vec![place] }).at;
+        drop(next);
+        let (ticker, timer) = (self.clone(), system.sleep_until(at));
         let tick = OnDrop(move || ticker.tick());
         drop(system.execute(Box::pin(async move {
             timer.await;
             drop(tick);
         })));
+        // The deadlines of all calls depend on this task, so it must not wait for this thread.
+        if workers() > 1 {
+            free_next_task(system);
+        }
     }
 
     /// Returns a number that no other ticker has while it has listed anything. It is never 0.
@@ -56,9 +65,22 @@ impl Ticker {
     }
 
     fn tick(&self) {
-        let places = mem::take(&mut *lock(&self.0));
+        let Some(NextTick { places, .. }) = lock(&self.0).take() else { return };
         places.iter().filter_map(Weak::upgrade).for_each(|place| place.tick(self));
     }
+}
+
+/// Returns the time of the system's next tick, if anything waits for it.
+#[doc(hidden)]
+#[must_use]
+pub fn next_tick(settings: &Settings) -> Option<Instant> {
+    lock(&settings.pool.as_ref()?.ticker.0).as_ref().map(|next| next.at)
+}
+
+/// Ticks in place of a runtime that has stalled.
+#[doc(hidden)]
+pub fn tick_now(settings: &Settings) {
+    settings.pool.iter().for_each(|pool| pool.ticker.tick());
 }
 
 /// Runs `poll`, which polls work with `waker`. If the work is pending then, it has to be listed or polled again.

@@ -15,6 +15,8 @@ use std::{
 use actor_wire::{OnDrop, lock, now};
 use tokio::runtime::{Handle, Id, RuntimeFlavor};
 
+use crate::ActorSystem;
+
 /// How long a task may go on making calls after it has used up its budget.
 ///
 /// A budget is 128 calls. Short calls take less time than the yield after them, because tokio then often moves the task
@@ -117,6 +119,14 @@ pub fn wake_yielded_on(runtime: &Handle) {
         .filter_map(|(_, thread)| thread.upgrade())
         .collect();
     threads.iter().for_each(|yielded| yielded.wake_all());
+}
+
+/// Lets other threads have the task that tokio would run next on this thread.
+///
+/// tokio keeps the task that was woken last for the current thread. Spawning one more task releases it, so that it does
+/// not wait for a long method.
+pub(super) fn free_next_task<S: ActorSystem>(system: &S) {
+    drop(system.execute(Box::pin(async {})));
 }
 
 /// Notes that this thread runs a method that has not proved short, until the result is dropped.

@@ -13,8 +13,8 @@ use std::{
 };
 
 use actor_core::{
-    BoxFuture, RoundsLook, catch_panic, expire_coarse_clock, look_at_rounds, park_until_clock_is_read,
-    run_ready_actors, wake_yielded_on,
+    BoxFuture, RoundsLook, catch_panic, expire_coarse_clock, look_at_rounds, next_tick, park_until_clock_is_read,
+    run_ready_actors, tick_now, wake_yielded_on,
 };
 use actor_wire::{FOR_EVER, lock, now};
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -189,7 +189,7 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
             let look = if has_workers { look_at_rounds(&inner.settings) } else { RoundsLook::default() };
             is_busy |= look.is_busy;
             is_needed = is_needed || look.is_busy || inner.peers.has_links();
-            if let Some(deadline) = inner.runtimes.stalls.next_deadline() {
+            for deadline in [inner.runtimes.stalls.next_deadline(), next_tick(&inner.settings)].into_iter().flatten() {
                 // For its clock, which may be virtual.
                 let _runtime = inner.runtimes.actors.enter();
                 rest = rest.min(deadline.saturating_duration_since(now()).saturating_sub(DEADLINE_LEAD));
@@ -217,6 +217,9 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
     let _runtime = runtime.enter();
     let links = if runtime.id() == inner.runtimes.io.id() { inner.peers.links() } else { Vec::new() };
     if let Some(passed) = now().checked_sub(DEADLINE_MARGIN) {
+        if runtime.id() == inner.runtimes.actors.id() && next_tick(&inner.settings).is_some_and(|tick| tick <= passed) {
+            tick_now(&inner.settings);
+        }
         inner.runtimes.stalls.expire(passed);
         for link in links.iter().filter(|link| link.next_timeout().is_some_and(|timeout| timeout <= passed)) {
             link.with(|session| session.end_overdue_calls(passed));
