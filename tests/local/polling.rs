@@ -4,11 +4,13 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::SeqCst},
+        mpsc,
     },
+    thread,
     time::Duration,
 };
 
-use distributed_actor::{ActorRef, CallError, Node, Outcome, SystemError, distributed_actor};
+use distributed_actor::{ActorRef, CallError, Never, Node, Outcome, SystemError, distributed_actor};
 use futures::{FutureExt, future::join_all, poll};
 use tokio::{
     runtime::{Builder, Handle},
@@ -57,6 +59,16 @@ impl Clerk {
             yield_now().await;
         }
         self.ended.fetch_add(1, SeqCst) + 1
+    }
+
+    /// Blocks its thread after an await, until the sender is dropped. Then it stays long enough not to count as short.
+    #[local]
+    async fn block(&mut self, until: Option<mpsc::Receiver<()>>) {
+        yield_now().await;
+        if let Some(until) = until {
+            task::block_in_place(|| until.recv_timeout(LONG).unwrap_err());
+            thread::sleep(MS);
+        }
     }
 
     #[local]
@@ -200,8 +212,72 @@ async fn a_method_that_only_yields_does_not_hold_its_caller_beyond_the_deadline(
         }
         clerk.count(u64::MAX).timeout(50 * MS).await
     });
-    let called = timeout(LONG, called).await.unwrap().unwrap();
-    assert!(matches!(called, Err(CallError::System(SystemError::Deadline { .. }))), "{called:?}");
+    assert!(is_deadline(timeout(LONG, called).await.unwrap().unwrap()));
+}
+
+fn is_deadline<T>(called: Result<T, CallError<Never>>) -> bool {
+    matches!(called, Err(CallError::System(SystemError::Deadline { .. })))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_caller_that_blocks_after_its_first_poll_does_not_stop_the_deadlines_of_others() {
+    let node = node().await;
+    let warm = |node: Node| async move {
+        let (clerk, _) = clerk(&node).await;
+        for _ in 0..200 {
+            clerk.pass(None).await.unwrap();
+        }
+        clerk
+    };
+    let [first, second] = [(); 2].map(|()| tokio::spawn(warm(node.clone())));
+    let (first, second) = (first.await.unwrap(), second.await.unwrap());
+    // The next call starts the tick's task.
+    sleep(2 * TICK).await;
+    let ((tell, has_polled), (release, released)) = (oneshot::channel(), mpsc::channel());
+    let blocker = tokio::spawn(async move {
+        let (_open, gate) = gate();
+        let mut call = first.pass(gate);
+        tell.send(poll!(&mut call).is_pending()).unwrap();
+        released.recv_timeout(LONG)
+    });
+    assert!(has_polled.await.unwrap());
+    let (_open, gate) = gate();
+    assert!(is_deadline(tokio::spawn(async move { second.pass(gate).timeout(50 * MS).await }).await.unwrap()));
+    release.send(()).unwrap();
+    assert_eq!(blocker.await.unwrap(), Ok(()));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_method_that_blocks_after_an_await_stays_off_its_caller_although_it_is_short_in_other_actors() {
+    let node = node().await;
+    let calls = tokio::spawn(async move {
+        let (quick, slow) = (node.spawn(Clerk::default()), node.spawn(Clerk::default()));
+        for _ in 0..8 {
+            for _ in 0..20 {
+                quick.block(None).await.unwrap();
+            }
+            let (release, until) = mpsc::channel();
+            assert!(is_deadline(slow.block(Some(until)).timeout(2 * TICK).await));
+            drop(release);
+            slow.ended().await.unwrap();
+        }
+    });
+    calls.await.unwrap();
+}
+
+#[test]
+fn a_call_keeps_its_deadline_if_nothing_drives_the_runtime() {
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    let (node, (tell, told)) = (runtime.block_on(node()), mpsc::channel());
+    thread::spawn(move || {
+        let (clerk, _) = runtime.block_on(clerk(&node));
+        for _ in 0..200 {
+            runtime.block_on(clerk.pass(None)).unwrap();
+        }
+        let (_entered, (_open, gate)) = (runtime.enter(), gate());
+        tell.send(is_deadline(block_on(clerk.pass(gate).timeout(100 * MS))))
+    });
+    assert_eq!(told.recv_timeout(LONG), Ok(true));
 }
 
 #[test]
@@ -213,7 +289,7 @@ fn a_call_that_moves_out_of_the_runtime_leaves_its_method_there() {
     assert!(runtime.block_on(async { poll!(&mut call).is_pending() }));
     open.send(()).unwrap();
     let (done, is_done) = oneshot::channel();
-    std::thread::scope(|scope| {
+    thread::scope(|scope| {
         scope.spawn(|| done.send((Handle::try_current().is_err(), block_on(call).is_ok())));
         assert_eq!(runtime.block_on(is_done), Ok((true, true)));
     });

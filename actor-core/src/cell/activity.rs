@@ -15,7 +15,7 @@ use super::{
     begin::Ran,
     interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
-    ready::key_after_await,
+    ready::Timed,
     running_job::RunningJob,
 };
 use crate::{
@@ -41,9 +41,9 @@ const SHORT_TO_LONG: usize = 8;
 pub(super) struct TurnEnd<S: ActorSystem> {
     /// About how long the turn took.
     pub(super) nanos: u32,
-    /// Set if work is pending, with the key under which it is timed if it may go on in rounds. Otherwise the actor is idle,
+    /// Set if work is pending. It is timed if it may go on in rounds. Otherwise the actor is idle,
     /// has ended, or waits for its next turn.
-    pub(super) pending: Option<(Option<u64>, PendingMethod<S>)>,
+    pub(super) pending: Option<(Option<Timed>, PendingMethod<S>)>,
 }
 
 /// What an actor has done since other actors of its thread have run.
@@ -66,8 +66,8 @@ impl Turn {
         TurnEnd { nanos: self.nanos, pending: None }
     }
 
-    fn waits_for<S: ActorSystem>(self, key: Option<u64>, rest: PendingMethod<S>) -> TurnEnd<S> {
-        TurnEnd { nanos: self.nanos, pending: Some((key, rest)) }
+    fn waits_for<S: ActorSystem>(self, timed: Option<Timed>, rest: PendingMethod<S>) -> TurnEnd<S> {
+        TurnEnd { nanos: self.nanos, pending: Some((timed, rest)) }
     }
 }
 
@@ -137,7 +137,7 @@ impl<S: ActorSystem> ActorCell<S> {
                     Ok(state) => state,
                     Err(first) => {
                         self.mailbox.put_back(&mut taken);
-                        return turn.waits_for(owner.key_of_preparing(), first);
+                        return turn.waits_for(owner.key_of_preparing().map(Timed::Preparing), first);
                     }
                 };
             }
@@ -331,7 +331,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn interrupt(&self, ran: Ran<S>, method: Option<&'static MethodInfo>, turn: Turn) -> TurnEnd<S> {
         match ran {
             Ok((state, end)) => self.end(state, &end, turn),
-            Err(rest) => turn.waits_for(method.map(key_after_await), rest),
+            Err(rest) => turn.waits_for(method.map(Timed::Method), rest),
         }
     }
 

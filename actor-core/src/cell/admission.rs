@@ -10,7 +10,7 @@ use super::{
     begin::Unfinished,
     interleaving::PendingSet,
     mailbox::{PackedMessages, Pushed, Sent},
-    ready::{key_after_await, start, suspend},
+    ready::{Timed, start, suspend},
     running_job::RunningJob,
 };
 use crate::{
@@ -189,7 +189,7 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt) {
                 Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-                Err(rest) => suspend(self.arc(), Some(key_after_await(method)), rest),
+                Err(rest) => suspend(self.arc(), Some(Timed::Method(method)), rest),
             },
         }
         Some(attempt.begun)

@@ -6,7 +6,8 @@
 //! - when the caller drops its call, or polls it where no method may run;
 //! - when another job or a stop waits for the actor, because the caller may have stopped polling;
 //! - at the next tick, for that reason and for the deadline;
-//! - when a poll has taken long.
+//! - when a poll has taken long, or has made so many calls that it yields;
+//! - when a tool looks at the actor.
 //!
 //! A thread that leaves work in the mailbox looks into the slot afterwards, and a caller that fills the slot looks at the mailbox
 //! afterwards. The slot's lock orders the two, so at least one of them sees the other.
@@ -24,7 +25,7 @@ use super::{
     ActorCell,
     access::{Returning, no_state},
     begin::pending_alone,
-    ready::{is_short_after_await, key_after_await, suspend},
+    ready::{Timed, suspend},
     running_job::{Interruption, RunningJob},
     spare,
 };
@@ -36,7 +37,6 @@ use crate::{
         result_to::note_result,
     },
     scheduler::{
-        estimate::tell_others,
         inline::{may_run_inline, note_caller},
         tick::{Listed, TICK, Ticker, poll_until_tick},
     },
@@ -78,11 +78,12 @@ pub(crate) enum Polled {
 impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the caller of `job` may poll its method after the first await.
     #[inline]
-    pub(super) fn may_stay_with_caller(&self, info: &MethodInfo, job: &RunningJob) -> bool {
+    pub(super) fn may_stay_with_caller(&self, info: &'static MethodInfo, job: &RunningJob) -> bool {
         self.system.settings().pool.is_some()
             && self.dispatcher().is_none()
             && job.frame.header.as_ref().is_some_and(|header| header.timeout > TICK)
-            && is_short_after_await(key_after_await(info))
+            && !self.estimates(info).was_long_after_await(info.place())
+            && Timed::Method(info).is_short()
     }
 
     /// Keeps a method that is pending after its first poll. Returns the number of its call.
@@ -102,6 +103,7 @@ impl<S: ActorSystem> ActorCell<S> {
             Arc::new(CallerSlot(Mutex::new(state)))
         });
         let mut state = lock(&slot.0);
+        // The slot is empty, because this method has the actor's state. Unlike an assignment, this has nothing to drop.
         state.pending.get_or_insert(PolledMethod { cell, info, job, method, caller });
         state.number += 1;
         let (number, was_listed) = (state.number, mem::replace(&mut state.is_listed, true));
@@ -137,9 +139,10 @@ impl<S: ActorSystem> ActorCell<S> {
         };
         let (polled, has_yielded) = notice_yield(|| poll_until_tick(waker, || job.go_on(self, poll)));
         let ended = now();
-        let is_long = ended.saturating_duration_since(began) > settings.inline_time_max;
+        let took = ended.saturating_duration_since(began);
+        let is_long = took > settings.inline_time_max;
         if is_long {
-            tell_others(key_after_await(info), None);
+            Timed::Method(info).was_long(self, took);
         }
 
         if let Ok(Poll::Pending) = polled {
@@ -208,7 +211,7 @@ impl<S: ActorSystem> CallerSlot<S> {
         state.replies.insert(number, reply);
         drop(state);
         let rest = pending_alone(cell.clone(), job, receiver.send_later(method));
-        suspend(cell, Some(key_after_await(info)), rest);
+        suspend(cell, Some(Timed::Method(info)), rest);
         Some(caller)
     }
 }

@@ -34,9 +34,9 @@ impl<S: ActorSystem> Ready for CellState<S> {
             return UNKNOWN_NANOS;
         };
         let TurnEnd { nanos, pending } = cell.work(self, false);
-        if let Some((key, rest)) = pending {
+        if let Some((timed, rest)) = pending {
             // The method may wait for an actor that is ready, too. So it is polled again after the ready actors.
-            Suspended::new(cell, key, rest).reschedule();
+            Suspended::new(cell, timed, rest).reschedule();
         } else if let Some(mut cell) = Arc::into_inner(cell) {
             cell.end_unreferenced(true);
         }
@@ -65,30 +65,60 @@ pub(super) fn start<S: ActorSystem>(
         && let Some(cell) = cell.me.upgrade()
     {
         state.first = Some(job);
-        if let Some((key, rest)) = as_method(|| cell.work(state, true)).pending {
-            suspend(cell, key, rest);
+        if let Some((timed, rest)) = as_method(|| cell.work(state, true)).pending {
+            suspend(cell, timed, rest);
         }
         return;
     }
     cell.schedule(state, Some(job));
 }
 
-/// Returns the key under which actors learn whether a method is short after its awaits.
-pub(super) fn key_after_await(method: &MethodInfo) -> u64 {
-    !method.hash()
+/// Pending work whose polls are timed, so that it needs no task if they are short.
+#[derive(Clone, Copy)]
+pub(super) enum Timed {
+    Method(&'static MethodInfo),
+    /// The work of an [owner](super::StateOwner::key_of_preparing).
+    Preparing(u64),
 }
 
-/// Returns `true` if the method with this key may go on without a task of its own.
-#[inline]
-pub(super) fn is_short_after_await(key: u64) -> bool {
-    // With one thread, a long method holds up the others wherever it runs. And a simulated run must not depend on what
-    // other actors know.
-    nanos_elsewhere(key).is_some() || workers() == 1
+impl Timed {
+    /// Returns `true` if the work was short after its awaits when any actor ran it last.
+    #[inline]
+    pub(super) fn is_short(self) -> bool {
+        // With one thread, a long method holds up the others wherever it runs. And a simulated run must not depend on what
+        // other actors know.
+        nanos_elsewhere(self.key()).is_some() || workers() == 1
+    }
+
+    /// Records a poll that was not short.
+    pub(super) fn was_long<S: ActorSystem>(self, cell: &ActorCell<S>, took: Duration) {
+        tell_others(self.key(), None);
+        if let Self::Method(method) = self {
+            cell.estimates(method).record_long_poll(method.place(), took, cell.system.settings().inline_time_max);
+        }
+    }
+
+    /// Records that the work has ended, and that all its polls were short.
+    fn was_short<S: ActorSystem>(self, cell: &ActorCell<S>) {
+        // Only whether it is short counts, so all threads agree on the time.
+        tell_others(self.key(), Some(Duration::from_nanos(UNKNOWN_NANOS.into())));
+        if let Self::Method(method) = self {
+            cell.estimates(method).record_short_polls(method.place());
+        }
+    }
+
+    #[inline]
+    fn key(self) -> u64 {
+        match self {
+            Self::Method(method) => !method.hash(),
+            Self::Preparing(key) => key,
+        }
+    }
 }
 
 /// Takes over a method that has begun on its caller's task, and is pending.
-pub(super) fn suspend<S: ActorSystem>(cell: Arc<ActorCell<S>>, key: Option<u64>, rest: PendingMethod<S>) {
-    let suspended = Suspended::new(cell, key, rest);
+pub(super) fn suspend<S: ActorSystem>(cell: Arc<ActorCell<S>>, timed: Option<Timed>, rest: PendingMethod<S>) {
+    let suspended = Suspended::new(cell, timed, rest);
     if suspended.may_park() { suspended.reschedule() } else { suspended.spawn_task() }
 }
 
@@ -101,8 +131,8 @@ struct Suspended<S: ActorSystem> {
     cell: Arc<ActorCell<S>>,
     /// `None` once the actor needs this no more.
     rest: Option<PendingMethod<S>>,
-    /// Under this key, other actors learn whether the method is short after its awaits. `None` if it needs a task anyway.
-    key: Option<u64>,
+    /// `None` if the work needs a task anyway.
+    timed: Option<Timed>,
     /// How many more polls have to be short before the method may be parked.
     polls_to_prove: u8,
     /// `true` if one of its polls was not short.
@@ -175,34 +205,34 @@ impl<S: ActorSystem> Future for Suspended<S> {
 }
 
 impl<S: ActorSystem> Suspended<S> {
-    fn new(cell: Arc<ActorCell<S>>, key: Option<u64>, rest: PendingMethod<S>) -> Box<Self> {
+    fn new(cell: Arc<ActorCell<S>>, timed: Option<Timed>, rest: PendingMethod<S>) -> Box<Self> {
         let (polls_to_prove, was_long, has_task_polled) = (0, false, false);
         let mut this = Box::new(Self {
             cell,
             rest: None,
-            key: None,
+            timed: None,
             polls_to_prove,
             was_long,
             has_task_polled,
             parker: None,
             yielded_after: None,
         });
-        this.wait_for(key, rest);
+        this.wait_for(timed, rest);
         this
     }
 
-    fn wait_for(&mut self, key: Option<u64>, rest: PendingMethod<S>) {
+    fn wait_for(&mut self, timed: Option<Timed>, rest: PendingMethod<S>) {
         let cell = &*self.cell;
         cell.mailbox.begins(false);
         let has_rounds = cell.dispatcher().is_none() && cell.system.settings().pool.is_some();
-        self.key = key.filter(|_| has_rounds);
-        let is_short = self.key.is_some_and(is_short_after_await);
+        self.timed = timed.filter(|_| has_rounds);
+        let is_short = self.timed.is_some_and(Timed::is_short);
         (self.rest, self.polls_to_prove, self.was_long) =
             (Some(rest), if is_short { 0 } else { SHORT_POLLS_MIN }, false);
     }
 
     fn may_park(&self) -> bool {
-        self.key.is_some() && self.polls_to_prove == 0
+        self.timed.is_some() && self.polls_to_prove == 0
     }
 
     fn park(mut self: Box<Self>, parker: Parker) {
@@ -228,8 +258,8 @@ impl<S: ActorSystem> Suspended<S> {
             self.rest = None;
             let turn = self.cell.resume(state, end, nanos);
             nanos = turn.nanos;
-            if let Some((key, rest)) = turn.pending {
-                self.wait_for(key, rest);
+            if let Some((timed, rest)) = turn.pending {
+                self.wait_for(timed, rest);
             }
         }
         nanos
@@ -237,13 +267,14 @@ impl<S: ActorSystem> Suspended<S> {
 
     /// Records how long a poll took.
     fn judge(&mut self, took: Duration, is_last: bool) {
-        let Some(key) = self.key else { return };
+        let Some(timed) = self.timed else { return };
         let is_long = took > self.cell.system.settings().inline_time_max;
         self.was_long |= is_long;
         self.polls_to_prove = if is_long { SHORT_POLLS_MIN } else { self.polls_to_prove.saturating_sub(1) };
-        if is_long || is_last {
-            // Only whether it is short counts, so all threads agree on the time.
-            tell_others(key, (!self.was_long).then_some(Duration::from_nanos(UNKNOWN_NANOS.into())));
+        if is_long {
+            timed.was_long(&self.cell, took);
+        } else if is_last && !self.was_long {
+            timed.was_short(&self.cell);
         }
     }
 }

@@ -115,7 +115,7 @@ async fn a_worker_that_waits_for_callbacks_dials_again_however_long_the_network_
     }
 }
 
-/// The guest is that of the chat in `docs/start.md`.
+/// The guest is that of "Join again" in `docs/recipes.md`.
 #[tokio::test(start_paused = true)]
 async fn a_guest_of_the_chat_hears_the_room_after_a_reset_and_after_a_restart() {
     let switch = Switch::default();
