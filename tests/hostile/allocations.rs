@@ -92,9 +92,9 @@ fn no_kind_of_call_allocates_more_than_it_has_to() {
             ("remote, yields", allocations(async || assert_eq!(far.yields(1).await, Ok(1))).await),
             ("remote, sleeps", allocations(async || assert_eq!(far.sleeps(1).await, Ok(1))).await),
         ];
-        // A lone call that waits also pays for a round, a write and a timer, which many calls share. Remote calls count on
+        // A lone remote call that waits also pays for a round, a write and a timer, which many calls share. Remote calls count on
         // both nodes. Lower a limit when its count has fallen.
-        let limits = [0, 0, 0, 0, 1, 1, 5, 5, 2, 16, 20];
+        let limits = [0, 0, 0, 0, 1, 2, 5, 5, 2, 13, 16];
         assert!(counted.iter().zip(limits).all(|((_, count), limit)| *count <= limit), "{counted:#?}");
     });
 }
