@@ -54,6 +54,12 @@ pub(crate) fn span_of_caller() -> Option<Box<Span>> {
     if has_subscriber() { current_span().map(Box::new) } else { None }
 }
 
+/// Returns `true` if the current span is not the one in which the job with these spans was called.
+#[inline]
+pub(crate) fn is_in_other_span(spans: Option<&JobSpans>) -> bool {
+    has_subscriber() && current_span().as_ref() != spans.and_then(|spans| spans.caller.as_ref())
+}
+
 /// Returns the span in which a one-way message runs that is sent now.
 ///
 /// A method does not pass its span on to its messages. In a loop of messages, the spans would form a chain without an end.

@@ -3,7 +3,7 @@
 //! The caller waits anyway, so its method needs no task, no round and no reply cell. Between two polls, the method lies in a
 //! slot of its actor. The scheduler *takes it over* from there, and then treats it like any other [suspended](suspend) method:
 //!
-//! - when the caller drops its call, or polls it where no method may run;
+//! - when the caller drops its call, or polls it in another span, or where no method may run;
 //! - when another job or a stop waits for the actor, because the caller may have stopped polling;
 //! - at the next tick, for that reason and for the deadline;
 //! - when a poll has taken long, or has made so many calls that it yields;
@@ -35,6 +35,7 @@ use crate::{
         frame::{has_own_budget, notice_yield},
         queued::PendingReply,
         result_to::note_result,
+        spans::is_in_other_span,
     },
     scheduler::{
         inline::{may_run_inline, note_caller},
@@ -129,6 +130,10 @@ impl<S: ActorSystem> ActorCell<S> {
             if state.number == number && !self.mailbox.needs_attention() { state.pending.take() } else { None }
         };
         let Some(PolledMethod { info, job, method, caller, .. }) = &mut taken else { return Polled::NotHere };
+        if is_in_other_span(job.spans()) {
+            lock(&slot.0).pending = taken;
+            return Polled::NotHere;
+        }
 
         let (returning, began) = (Returning::expect(), now());
         let poll = &mut || {
@@ -157,9 +162,9 @@ impl<S: ActorSystem> ActorCell<S> {
         }
         let Some(PolledMethod { mut job, method, .. }) = taken else { no_state() };
         if polled.is_ok() {
-            spare::keep_future(method.key, method.future)
+            spare::keep_future(method.key, method.future);
         } else {
-            drop_safely(method)
+            drop_safely(method);
         }
         let Some(mut state) = returning.take() else { no_state() };
         state.leave(&job);

@@ -355,7 +355,7 @@ impl RunningJob {
         self.frame.catch(actor, run)
     }
 
-    fn spans(&self) -> Option<&JobSpans> {
+    pub(super) fn spans(&self) -> Option<&JobSpans> {
         self.record.as_ref()?.spans.as_deref()
     }
 

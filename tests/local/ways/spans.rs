@@ -3,6 +3,8 @@
 use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
 
 use actor_testkit::in_own_process;
+use distributed_actor::Node;
+use futures::{FutureExt, poll};
 use tokio::task;
 use tracing::{Instrument, Level, Span, Subscriber, info_span, level_filters::LevelFilter, span};
 use tracing_subscriber::{
@@ -13,9 +15,10 @@ use tracing_subscriber::{
 };
 
 use super::{
-    probe::{Log, Script},
+    probe::{Log, Probe, Script},
     way::{CALLERS, Caller, KINDS, Kind, Scene, in_all_ways},
 };
+use crate::isolated::isolated_in_virtual_time;
 
 /// Counts the values that are recorded in the spans of requests.
 struct Marks;
@@ -97,5 +100,20 @@ fn an_error_does_not_mark_the_span_of_the_caller() {
         );
         in_all_ways(KINDS, &[Caller::Worker], "request", |scene| spans_of_methods(scene, "request"));
         assert_eq!(MARKS.load(SeqCst), 0);
+    });
+}
+
+#[test]
+fn a_method_stays_in_its_span_if_its_caller_polls_it_in_another_one() {
+    isolated_in_virtual_time(async {
+        subscribe(Targets::new().with_default(Level::INFO));
+        let node = Node::builder().start().await.unwrap();
+        let probe = node.spawn(Probe::default());
+        probe.waits(Script::default()).await.unwrap();
+        for (first, expected) in [(Span::none(), ""), (info_span!("first"), "first")] {
+            let mut call = probe.waits(Script::new(task::yield_now().map(|()| Ok(current_spans()))));
+            assert!(poll!((&mut call).instrument(first)).is_pending());
+            assert_eq!(call.instrument(info_span!("later")).await.unwrap(), expected);
+        }
     });
 }
