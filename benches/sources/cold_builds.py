@@ -51,8 +51,10 @@ def create(folder: Path, program: str, dependencies: str) -> None:
 
 
 def cargo(folder: Path, *arguments: str) -> str:
-    # A wrapper could be a cache.
-    environment = os.environ | {"CARGO_TARGET_DIR": str(folder / "target"), "RUSTC_WRAPPER": ""}
+    # The figures are for cargo's default profiles, and a wrapper could be a cache.
+    profiles = ("CARGO_PROFILE_", "CARGO_INCREMENTAL")
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(profiles)}
+    environment |= {"CARGO_TARGET_DIR": str(folder / "target"), "RUSTC_WRAPPER": ""}
     return subprocess.check_output(["cargo", "--quiet", *arguments], cwd=folder, env=environment, text=True)
 
 
