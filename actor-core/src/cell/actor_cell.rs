@@ -8,10 +8,7 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{
-    ActorType, CellState, Envelope, MessageInfo, StateOwner, caller_polled::CallerSlot, input_calls::InputCalls,
-    mailbox::Mailbox,
-};
+use super::{ActorType, CellState, Envelope, MessageInfo, StateOwner, input_calls::InputCalls, mailbox::Mailbox};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
     WeakAnyLocal,
@@ -43,8 +40,6 @@ pub(crate) struct ActorCell<S: ActorSystem> {
     pub(crate) actor_type: &'static ActorType<S>,
     /// Set if the actor has unusual options. Boxed, because that is rare.
     pub(crate) rare: Option<Box<RareOptions<S>>>,
-    /// Created when the first caller polls a method that waits.
-    pub(super) caller_slot: OnceLock<Arc<CallerSlot<S>>>,
     pub(crate) me: Weak<Self>,
 }
 
@@ -62,7 +57,7 @@ impl<S: ActorSystem> Deref for ActorCell<S> {
 pub(crate) struct CellCore<S: ActorSystem> {
     pub(crate) id: S::ActorId,
     pub(crate) system: S,
-    /// Created when the first listener for the actor's end appears.
+    /// Created when it is needed, as for the first listener for the actor's end.
     pub(crate) listeners: OnceLock<Arc<EndListeners<S>>>,
 }
 
@@ -133,7 +128,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Some(state) => Mailbox::new(state, capacity),
                 None => Mailbox::vacant(capacity),
             };
-            Self { mailbox, core, actor_type, rare, caller_slot: OnceLock::new(), me: me.clone() }
+            Self { mailbox, core, actor_type, rare, me: me.clone() }
         })
     }
 

@@ -45,7 +45,7 @@ use crate::{
 };
 
 /// Holds an actor's method between two polls of its caller.
-pub(super) struct CallerSlot<S: ActorSystem>(Mutex<SlotState<S>>);
+pub(crate) struct CallerSlot<S: ActorSystem>(Mutex<SlotState<S>>);
 
 struct SlotState<S: ActorSystem> {
     pending: Option<PolledMethod<S>>,
@@ -99,7 +99,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.mailbox.begins(false);
         job.waits_with_caller(self);
         let (cell, caller) = (self.arc(), caller.clone());
-        let slot = self.caller_slot.get_or_init(|| {
+        let slot = self.listeners().caller_slot.get_or_init(|| {
             let state = SlotState { pending: None, number: 0, is_listed: false, replies: BTreeMap::new() };
             Arc::new(CallerSlot(Mutex::new(state)))
         });
@@ -124,7 +124,7 @@ impl<S: ActorSystem> ActorCell<S> {
             note_caller(waker);
         }
         let settings = self.system.settings();
-        let Some(slot) = self.caller_slot.get().filter(|_| may_run_inline(settings)) else { return Polled::NotHere };
+        let Some(slot) = self.caller_slot().filter(|_| may_run_inline(settings)) else { return Polled::NotHere };
         let mut taken = {
             let state = &mut *lock(&slot.0);
             if state.number == number && !self.mailbox.needs_attention() { state.pending.take() } else { None }
@@ -183,7 +183,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Lets the method of this call go on without its caller. Returns its reply, unless that was done before.
     #[cold]
     pub(crate) fn leave_method(&self, number: u64) -> Option<PendingReply<S>> {
-        let slot = self.caller_slot.get()?;
+        let slot = self.caller_slot()?;
         slot.suspend_if(|latest| latest == number);
         lock(&slot.0).replies.remove(&number)
     }
@@ -191,9 +191,14 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Takes over a method that waits for a poll of its caller, if there is one.
     #[inline]
     pub(crate) fn take_over_from_caller(&self) {
-        if let Some(slot) = self.caller_slot.get() {
+        if let Some(slot) = self.caller_slot() {
             slot.take_over();
         }
+    }
+
+    #[inline]
+    fn caller_slot(&self) -> Option<&CallerSlot<S>> {
+        Some(self.listeners.get()?.caller_slot.get()?)
     }
 }
 

@@ -12,7 +12,7 @@ use std::{
         Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll},
+    task::Context,
 };
 
 use actor_wire::{OnDrop, lock};
@@ -115,7 +115,7 @@ where
     } else {
         boxed(make)
     };
-    if let Poll::Pending = future.poll_method(cx, receive) {
+    if future.poll_method(cx, receive).is_pending() {
         return Some(BegunMethod { future, key });
     }
     keep_future(key, future);

@@ -12,17 +12,21 @@ use tokio::sync::SetOnce;
 
 use super::link::{ActorEnd, LinkKind};
 use crate::{
-    ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal, call::cancel::CancelOnDrop,
-    cell::input_calls::InputCalls, system::SharedContext,
+    ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
+    call::cancel::CancelOnDrop,
+    cell::{caller_polled::CallerSlot, input_calls::InputCalls},
+    system::SharedContext,
 };
 
-/// The listeners for an actor's end. Created when the first one appears.
+/// The listeners for an actor's end, and other parts of a cell that most actors lack. Created when the first one is needed.
 pub(crate) struct EndListeners<S: ActorSystem> {
     /// Set when the actor has ended forever, and linked actors were notified.
     pub(crate) terminated: SetOnce<Terminated>,
     /// The error for callers, if the actor ends because its method under `#[on_start]` has failed.
     pub(crate) start_failure: OnceLock<SystemError>,
     pub(crate) input_calls: OnceLock<Arc<InputCalls>>,
+    /// Created when the first caller polls a method that waits. In the cell, it would make every actor larger.
+    pub(crate) caller_slot: OnceLock<Arc<CallerSlot<S>>>,
     link_state: Mutex<LinkState<S>>,
 }
 
@@ -196,7 +200,13 @@ impl<S: ActorSystem> Links<S> {
 impl<S: ActorSystem> Default for EndListeners<S> {
     fn default() -> Self {
         let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: Weak::new() });
-        Self { terminated: SetOnce::new(), start_failure: OnceLock::new(), input_calls: OnceLock::new(), link_state }
+        Self {
+            terminated: SetOnce::new(),
+            start_failure: OnceLock::new(),
+            input_calls: OnceLock::new(),
+            caller_slot: OnceLock::new(),
+            link_state,
+        }
     }
 }
 
