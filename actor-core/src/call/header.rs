@@ -116,9 +116,12 @@ impl Header {
     ///
     /// # Errors
     /// If the bytes are no chain.
-    pub fn decode_chain(&mut self, chain: &[u8], trace: Option<TraceParent>) -> Result<(), CodecError> {
+    pub fn decode_chain(&mut self, chain: &[u8], trace: Option<TraceParent>, is_guest: bool) -> Result<(), CodecError> {
         let mut rare = RareFields { trace, ..RareFields::default() };
-        let links = compat::decode_chain(chain, &mut rare)?;
+        let mut links = compat::decode_chain(chain, &mut rare)?;
+        if is_guest {
+            links.retain(|link| !compat::needs_trust(link));
+        }
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());
         self.rare = (!rare.is_empty()).then(|| Arc::new(rare));

@@ -68,13 +68,16 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// # Errors
     /// The errors of [`ActorSystem::resolve`]. If a remote actor has ended, this succeeds and the first call fails.
-    pub fn resolve(system: &A::System, id: IdOf<A>) -> Result<Self, FailureOf<A>>
+    pub fn resolve(system: &A::System, mut id: IdOf<A>) -> Result<Self, FailureOf<A>>
     where
         A: 'static,
     {
         Ok(match system.resolve::<A>(&id)? {
             Some(local) => Self::of_local(local),
-            None => Self::of_remote(id, system.clone()),
+            None => {
+                let system = system.for_reference(&mut id);
+                Self::of_remote(id, system)
+            }
         })
     }
 
@@ -315,11 +318,12 @@ impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
 /// Succeeds even if the actor has ended or is of another type. The first call through the reference then fails.
 impl<'de, A: ?Sized + Callable + 'static> Deserialize<'de> for ActorRef<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let id = IdOf::<A>::deserialize(deserializer)?;
+        let mut id = IdOf::<A>::deserialize(deserializer)?;
         let system = DecodeContext::current_system::<A::System>().map_err(D::Error::custom)?;
         if Trial::is_running() {
             return Ok(Self::from_target(Target::inert(id, system)));
         }
+        let system = system.for_reference(&mut id);
         Ok(match system.resolve::<A>(&id).unwrap_or_default() {
             Some(local) => {
                 // The sender kept the actor alive until now. The local reference takes over.

@@ -244,6 +244,18 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         self.clone()
     }
 
+    /// Returns an [unguarded](Self::unguarded) handle for a message through the reference that has this one.
+    #[doc(hidden)]
+    fn for_message(&self, _id: &Self::ActorId) -> Self {
+        self.unguarded()
+    }
+
+    /// Returns the handle for a reference that is decoded or resolved. May replace an id that its sender must not use.
+    #[doc(hidden)]
+    fn for_reference(&self, _id: &mut Self::ActorId) -> Self {
+        self.clone()
+    }
+
     /// Returns `true` if the system has stopped its actors because its last handle was dropped. Errors then say so.
     #[doc(hidden)]
     fn was_dropped(&self) -> bool {

@@ -68,6 +68,7 @@ pub(crate) struct Settings {
     pub(crate) stale_max: Duration,
     pub(crate) expire_after: Option<Duration>,
     pub(crate) clock_ahead: Duration,
+    pub(super) is_open_to_guests: bool,
     pub(super) version: u32,
     pub(super) removed_fields: Vec<Box<str>>,
     /// The other kinds under which the host looks for states.
@@ -86,6 +87,21 @@ impl<A> Entities<A> {
     #[must_use]
     pub fn is_shared(&self) -> bool {
         self.settings.is_shared()
+    }
+
+    /// Lets the node's guests call and watch entities of this type, and pass references to them.
+    ///
+    /// A guest can then name any key, so check it in the methods. It reaches an entity only at the node that runs it.
+    #[must_use]
+    pub fn open_to_guests(mut self) -> Self {
+        self.settings.is_open_to_guests = true;
+        self
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_open_to_guests(&self) -> bool {
+        self.settings.is_open_to_guests
     }
 
     /// Unloads an entity that was not called for this time. The default is 2 minutes.
@@ -240,6 +256,7 @@ impl Settings {
             stale_max: Duration::from_secs(2),
             expire_after: None,
             clock_ahead: Duration::ZERO,
+            is_open_to_guests: false,
             version: 1,
             removed_fields: Vec::new(),
             former_kinds: Vec::new(),

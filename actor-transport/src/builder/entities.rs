@@ -54,7 +54,7 @@ impl NodeBuilder {
         let former_kind = self.entity_types.former_kind::<A>();
         let options = store.into().with_former_kind(former_kind);
         // Only members that share the store share the entities.
-        let is_shared = options.is_shared();
+        let (is_shared, is_open_to_guests) = (options.is_shared(), options.is_open_to_guests());
         let store = if is_shared { POOLED } else { PRIVATE };
         if let Some(kind) = former_kind {
             self = self.label(label(kind), store);
@@ -62,7 +62,7 @@ impl NodeBuilder {
         let host = Box::new(move |inner: &Arc<Inner>| {
             let node = Node::without_guard(inner.clone());
             let host = Host::<A>::erased(&node, inner.id, options, Arc::new(Owners(inner.clone())));
-            HostedType { ty: TypeId::of::<A>(), is_shared, former_kind, host }
+            HostedType { ty: TypeId::of::<A>(), is_shared, is_open_to_guests, former_kind, host }
         });
         self.entity_types.0.push(EntityType { former_kind, is_reentrant: A::IS_REENTRANT, host });
         self.label(label(kind_of::<A>()), store).label(FORMAT_LABEL.0, FORMAT_LABEL.1)

@@ -35,6 +35,8 @@ pub struct NodeBuilder {
     pub(crate) id: Option<NodeId>,
     pub(crate) node: NodeOptions,
     pub(crate) listen: Vec<Result<Address, SystemError>>,
+    /// So many of `listen`, from the first one on, are for guests.
+    pub(crate) guest_listeners: usize,
     /// The sockets for those of `listen` that are bound already.
     pub(crate) sockets: HashMap<Address, BoundSocket>,
     pub(crate) advertise: Vec<Result<Address, SystemError>>,
@@ -106,6 +108,33 @@ impl NodeBuilder {
             self.sockets.insert(address.clone(), socket);
             address
         }));
+        self
+    }
+
+    /// Treats the peers of the listeners that were added so far as *guests*. Before the first listener, it applies to all.
+    ///
+    /// - A guest can call and watch only registered actors, and those whose references this node has sent to it. Any other id
+    ///   is answered like one that does not exist, also in a reference that the guest passes. A plain [`ActorId`] is not checked.
+    /// - It cannot stop, link, spawn or inspect actors, join the cluster, or make this node dial or relay. It reaches entities only
+    ///   of types with `Entities::open_to_guests`. [`admit`](Self::admit) and [`authorize`](Self::authorize) can restrict it further.
+    /// - Its calls lose the metadata `user`, which a gateway's hook vouches for, and have no `post_id`.
+    /// - It keeps its references if it is back within [`Limits::reconnect_time_max`], and proves that it is the same guest. A node of
+    ///   version 0.1.3 or earlier cannot do that, and comes back as a new guest.
+    /// - Only this node calls a guest's actors, and a guest calls only this node's actors. Other references can be passed back.
+    ///
+    /// A listener that is added later is an ordinary one, such as the one for the members of a cluster. Each kind of peer is told
+    /// only its own addresses. A node that this one dials is never a guest. [`Node::dismiss`] ends a guest's connection.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// let builder = Node::builder().listen("tcp://127.0.0.1:5301").guests().listen("unix:///run/shop/admin");
+    /// ```
+    ///
+    /// [`ActorId`]: actor_core::ActorId
+    #[must_use]
+    pub fn guests(mut self) -> Self {
+        self.guest_listeners =
+            if self.listen.is_empty() { usize::MAX } else { self.guest_listeners.max(self.listen.len()) };
         self
     }
 

@@ -18,7 +18,7 @@ use crate::{
     node::{
         Inner, Node,
         actors::SharedActors,
-        connect::{accept, announced::Advertised, identity::mint_id, transports::Transports},
+        connect::{accept, announced::Advertised, identity::mint_id, terms::Standing, transports::Transports},
         extension::{Extension, Extensions, Route},
         own_runtime::OwnRuntime,
         runtimes::Runtimes,
@@ -75,11 +75,12 @@ impl NodeBuilder {
             Advertised::new(mem::take(&mut self.advertise).into_iter().collect::<Result<_, _>>()?, &listen)?;
         let (name, proven) = transports.name_in_certificates(mem::take(&mut self.node.name), advertised.addresses())?;
         self.node.name = name;
-        let joined = mem::take(&mut self.joining).prepare(!listen.is_empty(), &transports)?;
+        let joined = mem::take(&mut self.joining).prepare(listen.len() > self.guest_listeners, &transports)?;
         let own_runtime = joined.as_ref().filter(|joined| !joined.shares_threads).and_then(|_| OwnRuntime::start());
         let mut listeners = Vec::new();
-        for address in &listen {
-            if joined.is_some() && !advertised.replaces(address, &listen) {
+        let is_for_guests = |place| place < self.guest_listeners;
+        for (place, address) in listen.iter().enumerate() {
+            if joined.is_some() && !is_for_guests(place) && !advertised.replaces(address, &listen) {
                 Joined::check_listen(address)?;
             }
             let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
@@ -104,22 +105,30 @@ impl NodeBuilder {
             })?);
         }
         let id = self.id.map_or_else(|| mint_id(&proven), Ok)?;
-        let addresses =
+        let announced =
             advertised.announced(&listeners.iter().map(|listener| listener.address()).collect::<Vec<_>>())?;
+        let guest_addresses = announced.partition_point(|(place, _)| is_for_guests(*place));
+        let addresses: Vec<_> = announced.into_iter().map(|(_, address)| address).collect();
+        if joined.is_some() && addresses.len() == guest_addresses {
+            let why =
+                "the advertised address stands for the listener for guests; `advertise` one for the members after it";
+            return Err(SystemError::BadAddress { address: "".into(), why: why.into() });
+        }
         transports.warn_of_uncertified_hosts(&addresses);
         let (mut node, mut runtimes) = (self.node, Runtimes::new(own_runtime));
         runtimes.wrap_task = self.wrap_task;
         node.settings = within_limits(node.settings.on_one_runtime(), &node.limits);
         let membership = joined.as_ref().map(|joined| joined.membership.clone());
-        let cluster = ClusterState::new(id, node.name.clone(), addresses.clone(), joined);
+        let cluster = ClusterState::new(id, node.name.clone(), addresses[guest_addresses..].to_vec(), joined);
+        node.connector.guest_addresses = guest_addresses;
         (node.connector.transports, node.connector.service_names) = (transports, Some(cluster.service_names()));
         let inner = Inner::new(id, addresses, node, runtimes, extensions(cluster));
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]
         self.entity_types.start(&inner)?;
         ClusterState::of(&inner).start(&inner, membership);
-        for listener in listeners {
-            accept::listen(&inner, listener);
+        for (place, listener) in listeners.into_iter().enumerate() {
+            accept::listen(&inner, listener, if is_for_guests(place) { Standing::Guest } else { Standing::Trusted });
         }
         #[cfg(feature = "entities")]
         if let Err(error) = crate::extensions::entities::placement::check_stores(&inner).await {

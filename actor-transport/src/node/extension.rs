@@ -51,7 +51,7 @@ pub(crate) trait Extension: Any + Send + Sync {
         None
     }
 
-    /// Called when a link has got its connection.
+    /// Called when a link has got its connection, unless the peer is a guest.
     fn peer_connected(&self, link: &Link) {}
 
     /// Returns `true` if the extension loses something with this link, even while it is idle. It is then pinged more often.
@@ -59,7 +59,7 @@ pub(crate) trait Extension: Any + Send + Sync {
         false
     }
 
-    /// Called when a link has closed, with or without a connection.
+    /// Called when a link has closed, with or without a connection, unless the peer is a guest.
     fn peer_lost(&self, link: &Link, why: &CloseReason) {}
 
     /// Takes an introduction that is not about a node. Returns `false` for any other.
@@ -127,6 +127,11 @@ pub(crate) trait Route: Send + Sync {
         names: &mut EntityNames,
     ) -> Result<(), Box<str>> {
         Ok(())
+    }
+
+    /// Returns `true` if a guest may pass this id, which belongs to no node.
+    fn is_open_to_guests(&self, id: &ActorId) -> bool {
+        false
     }
 
     /// Called when the local actor with this id has ended.

@@ -11,7 +11,7 @@ use actor_core::{
     SystemError, WorkerFactory, reserve, spawn, spawn_with, try_spawn_with,
 };
 
-use super::{Guard, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
+use super::{Guard, HandleRole, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
 use crate::{Address, IntoAddress};
 
 impl Drop for Guard {
@@ -23,13 +23,16 @@ impl Drop for Guard {
 
 impl Node {
     pub(crate) fn guarded(inner: Arc<Inner>) -> Self {
-        let guard = Some(Arc::new(Guard { inner: inner.clone() }));
-        Self { inner, guard, link: OnceLock::new() }
+        Self::with_role(inner.clone(), Some(HandleRole::Guards(Guard { inner })))
     }
 
     #[inline]
     pub(crate) fn without_guard(inner: Arc<Inner>) -> Self {
-        Self { inner, guard: None, link: OnceLock::new() }
+        Self { inner, role: None, link: OnceLock::new() }
+    }
+
+    pub(super) fn with_role(inner: Arc<Inner>, role: Option<HandleRole>) -> Self {
+        Self { inner, role: role.map(Arc::new), link: OnceLock::new() }
     }
 
     /// Returns the remembered link if it leads to `node` and is open.

@@ -18,17 +18,19 @@ use actor_core::{
 use tokio::sync::Notify;
 
 use super::{
-    Inner, Node, NodeStage, OnDeadLetter,
+    HandleRole, Inner, Node, NodeStage, OnDeadLetter,
     actors::{kept::KeptActors, lent::LentActors, table::Actors},
     calls::{admission::Admit, error_policy::ErrorPolicy, passing::is_noting},
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
+    guests::Guest,
     link::memory::Memory,
     runtimes::{Runtimes, before},
 };
 use crate::{
     Address, Limits,
     protocol::{HelloConfig, feature},
+    weak_table::WeakTable,
 };
 
 /// What the builder collects for a node.
@@ -70,6 +72,7 @@ impl Inner {
             runtimes,
             connector,
             peers: Peers::default(),
+            guests: WeakTable::default(),
             actors: Actors::new(kept.clone()),
             kept,
             lent: LentActors::default(),
@@ -134,17 +137,29 @@ impl Inner {
 
     /// Returns the context for references in data that this node decodes.
     pub(crate) fn decode_context(self: &Arc<Self>) -> DecodeContext {
+        self.decode_context_for(self.id, None)
+    }
+
+    /// Returns the context for references in the data of `sender`, which may be a guest.
+    pub(crate) fn decode_context_for(self: &Arc<Self>, sender: NodeId, guest: Option<Arc<Guest>>) -> DecodeContext {
         let mut limits = DecodeLimits::default();
         limits.depth_max = self.limits.decode_depth_max;
         limits.heap_base_bytes = self.limits.decode_heap_base_bytes;
         limits.heap_per_message_byte = self.limits.decode_heap_per_message_byte;
-        DecodeContext::new(Node::without_guard(self.clone())).with_limits(limits)
+        let decoding = Node::with_role(self.clone(), Some(HandleRole::Decodes { sender, guest }));
+        DecodeContext::new(decoding).with_limits(limits)
+    }
+
+    /// Returns the addresses at which guests connect, or those for all other peers.
+    pub(crate) fn addresses_for(&self, is_guest: bool) -> &[Address] {
+        let (of_guests, others) = self.addresses.split_at(self.connector.guest_addresses);
+        if is_guest { of_guests } else { others }
     }
 
     pub(crate) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
-        hello.addresses = self.addresses.iter().map(Address::to_string).collect();
+        hello.addresses = self.addresses_for(false).iter().map(Address::to_string).collect();
         hello.cluster.clone_from(&self.connector.cluster_name);
         hello.features = feature::of(&self.limits);
         hello.expected = expected;

@@ -11,6 +11,7 @@ pub(crate) mod calls;
 pub(crate) mod connect;
 pub(crate) mod extension;
 pub(crate) mod forwarder;
+pub(crate) mod guests;
 pub(crate) mod handle;
 pub(crate) mod inner;
 pub(crate) mod link;
@@ -45,12 +46,14 @@ use self::{
         tokens::OwnToken,
     },
     extension::Extensions,
+    guests::Guest,
     link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
     runtimes::Runtimes,
 };
 use crate::{
     Address, Limits,
     protocol::{SessionToken, message_buffer::KeepsBuffers},
+    weak_table::WeakTable,
 };
 
 /// A node, which runs local actors and calls actors on other nodes.
@@ -63,12 +66,20 @@ use crate::{
 #[derive(Clone)]
 pub struct Node {
     pub(crate) inner: Arc<Inner>,
-    /// `None` in handles that do not keep the node running.
-    #[allow(dead_code, reason = "it is there to be dropped")]
-    guard: Option<Arc<Guard>>,
+    role: Option<Arc<HandleRole>>,
     /// The link that this handle used for its first call. Each reference to a remote actor has a handle of its own,
     /// shared with the reference's clones. Its calls find the link here, and need not take the lock of the peer table.
     link: OnceLock<Arc<Link>>,
+}
+
+/// What a handle is for, beside giving access to the node.
+enum HandleRole {
+    /// It keeps the node running.
+    Guards(#[allow(dead_code, reason = "it is there to be dropped")] Guard),
+    /// It makes the references in the data of a peer, or of this node itself.
+    Decodes { sender: NodeId, guest: Option<Arc<Guest>> },
+    /// It belongs to a reference to an actor of this guest.
+    CallsGuest(Arc<Guest>),
 }
 
 /// Closes the node when the last handle is dropped.
@@ -83,6 +94,7 @@ struct Guard {
 pub(crate) struct Inner {
     pub(crate) id: NodeId,
     pub(crate) name: String,
+    /// The announced addresses. Those for guests come first.
     pub(crate) addresses: Vec<Address>,
     /// The address of a node that does not listen.
     nowhere: Address,
@@ -94,6 +106,7 @@ pub(crate) struct Inner {
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
     pub(crate) peers: Peers,
+    guests: WeakTable<NodeId, Guest>,
     pub(crate) actors: Actors,
     /// Actors that are registered or retained.
     pub(crate) kept: Arc<KeptActors>,
@@ -139,6 +152,8 @@ pub(crate) struct Link {
     /// The link itself, for what outlives the borrow of a caller.
     this: Weak<Link>,
     peer: NodeId,
+    /// Set if the peer is a guest.
+    pub(crate) guest: Option<Arc<Guest>>,
     session_order: SessionOrder,
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.

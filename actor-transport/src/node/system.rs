@@ -15,12 +15,15 @@ use actor_core::{
 
 use super::{
     Node,
-    actors::signals::{Signal, kill, signal},
+    actors::{
+        lent::KeepAlive,
+        signals::{Signal, kill, signal},
+    },
     calls::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
-        passing::{is_noting, note},
+        passing::{Passed, is_noting, note},
         reply::NodeReply,
         request::Request,
     },
@@ -113,24 +116,24 @@ impl ActorSystem for Node {
     }
 
     fn remote_stop(&self, target: &ActorId) {
-        signal(&self.inner, target, Signal::Stop);
+        signal(self, target, Signal::Stop);
     }
 
     fn remote_stop_after_queue(&self, target: &ActorId) {
-        signal(&self.inner, target, Signal::StopAfterQueue);
+        signal(self, target, Signal::StopAfterQueue);
     }
 
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        kill(&self.inner, target)
+        kill(self, target)
     }
 
     fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
         let (node, target) = (self.clone(), *target);
-        Box::pin(async move { crate::node::actors::watch::watch(&node.inner, target).await })
+        Box::pin(async move { crate::node::actors::watch::watch(&node, target).await })
     }
 
     fn remote_link(&self, target: &ActorId, from: &ActorId, news: LinkSignal) {
-        signal(&self.inner, target, Signal::Link(*from, news));
+        signal(self, target, Signal::Link(*from, news));
     }
 
     #[inline]
@@ -186,6 +189,14 @@ impl ActorSystem for Node {
         Self::without_guard(self.inner.clone())
     }
 
+    fn for_message(&self, id: &ActorId) -> Self {
+        if self.guest_at(id.node()).is_some() { self.clone() } else { self.unguarded() }
+    }
+
+    fn for_reference(&self, id: &mut ActorId) -> Self {
+        self.handle_for(id)
+    }
+
     fn was_dropped(&self) -> bool {
         self.inner.was_dropped.load(Ordering::Relaxed)
     }
@@ -195,7 +206,12 @@ impl ActorSystem for Node {
             EntityNames::note(id.node(), || route.description(id));
         }
         if is_noting() {
-            note(self.inner.passed(id));
+            note(match self.guest_at(id.node()) {
+                Some(guest) => {
+                    Passed::Actor { id: *id, keep: Some(KeepAlive::OfGuest(guest.clone(), self.inner.held.get(id))) }
+                }
+                None => self.inner.passed(id),
+            });
         }
     }
 
@@ -212,7 +228,10 @@ impl ActorSystem for Node {
 
     fn is_connected_to(&self, id: &ActorId) -> Option<bool> {
         // Services and entities are found again.
-        self.inner.extensions.route(id).is_none().then(|| self.inner.peers.attached(id.node()).is_some())
+        self.inner.extensions.route(id).is_none().then(|| match self.guest_at(id.node()) {
+            Some(guest) => guest.link(&self.inner).is_some(),
+            None => self.inner.peers.attached(id.node()).is_some(),
+        })
     }
 
     fn hold_name(&self, id: &ActorId) -> Option<Hold> {

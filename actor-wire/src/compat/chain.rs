@@ -119,6 +119,12 @@ pub fn is_post(method: &str) -> bool {
     method == POSTED
 }
 
+/// Returns `true` for a link that methods believe: the id of a post, or the user that a gateway has admitted.
+#[must_use]
+pub fn needs_trust(link: &ChainLink) -> bool {
+    is_post(&link.method) || matches!(metadata_in(link), Some(("user" | OnceId::OWNER, _)))
+}
+
 impl OnceId {
     /// Returns the id as a link at the end of a call's chain, for systems that send the chain.
     #[must_use]

@@ -189,7 +189,12 @@ impl NodeBuilder {
         let (listen, advertise, join, discover) = (read(Listen)?, read(Advertise)?, read(Join)?, read(Discover)?);
         let unchecked = |addresses: Vec<Address>| addresses.into_iter().map(Ok).collect::<Vec<_>>();
         if let Some(listen) = listen {
-            self.listen = unchecked(listen);
+            // The variable replaces the ordinary listeners. If there are only those for guests, it is for guests, too.
+            if self.guest_listeners >= self.listen.len().max(1) {
+                (self.listen, self.guest_listeners) = (Vec::new(), usize::MAX);
+            }
+            self.listen.truncate(self.guest_listeners);
+            self.listen.extend(unchecked(listen));
         }
         if let Some(advertise) = advertise {
             self.advertise = unchecked(advertise);

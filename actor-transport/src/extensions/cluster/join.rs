@@ -60,7 +60,9 @@ impl Joining {
         })?;
         membership.check()?;
         if !listens {
-            return Err(refused("a member of a cluster needs an address for the others: call `listen`, too"));
+            return Err(refused(
+                "a member of a cluster needs an address for the others: call `listen`, too, and after `guests`",
+            ));
         }
         // Addresses found by a discovery are not checked: they are meant for other nodes, too, and are simply tried.
         for contact in &contacts {

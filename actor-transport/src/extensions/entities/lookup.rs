@@ -28,9 +28,12 @@ const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
 pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) -> bool {
     let Some(id) = addresses.first().and_then(|address| entity_named(address)) else { return false };
     // A peer cannot give an entity the id of another one.
-    if id.actor_id().node() == node {
-        let route = Entities::of(&link.inner).route(id);
-        route.heard_from(link.peer());
+    let entities = Entities::of(&link.inner);
+    if id.actor_id().node() == node && entities.check_access(link, id.kind()).is_ok() {
+        let route = entities.route(id);
+        if link.guest.is_none() {
+            route.heard_from(link.peer());
+        }
         link.state::<Introduced>().add(route);
     }
     true
@@ -60,6 +63,7 @@ pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<
 /// that have followed it arrive first.
 async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
     let inner = &link.inner;
+    Entities::of(inner).check_access(link, id.kind())?;
     let host = Entities::of(inner).host(id.kind());
     match (owner_of(inner, id).unwrap_or(inner.id), host) {
         (owner, Some(host)) if owner == inner.id => {

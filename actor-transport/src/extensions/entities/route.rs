@@ -85,6 +85,10 @@ impl Route for Entities {
         name_entities(link, references, names)
     }
 
+    fn is_open_to_guests(&self, id: &ActorId) -> bool {
+        self.id_of(id.node()).is_some_and(|entity| self.is_open(entity.kind()))
+    }
+
     fn resign(&self, inner: &Inner, id: &ActorId) {
         if let Some(number) = self.forget_number(id) {
             inner.actors.remove(number);

@@ -13,7 +13,11 @@ use actor_wire::lock;
 use futures_util::future::join_all;
 
 use super::{moves::Moves, search::Whereabouts};
-use crate::{node::Node, snapshot::EntityTypeSnapshot, weak_table::WeakTable};
+use crate::{
+    node::{Link, Node},
+    snapshot::EntityTypeSnapshot,
+    weak_table::WeakTable,
+};
 
 /// The entities extension.
 #[derive(Default)]
@@ -34,6 +38,7 @@ pub(crate) struct HostedType {
     pub(crate) ty: TypeId,
     /// `false` if the store belongs to this node alone.
     pub(crate) is_shared: bool,
+    pub(crate) is_open_to_guests: bool,
     /// The kind by which nodes of version 0.1.0 ask for it, if that is another one.
     pub(crate) former_kind: Option<&'static str>,
     pub(crate) host: Arc<dyn AnyHost<Node>>,
@@ -50,6 +55,21 @@ impl Entities {
 
     pub(crate) fn host(&self, kind: &str) -> Option<Arc<dyn AnyHost<Node>>> {
         self.hosts().iter().find(|hosted| hosted.host.kind() == kind).map(|hosted| hosted.host.clone())
+    }
+
+    /// Returns `true` if this node hosts entities of this kind, and lets guests call them.
+    pub(crate) fn is_open(&self, kind: &str) -> bool {
+        let has_kind = |hosted: &HostedType| hosted.host.kind() == kind || hosted.former_kind == Some(kind);
+        self.hosts().iter().any(|hosted| hosted.is_open_to_guests && has_kind(hosted))
+    }
+
+    /// Checks that the peer may reach entities of this kind. A guest does not learn which other kinds there are.
+    pub(crate) fn check_access(&self, link: &Link, kind: &str) -> Result<(), SystemError> {
+        if link.guest.is_none() || self.is_open(kind) {
+            return Ok(());
+        }
+        let why = format!("entities `{kind}` are not open to guests (see `Entities::open_to_guests`)");
+        Err(SystemError::Unauthorized { why: why.into() })
     }
 
     /// Returns what is known of an entity that may run elsewhere.

@@ -197,7 +197,7 @@ impl Role {
     pub(super) async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
         let (Role { inner, name, .. }, expected, asked_at) = (self, self.expected(), now());
         let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
-        let node = Node::without_guard(inner.clone());
+        let node = Node::towards(inner, link.and_then(|link| link.guest.clone()));
         let found = match link {
             Some(link) => {
                 node.remember_link(link);

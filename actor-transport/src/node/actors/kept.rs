@@ -151,6 +151,12 @@ impl KeptActors {
         number
     }
 
+    /// Returns `true` if this is the number of an actor that has a name, or the number of a name.
+    pub(crate) fn is_registered(&self, instance: u64) -> bool {
+        let table = lock(&self.table);
+        table.numbered.contains_key(&instance) || table.actors.get(&instance).is_some_and(|kept| !kept.names.is_empty())
+    }
+
     pub(crate) fn is_name_number(&self, instance: u64) -> bool {
         lock(&self.table).numbered.contains_key(&instance)
     }

@@ -1,7 +1,7 @@
 //! Actors that this node keeps alive for its peers, because it has sent them references.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, HashMap},
     mem,
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
@@ -12,7 +12,10 @@ use actor_wire::{lock, now};
 use tokio::sync::Notify;
 
 use super::held::{HeldActor, ReferenceCounts};
-use crate::{Limits, node::Node, sort::sort_by};
+use crate::{
+    node::{Link, Node, guests::Guest},
+    sort::sort_by,
+};
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
@@ -31,14 +34,13 @@ struct Loans {
     /// Number of loans to all peers.
     count: usize,
     is_checking: bool,
-    /// Peers whose connection was lost, and which may come back.
-    awaited: HashSet<NodeId>,
+    /// Peers whose connection was lost, and which may come back. A guest has to prove then that it is the same one.
+    awaited: HashMap<NodeId, Option<Arc<Guest>>>,
     closed: bool,
 }
 
 /// An actor that is kept alive for one peer.
 struct Loan {
-    #[allow(dead_code, reason = "it is there to be dropped")]
     keep: KeepAlive<Node>,
     /// References that were sent to the peer, and that it has not released.
     references: u64,
@@ -55,6 +57,15 @@ pub(crate) enum KeepAlive<S: ActorSystem> {
     Routed(Hold),
     /// An actor of another node, which keeps it alive for this one.
     Held(Arc<HeldActor>),
+    /// An actor of this guest.
+    OfGuest(Arc<Guest>, #[allow(dead_code, reason = "it is there to be dropped")] Option<Arc<HeldActor>>),
+}
+
+impl KeepAlive<Node> {
+    /// Returns the guest that the actor belongs to.
+    pub(crate) fn into_guest(self) -> Option<Arc<Guest>> {
+        if let Self::OfGuest(guest, _) = self { Some(guest) } else { None }
+    }
 }
 
 impl LentActors {
@@ -64,12 +75,15 @@ impl LentActors {
     /// Fails if the peer, or all peers together, would have references to more actors than allowed.
     pub(crate) fn lend(
         &self,
-        limits: &Limits,
-        peer: NodeId,
+        link: &Link,
         references: impl Iterator<Item = (ActorId, KeepAlive<Node>)>,
     ) -> Result<(), Box<str>> {
+        let (limits, peer, is_guest) = (&link.inner.limits, link.peer(), link.guest.is_some());
+        // Dropped without the lock.
+        let mut replaced = Vec::new();
         let mut all = lock(&self.loans);
-        if all.closed {
+        // The next guest with this id must not find a loan that came too late.
+        if all.closed || (is_guest && link.is_closed()) {
             return Ok(());
         }
         let Loans { peers, count, .. } = &mut *all;
@@ -79,6 +93,10 @@ impl LentActors {
             if let Some(loan) = loans.get_mut(&id) {
                 loan.references += 1;
                 loan.check_at = check_at;
+                // The id may belong to another guest by now.
+                if matches!(keep, KeepAlive::OfGuest(..)) {
+                    replaced.push(mem::replace(&mut loan.keep, keep));
+                }
                 continue;
             }
             if loans.len() >= limits.references_per_peer_max {
@@ -95,10 +113,24 @@ impl LentActors {
                 )
                 .into());
             }
+            // A few guests could otherwise take all references.
+            let half = limits.references_max / 2;
+            if is_guest && *count >= half && loans.len() > half / limits.connections_per_listener_max {
+                return Err(format!(
+                    "other nodes hold references to {count} actors, and this guest has more than its share \
+                     (see `Limits::references_max`)"
+                )
+                .into());
+            }
             loans.insert(id, Loan { keep, references: 1, check_at });
             *count += 1;
         }
         Ok(())
+    }
+
+    /// Returns what keeps an actor alive for a peer, if that has a reference to it.
+    pub(crate) fn get(&self, peer: NodeId, id: &ActorId) -> Option<KeepAlive<Node>> {
+        Some(lock(&self.loans).peers.get(&peer)?.get(id)?.keep.clone())
     }
 
     /// Returns `true` if the caller has to start the task that checks loans.
@@ -204,13 +236,14 @@ impl LentActors {
         self.note_if_empty(all);
         drop(gone);
     }
+
     /// Records that a lost peer may come back. Returns `false` if this is known already.
-    pub(crate) fn await_return(&self, peer: NodeId) -> bool {
-        lock(&self.loans).awaited.insert(peer)
+    pub(crate) fn await_return(&self, peer: NodeId, guest: Option<Arc<Guest>>) -> bool {
+        lock(&self.loans).awaited.insert(peer, guest).is_none()
     }
 
     pub(crate) fn awaits(&self, peer: NodeId) -> bool {
-        lock(&self.loans).awaited.contains(&peer)
+        lock(&self.loans).awaited.contains_key(&peer)
     }
 
     /// Records that a lost peer has come back, or never will.

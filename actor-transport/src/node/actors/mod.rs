@@ -16,14 +16,13 @@ use self::{
     signals::{KILL, LINK, STOP, STOP_AFTER_QUEUE},
 };
 use super::{
-    Inner, Link,
+    Inner,
     calls::{
         operation::{Handler, NODE_INSTANCE},
         reply::NodeReply,
     },
     extension::Extension,
 };
-use crate::protocol::CloseReason;
 
 /// What peers can do with the actors of any node, besides calling them.
 pub(crate) struct SharedActors;
@@ -43,9 +42,5 @@ impl Extension for SharedActors {
     /// A refused release would be a dead letter, although no user has sent it.
     fn serves_while_leaving(&self, _: &Inner, instance: u64, request: &NodeReply, _: &[u8]) -> bool {
         instance == NODE_INSTANCE && *request.method().name == *references::RELEASE.name()
-    }
-
-    fn peer_lost(&self, link: &Link, why: &CloseReason) {
-        link.inner.references_lost(link.peer(), link.identity.get().is_some(), why.has_peer_ended());
     }
 }

@@ -99,9 +99,14 @@ impl Inner {
 
     /// Handles the end of a link. If the connection was lost, actors live on for a while, so that the peer finds them
     /// when it comes back.
-    pub(crate) fn references_lost(self: &Arc<Self>, peer: NodeId, was_attached: bool, has_ended: bool) {
+    pub(crate) fn references_lost(self: &Arc<Self>, link: &Link, has_ended: bool) {
         if self.stage() == NodeStage::Closed {
             return;
+        }
+        let (peer, was_attached) = (link.peer(), link.identity.get().is_some());
+        // A guest without a token could not prove who it is when it comes back.
+        if let Some(guest) = link.guest.as_ref().filter(|guest| has_ended || guest.token().is_none()) {
+            return guest.leave(self);
         }
         if was_attached && self.peers.attached(peer).is_none() {
             self.peers.departed(peer, has_ended, self.limits.reconnect_time_max);
@@ -125,7 +130,7 @@ impl Inner {
             }
             return;
         }
-        if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
+        if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer, link.guest.clone()) {
             self.clone().run_until_closed(move |inner| async move {
                 let addresses = inner.peers.addresses(peer);
                 let _closures: Vec<_> = addresses.iter().filter_map(|at| inner.connector.closures.get(at)).collect();
@@ -184,6 +189,7 @@ impl Inner {
                 }
                 Err(SystemError::NodeReplaced { .. }) => return false,
                 // This node cannot dial the peer. Wait until the peer connects.
+                Err(_) if self.peers.attached_or_guest(peer).is_some() => return true,
                 Err(_) => {}
             }
             tokio::time::sleep(RETURN_PAUSE).await;
@@ -198,7 +204,8 @@ impl Inner {
     async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
         let kept = |id: &ActorId| self.passed(id).kept();
         // Entries are checked from the end, so that many loans cost little.
-        while let Some(id) = lent.last().filter(|_| self.addresses.is_empty() || self.peers.is_server(peer)) {
+        while let Some(id) = lent.last().filter(|_| self.addresses_for(false).is_empty() || self.peers.is_server(peer))
+        {
             if kept(id).is_none() {
                 lent.pop();
                 continue;
@@ -208,10 +215,10 @@ impl Inner {
                 Err(SystemError::Connect { .. }) => {}
                 Err(_) => return false,
             }
-            if self.peers.attached(peer).is_some() {
+            if let Some(link) = self.peers.attached(peer) {
                 // Collected first, because this may drop an actor.
                 let loans: Vec<_> = lent.iter().filter_map(kept).collect();
-                return self.lent.lend(&self.limits, peer, loans.into_iter()).is_ok();
+                return self.lent.lend(&link, loans.into_iter()).is_ok();
             }
             let is_balanced =
                 self.peers.addresses(peer).iter().any(|address| self.connector.known_at.is_shared(address));
@@ -267,15 +274,18 @@ impl Link {
         let mut nodes = BTreeSet::new();
         nodes.extend(references.iter().filter_map(node_of));
         self.introduce(nodes);
-        self.inner.lent.lend(&self.inner.limits, self.peer, references.into_iter().filter_map(Passed::kept))?;
+        self.inner.lent.lend(self, references.into_iter().filter_map(Passed::kept))?;
         self.inner.check_loans();
         Ok(())
     }
 
-    /// Tells the peer the addresses of nodes that a message refers to.
+    /// Tells the peer the addresses of nodes that a message refers to. Guests learn no addresses, and no node is told of them.
     pub(crate) fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
+        if self.guest.is_some() {
+            return;
+        }
         let introduce = |node: NodeId, addresses: &[Address]| {
-            if node != self.peer && node != self.inner.id {
+            if node != self.peer && node != self.inner.id && self.inner.guest(node).is_none() {
                 let usable = addresses.iter().filter(|address| !address.is_of_closure());
                 let addresses: Vec<_> = usable.map(Address::to_string).collect();
                 self.with(|session| session.introduce(node, &addresses));
@@ -358,7 +368,7 @@ async fn check(inner: Arc<Inner>) {
         }
         let Some(due) = inner.lent.due() else { return };
         for (peer, loans) in due {
-            let Some(link) = inner.peers.attached(peer) else { continue };
+            let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
             for asked in loans.chunks(BATCH_MAX) {
                 let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
                 match HOLDS.ask(&link, &ids).await {
@@ -378,7 +388,7 @@ async fn release(inner: Arc<Inner>) {
         tokio::time::sleep(RELEASE_PAUSE).await;
         for (peer, released) in inner.held.take_released() {
             // A peer that is not connected asks about its references when it is back.
-            let Some(link) = inner.peers.attached(peer) else { continue };
+            let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
             for batch in released.chunks(BATCH_MAX) {
                 RELEASE.tell(&link, &batch.to_vec());
             }

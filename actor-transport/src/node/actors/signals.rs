@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::watch::WATCH;
 use crate::node::{
-    Inner, Link,
+    Inner, Link, Node,
     calls::operation::{Needs, Operation, Permission, Responder},
     extension::Killing,
     forwarder::forward_signal,
@@ -37,11 +37,11 @@ pub(crate) enum Signal {
 }
 
 /// Sends a signal to an actor, wherever it runs. A signal that cannot be delivered is lost.
-pub(crate) fn signal(inner: &Arc<Inner>, target: &ActorId, sent: Signal) {
-    let instance = target.instance();
+pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) {
+    let (inner, instance) = (&node.inner, target.instance());
     if let Some(route) = inner.extensions.route(target) {
         let Some(Ok(locator)) = route.signals_through(target) else { return };
-        let sending = forward_signal(inner, locator, move |inner, actor| signal(inner, &actor, sent.clone()));
+        let sending = forward_signal(inner, locator, move |node, actor| signal(node, &actor, sent.clone()));
         begin(inner, Box::pin(async { drop(sending.await) }));
     } else if target.node() == inner.id {
         match (inner.local(target), sent) {
@@ -50,7 +50,7 @@ pub(crate) fn signal(inner: &Arc<Inner>, target: &ActorId, sent: Signal) {
             (Ok(actor), Signal::Link(from, news)) => actor.link_signal(from, news),
             (Err(_), _) => {}
         }
-    } else if let Ok(link) = inner.link_by_id(target.node()) {
+    } else if let Ok(link) = node.link_to(target.node()) {
         match sent {
             Signal::Stop => STOP.tell(&link, &instance),
             Signal::StopAfterQueue => {
@@ -85,24 +85,25 @@ pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder
 }
 
 /// Kills an actor, wherever it runs. The request goes on if the result is dropped.
-pub(crate) fn kill(inner: &Arc<Inner>, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+pub(crate) fn kill(node: &Node, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
     let (tell, told) = oneshot::channel();
-    let killing = begin_kill(inner, target);
-    begin(inner, Box::pin(async move { drop(tell.send(async { killing?.await }.await)) }));
+    let killing = begin_kill(node, target);
+    begin(&node.inner, Box::pin(async move { drop(tell.send(async { killing?.await }.await)) }));
     Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
 }
 
-fn begin_kill(inner: &Arc<Inner>, target: &ActorId) -> Result<Killing, SystemError> {
+fn begin_kill(node: &Node, target: &ActorId) -> Result<Killing, SystemError> {
+    let inner = &node.inner;
     if let Some(route) = inner.extensions.route(target) {
         let Some(locator) = route.signals_through(target) else {
             return route.kill(inner, target).ok_or_else(cannot_kill);
         };
-        let sending = forward_signal(inner, locator?, |inner, actor| kill(inner, &actor));
+        let sending = forward_signal(inner, locator?, |node, actor| kill(node, &actor));
         return Ok(Box::pin(async { sending.await?.await }));
     } else if target.node() == inner.id {
         return Ok(Box::pin(inner.local(target)?.kill()));
     }
-    let asking = KILL.ask(&inner.link_by_id(target.node())?, &target.instance());
+    let asking = KILL.ask(&node.link_to(target.node())?, &target.instance());
     Ok(Box::pin(async {
         asking.await.map_err(|error| if is_unknown_operation(&error) { cannot_kill() } else { error })
     }))

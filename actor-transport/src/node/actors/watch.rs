@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     node::{
-        Inner, Link, Node,
+        Link, Node,
         calls::operation::{NODE_INSTANCE, Permission},
         forwarder::{forward_signal, promise::give_receipt},
     },
@@ -34,7 +34,8 @@ impl Node {
     pub fn watch_node(&self, node: NodeId) -> impl Future<Output = NetworkError> + Send + use<> {
         let inner = self.inner.clone();
         // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
-        let lost = (node != inner.id).then(|| inner.link_by_id(node)).map(|link| {
+        let handle = self.handle_for(&mut ActorId::new(node, NODE_INSTANCE));
+        let lost = (node != inner.id).then(|| handle.link_to(node)).map(|link| {
             link.map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
                 link.with(Session::end_rest);
@@ -58,7 +59,7 @@ impl Node {
 }
 
 /// Waits for the end of an actor, wherever it runs.
-pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
+pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
     /// Waits for the end of an actor. If dropped early, tells the peer that the watch is over, unless others still
     /// wait.
     struct Watch<'a> {
@@ -74,6 +75,7 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
         }
     }
 
+    let inner = &node.inner;
     if let Some(route) = inner.extensions.route(&target) {
         if let Some(locator) = route.signals_through(&target) {
             return match async { forward_signal(inner, locator?, begin_watch).await }.await {
@@ -96,7 +98,7 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
             Err(_) => Terminated::NoSuchActor,
         };
     }
-    let link = match inner.link_by_id(target.node()) {
+    let link = match node.link_to(target.node()) {
         Ok(link) => link,
         Err(error) => return not_reached(target.node(), &error),
     };
@@ -114,9 +116,9 @@ pub(crate) async fn watch(inner: &Arc<Inner>, target: ActorId) -> Terminated {
 }
 
 /// Begins a watch at once, ahead of later requests.
-fn begin_watch(inner: &Arc<Inner>, target: ActorId) -> BoxFuture<'static, Terminated> {
-    let inner = inner.clone();
-    let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&inner, target).await });
+fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
+    let node = node.clone();
+    let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&node, target).await });
     now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
 }
 
@@ -130,7 +132,8 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
         return give_receipt(link);
     }
     // A peer that may not watch does not learn whether the actor exists.
-    let actor = link.inner.actors.open_to_peers(instance).filter(|_| WATCH.check(link).is_ok());
+    let actor =
+        link.inner.actors.open_to_peers(instance).filter(|_| link.may_reach(instance) && WATCH.check(link).is_ok());
     let how = match actor.map(|actor| Box::pin(actor.terminated())) {
         Some(end) => link.watches.serve(instance, end, &end_waker(link, instance)),
         None => Some(Terminated::NoSuchActor),

@@ -87,7 +87,7 @@ impl Node {
 
     /// Waits for the connection to a node, and checks that it takes calls in JSON.
     async fn check_json(&self, node: NodeId, method: &MethodInfo, header: &Header) -> Result<(), SystemError> {
-        let link = self.inner.link_by_id(node)?;
+        let link = self.link_to(node)?;
         if link.features().is_none() {
             let settled = before(self.inner.runtimes.sleep_until(header.end()), link.settled()).await;
             settled.ok_or_else(|| header.deadline_passed(Outcome::NotExecuted))?;
@@ -122,7 +122,7 @@ impl Node {
         let node = request.target.node();
         let link = match self.known_link(node) {
             Some(link) => ToLink::Known(link),
-            None => ToLink::Found(self.inner.link_by_id(node).inspect(|link| self.remember_link(link))?),
+            None => ToLink::Found(self.link_to(node).inspect(|link| self.remember_link(link))?),
         };
         if LevelFilter::current() >= LevelFilter::DEBUG {
             self.note_address(node);

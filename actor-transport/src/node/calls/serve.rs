@@ -146,8 +146,8 @@ impl ReaderTurn<'_> {
         let mut header = Header::begun(arrived, remaining);
         header.parent = self.link.caller().cloned();
         if let Some(ancestry) = ancestry
-            && let Err(why) =
-                header.decode_chain(&ancestry.chain, ancestry.trace.as_ref().and_then(TraceParent::from_bytes))
+            && let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes)
+            && let Err(why) = header.decode_chain(&ancestry.chain, trace, self.link.guest.is_some())
         {
             let (method, why) = ("the chain of calls".into(), why.to_string().into());
             return reply.fail(SystemError::BadArguments { method, why });
@@ -201,7 +201,7 @@ fn prepare(
     if let Some(last) = callee.as_ref().filter(|last| last.instance == instance && Arc::ptr_eq(&last.method, method)) {
         return admit(last.info);
     }
-    let (runner, info, types) = match find(&link.inner, serving, callee.take(), instance, method) {
+    let (runner, info, types) = match find(link, serving, callee.take(), instance, method) {
         Ok(found) => found,
         Err(error) if is_admitted => return Err(error),
         Err(error) => return Err(refusal_of_unknown(link, call).unwrap_or(error)),
@@ -228,7 +228,7 @@ fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
 
 /// Finds a method, and what runs it. `last` is what was called before.
 fn find(
-    inner: &Arc<Inner>,
+    link: &Link,
     serving: &mut Serving,
     last: Option<Callee>,
     instance: u64,
@@ -244,7 +244,9 @@ fn find(
             let (info, types) = actor.method_and_types(method.hash).ok_or_else(unknown)?;
             (Runner::Actor(actor), info, types)
         }
+        Err(error) if instance != NODE_INSTANCE && !link.may_reach(instance) => return Err(error),
         Err(error) => {
+            let inner = &link.inner;
             let found = inner.extensions.iter().find_map(|extension| extension.method(inner, instance, method));
             let ExtensionMethod { info, types, begin } = found.ok_or(error)??;
             (Runner::Extension(begin), info, types)

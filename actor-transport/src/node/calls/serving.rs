@@ -166,6 +166,12 @@ impl Serving {
             return Ok(actor);
         }
         self.actors.remove(&instance);
+        if self.link.guest.is_some() {
+            // Not remembered, because the guest may lose its right to the actor.
+            let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.link.may_reach(instance));
+            let unknown = || ActorId::new(self.inner.id, instance).to_string().into();
+            return actor.ok_or_else(|| SystemError::UnknownActor { actor: unknown() });
+        }
         let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
             // A hook that allows one method has not allowed the peer to know why any actor failed.
             SystemError::UnknownActor { actor } if self.inner.authorize.is_none() && self.inner.admit.is_none() => {
@@ -224,7 +230,8 @@ impl Serving {
 /// Learns where a node is that the peer has introduced.
 fn hear_of(link: &Link, node: NodeId, sent: &[String]) {
     let inner = &link.inner;
-    if inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, sent)) || node == inner.id {
+    let is_taken = inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, sent));
+    if is_taken || node == inner.id || link.guest.is_some() {
         return;
     }
     let mut addresses = sent.to_vec();

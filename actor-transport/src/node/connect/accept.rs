@@ -1,9 +1,7 @@
 //! Accepts connections from other nodes.
 
 use std::{
-    collections::HashMap,
     future::poll_fn,
-    net::IpAddr,
     pin::pin,
     sync::{Arc, Mutex, OnceLock},
     time::Duration,
@@ -12,22 +10,19 @@ use std::{
 use actor_core::{BoxFuture, Pauses, SystemError};
 use actor_wire::lock;
 use bytes::BytesMut;
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::timeout,
-};
+use tokio::{sync::OwnedSemaphorePermit, time::timeout};
 
 use super::{
     announced::retain_meaningful,
     dial::{not_connected, receive, send},
+    entrance::{ConnectionSlot, Entrance},
     identity::check,
-    network::{network_of, site_of},
     refused::RefusedReason,
-    terms::{MadeBy, Terms},
-    turns::{Turn, Turns},
+    terms::{MadeBy, Standing, Terms},
+    turns::Turn,
 };
 use crate::{
-    Address, Limits,
+    Address,
     node::{
         Inner, Link, NodeStage,
         link::{
@@ -36,7 +31,7 @@ use crate::{
         },
         runtimes::before,
     },
-    protocol::{CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, survives},
+    protocol::{CloseReason, Goodbye, Handshake, HandshakeError, PeerHello, Progress, Reject, survives},
     transport::{
         Connection, Listener, Receiver, Sender,
         connection::Carries,
@@ -46,41 +41,36 @@ use crate::{
 
 /// Pauses after a connection could not be accepted, for example for lack of file descriptors.
 const PAUSES: Pauses = Pauses::new(Duration::from_millis(10), Duration::from_millis(500));
-/// Maximum number of connections that are told at the same time that there is no room. Others are closed without an
-/// answer.
-const REFUSALS_MAX: usize = 32;
 
 /// Starts a task that accepts connections until the node ends.
-pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>) {
+pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>, standing: Standing) {
     if listener.opens_files() {
         warn_of_few_files();
     }
-    inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener)));
+    inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener, standing)));
 }
 
-async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
-    let turns = Turns::new(inner.limits.handshakes_pending_max);
-    let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
-    let open = Arc::new(OpenConnections::new(&inner, &listener.address()));
+async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: Standing) {
+    let entrance = Entrance::new(&inner, Some(&listener.address()));
     let (mut pauses, opens_files) = (PAUSES, listener.opens_files());
     loop {
         match listener.accept().await {
             Ok(connection) => {
                 pauses = PAUSES;
-                let remote = connection.remote();
-                let site = site_of(&remote);
-                // Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not
-                // wait, or a single address could keep all others out.
+                let (remote, terms) = (connection.remote(), Terms { standing, ..Terms::default() });
                 let lacks_files = opens_files && !FileUser::Peer.has_room();
                 if lacks_files && let Some(line) = inner.connector.lines.admit("open files") {
                     tracing::warn!(skipped = line.skipped, "refusing nodes for lack of open files; raise `ulimit -n`");
                 }
-                if !lacks_files && let Some(slot) = open.make_room(&remote, &site, &turns).await {
-                    inner.runtimes.serve(Box::pin(welcome(inner.clone(), connection, turns.queue(&site), slot)));
+                if !lacks_files && let Some((turn, slot)) = entrance.enter(&remote).await {
+                    let node = inner.clone();
+                    inner.runtimes.serve(Box::pin(async move {
+                        welcome(&InboundConnection::new(&node, &*connection, terms), connection, turn, slot).await;
+                    }));
                 } else if (!opens_files || FileUser::Refusal.has_room())
-                    && let Ok(permit) = refusals.clone().try_acquire_owned()
+                    && let Some(permit) = entrance.refusal()
                 {
-                    inner.runtimes.serve(Box::pin(turn_away(inner.clone(), connection, permit)));
+                    inner.runtimes.serve(Box::pin(turn_away(inner.clone(), connection, terms, permit)));
                 } else {
                     inner.connector.refused(&remote, RefusedReason::Rejected(Reject::TooManyConnections));
                 }
@@ -99,19 +89,23 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>) {
 /// Performs the handshake of a new connection when its turn comes, and keeps its slot until the link ends.
 ///
 /// If no link is made, the slot is freed before the turn ends: parameters are dropped from the last to the first.
-async fn welcome(inner: Arc<Inner>, connection: Box<dyn Connection>, mut turn: Turn, slot: ConnectionSlot) {
-    let inbound = InboundConnection::new(&inner, &*connection);
-    if inner.unless_closed(turn.comes()).await.is_none() {
-        return;
-    }
-    // Boxed, so that the memory of the handshake is not kept for as long as the link.
-    let greeted = Box::pin(async { before(pin!(turn.is_lost()), greet(&inbound, connection, true)).await }).await;
-    let Some(link) = greeted else { return inbound.refused(RefusedReason::Displaced) };
-    if let Some(link) = link {
-        drop((turn, inbound));
+async fn welcome(
+    inbound: &InboundConnection<'_>,
+    connection: Box<dyn Connection>,
+    mut turn: Turn,
+    slot: ConnectionSlot,
+) -> Option<Arc<Link>> {
+    inbound.inner.unless_closed(turn.comes()).await?;
+    let Some(greeted) = before(pin!(turn.is_lost()), greet(inbound, connection, true)).await else {
+        inbound.refused(RefusedReason::Displaced);
+        return None;
+    };
+    let link = greeted.clone()?;
+    inbound.inner.runtimes.serve(Box::pin(async move {
         link.gone().await;
         drop(slot);
-    }
+    }));
+    greeted
 }
 
 /// Performs the handshake of a connection that has not come through a listener.
@@ -120,8 +114,18 @@ pub(crate) async fn welcome_unlisted(
     connection: Box<dyn Connection>,
     terms: Terms,
 ) -> Result<Arc<Link>, SystemError> {
-    let inbound = InboundConnection { terms: Mutex::new(terms), ..InboundConnection::new(&inner, &*connection) };
-    let link = greet(&inbound, connection, true).await;
+    let is_guest = terms.standing != Standing::Trusted;
+    let inbound = InboundConnection::new(&inner, &*connection, terms);
+    let link = match is_guest.then(|| inner.connector.given_guests.get_or_init(|| Entrance::new(&inner, None))) {
+        None => greet(&inbound, connection, true).await,
+        Some(entrance) => match entrance.enter(&inbound.remote).await {
+            Some((turn, slot)) => welcome(&inbound, connection, turn, slot).await,
+            None => {
+                inbound.refused(RefusedReason::Rejected(Reject::TooManyConnections));
+                if let Some(_permit) = entrance.refusal() { greet(&inbound, connection, false).await } else { None }
+            }
+        },
+    };
     link.ok_or_else(|| match inbound.refusal.get() {
         Some(reason) => not_connected(&inbound.remote, reason.is_about_identity(), reason.to_string()),
         None if inner.stage() == NodeStage::Closed => SystemError::ShuttingDown,
@@ -130,12 +134,16 @@ pub(crate) async fn welcome_unlisted(
 }
 
 /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
-fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> {
+fn link_for(inner: &Arc<Inner>, hello: &PeerHello, is_guest: bool) -> Result<Arc<Link>, Reject> {
     if inner.stage() != NodeStage::Running {
         return Err(Reject::ShuttingDown);
     }
-    // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
-    let accepted = inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?;
+    let accepted = if is_guest {
+        inner.peers.take_guest(inner, hello)?
+    } else {
+        // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
+        inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?
+    };
     if let Some(superseded) = accepted.superseded {
         superseded.say_goodbye(Goodbye::Duplicate);
     }
@@ -143,8 +151,8 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello) -> Result<Arc<Link>, Reject> 
 }
 
 /// Tells the peer that there is no room for its connection.
-async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, _permit: OwnedSemaphorePermit) {
-    greet(&InboundConnection::new(&inner, &*connection), connection, false).await;
+async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, terms: Terms, _permit: OwnedSemaphorePermit) {
+    greet(&InboundConnection::new(&inner, &*connection, terms), connection, false).await;
 }
 
 /// Performs the handshake within its time limit.
@@ -166,8 +174,8 @@ struct InboundConnection<'a> {
 }
 
 impl<'a> InboundConnection<'a> {
-    fn new(inner: &'a Arc<Inner>, connection: &dyn Connection) -> Self {
-        Self { inner, remote: connection.remote(), refusal: OnceLock::new(), terms: Mutex::default() }
+    fn new(inner: &'a Arc<Inner>, connection: &dyn Connection, terms: Terms) -> Self {
+        Self { inner, remote: connection.remote(), refusal: OnceLock::new(), terms: Mutex::new(terms) }
     }
 
     fn refused(&self, reason: RefusedReason) {
@@ -185,19 +193,31 @@ async fn shake_hands(
     let inner = inbound.inner;
     connection.establish().await.map_err(|error| inbound.refused(error.into())).ok()?;
     let (proof, carries) = (connection.proof(), Carries::of(&*connection));
-    let secret = inner.connector.secret(&*connection).ok()?;
+    let (is_given, standing) = {
+        let terms = lock(&inbound.terms);
+        (terms.made_by == MadeBy::Program, terms.standing)
+    };
+    let (is_guest, mut own) = (standing != Standing::Trusted, inner.hello(None, 0));
+    own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
+    if standing == Standing::Page {
+        own.cluster = None;
+    } else {
+        own.secret = inner.connector.secret(&*connection).ok()?;
+    }
     let (mut receiver, mut sender) = connection.split();
-    let mut own = HelloConfig { secret, ..inner.hello(None, 0) };
     retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
     let token = inner.connector.tokens.mint();
     let mut handshake = Handshake::listen_over(own, carries.facts(token.token));
     let (mut input, mut has_asked) = (BytesMut::new(), false);
-    let is_given = lock(&inbound.terms).made_by == MadeBy::Program;
     let mut hello = loop {
         match handshake.receive(&mut input) {
             Ok(Some(Progress::Offered(hello))) => {
                 // The dialer may have lost the session that this node has with it.
-                let former = inner.peers.attached(hello.node).and_then(|link| link.token_of_peer());
+                let former = if is_guest {
+                    inner.guest(hello.node).and_then(|guest| guest.token())
+                } else {
+                    inner.peers.attached(hello.node).and_then(|link| link.token_of_peer())
+                };
                 let former = former.filter(|_| !has_asked && admitted && check(&proof, &hello).is_ok());
                 has_asked = former.is_some_and(|token| handshake.ask_for_token(token.tag));
                 if !has_asked {
@@ -229,11 +249,11 @@ async fn shake_hands(
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
     let allowed = if admitted { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
-    if allowed.is_ok() && survives(inner.id, hello.node) {
+    if allowed.is_ok() && !is_guest && survives(inner.id, hello.node) {
         inner.connector.crossings.admit_larger().await;
     }
     // `link_for` takes effect at once, so it comes last.
-    let link = match allowed.and_then(|()| link_for(inner, &hello)) {
+    let link = match allowed.and_then(|()| link_for(inner, &hello, is_guest)) {
         Ok(link) => link,
         Err(reject) => {
             handshake.reject(&reject);
@@ -276,75 +296,6 @@ async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sen
         match receive(&mut *receiver, &mut ignored).await {
             Ok(0) | Err(_) => return,
             Ok(_) => ignored.clear(),
-        }
-    }
-}
-
-/// Counts the open connections, in total and by remote network.
-struct OpenConnections {
-    in_all_max: usize,
-    per_network_max: usize,
-    /// The addresses to which `per_network_max` does not apply.
-    unlimited: Vec<IpAddr>,
-    /// `true` if it does not apply to loopback addresses either. A sidecar proxy may connect from any of them.
-    spares_loopback: bool,
-    state: Mutex<(usize, HashMap<String, usize>)>,
-}
-
-/// A slot for one connection, freed on drop.
-struct ConnectionSlot {
-    open: Arc<OpenConnections>,
-    network: String,
-}
-
-impl OpenConnections {
-    fn new(inner: &Inner, address: &Address) -> Self {
-        let limit = inner.limits.connections_per_address_max;
-        // The clients on this machine are not one stranger, unless the user has lowered the limit.
-        let is_lowered = limit < Limits::default().connections_per_address_max;
-        Self {
-            in_all_max: inner.limits.connections_per_listener_max,
-            per_network_max: if !is_lowered && inner.is_local(address) { usize::MAX } else { limit },
-            unlimited: inner.connector.trusted_proxies.clone(),
-            spares_loopback: !is_lowered,
-            state: Mutex::default(),
-        }
-    }
-
-    /// Returns a slot for a connection. If the listener is full, connections that have not finished their handshakes
-    /// make way.
-    async fn make_room(self: &Arc<Self>, remote: &str, site: &str, turns: &Turns) -> Option<ConnectionSlot> {
-        let network = network_of(remote);
-        let ip = remote.parse().map(|ip: IpAddr| ip.to_canonical());
-        let is_unlimited =
-            ip.is_ok_and(|ip| self.unlimited.contains(&ip) || (self.spares_loopback && ip.is_loopback()));
-        loop {
-            {
-                let (in_all, by_network) = &mut *lock(&self.state);
-                let here = by_network.get(&network).copied().unwrap_or(0);
-                if here >= self.per_network_max && !is_unlimited {
-                    return None;
-                }
-                if *in_all < self.in_all_max {
-                    *in_all += 1;
-                    by_network.insert(network.clone(), here + 1);
-                    return Some(ConnectionSlot { open: self.clone(), network });
-                }
-            }
-            turns.displace(site)?.await;
-        }
-    }
-}
-
-impl Drop for ConnectionSlot {
-    fn drop(&mut self) {
-        let (in_all, by_network) = &mut *lock(&self.open.state);
-        *in_all -= 1;
-        if let Some(here) = by_network.get_mut(&self.network) {
-            *here -= 1;
-            if *here == 0 {
-                by_network.remove(&self.network);
-            }
         }
     }
 }

@@ -36,12 +36,12 @@ impl Advertised {
         self.0.iter().any(|address| leads_to(address, listener, listeners))
     }
 
-    /// Returns the addresses to announce, in the order of the listeners.
-    pub(crate) fn announced(&self, listeners: &[Address]) -> Result<Vec<Address>, SystemError> {
+    /// Returns the addresses to announce, each with the position of its listener, in that order.
+    pub(crate) fn announced(&self, listeners: &[Address]) -> Result<Vec<(usize, Address)>, SystemError> {
         let mut announced = Vec::new();
         for (place, listener) in listeners.iter().enumerate() {
             if !self.replaces(listener, listeners) {
-                announced.push(listener.clone());
+                announced.push((place, listener.clone()));
                 continue;
             }
             // The first address of a scheme belongs to its first listener, and so on. The last listener takes the rest.
@@ -50,8 +50,8 @@ impl Advertised {
             let own = self.0.iter().filter(|address| leads_to(address, listener, listeners)).skip(count(before));
             for address in own.take(if count(rest) == 1 { usize::MAX } else { 1 }) {
                 announced.push(match (address.server().1, listener.server().1) {
-                    (Some(0), Some(port)) => address.with_port(port)?,
-                    _ => address.clone(),
+                    (Some(0), Some(port)) => (place, address.with_port(port)?),
+                    _ => (place, address.clone()),
                 });
             }
         }

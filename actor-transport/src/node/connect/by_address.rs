@@ -86,7 +86,10 @@ impl Inner {
         let fails = |why: &str| not_connected(address.as_str(), false, why.into());
         self.caught_up().await;
         if let Some(node) = self.peer_at(&address) {
-            return self.peers.attached(node).ok_or_else(|| fails("the connection that the node was given has ended"));
+            return self
+                .peers
+                .attached_or_guest(node)
+                .ok_or_else(|| fails("the connection that the node was given has ended"));
         }
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);

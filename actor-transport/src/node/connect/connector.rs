@@ -1,6 +1,6 @@
 //! What a node needs to make and accept connections.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::OnceLock};
 
 use actor_core::{LogLimit, OneLine, catch_panic};
 
@@ -8,6 +8,7 @@ use super::{
     catching_up::CatchingUp,
     closure::Closure,
     crossing::Crossings,
+    entrance::Entrance,
     known_addresses::KnownAddresses,
     listening::Listening,
     refused::{OnRefused, RefusedConnection, RefusedReason},
@@ -31,6 +32,10 @@ pub(crate) struct Connector {
     /// Returns the domain names that a certificate may have in place of the IP address that is dialed. Asked at each
     /// dial, because a discovery may learn its name late.
     pub(crate) service_names: Option<Box<dyn Fn() -> Vec<String> + Send + Sync>>,
+    /// How many of the node's addresses are those of listeners for guests.
+    pub(crate) guest_addresses: usize,
+    /// Counts the guests that do not come through a listener.
+    pub(super) given_guests: OnceLock<Entrance>,
     pub(crate) trusted_proxies: Vec<IpAddr>,
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,

@@ -10,7 +10,11 @@ use std::{
 
 use actor_core::{BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
 
-use super::{accept::welcome_unlisted, dial::greet_over, terms::Terms};
+use super::{
+    accept::welcome_unlisted,
+    dial::greet_over,
+    terms::{Standing, Terms},
+};
 use crate::{
     Address, Connection, IntoAddress,
     node::{Inner, Link, Node, calls::operation::NODE_INSTANCE},
@@ -79,7 +83,7 @@ impl Node {
     ///
     /// It takes what [`connect_over`](Self::connect_over) takes. The node at the other end calls that, or dials with a
     /// transport or a [`Dial`](crate::Dial). The future completes with the handshake, and the session goes on by itself.
-    /// The limits on the connections of a listener do not apply.
+    /// The limits on the connections of a listener apply only to [guests](Accept::as_guest).
     ///
     /// # Errors
     /// As for [`connect_over`](Self::connect_over). A peer that dials may also use a connection only to ask for this
@@ -123,6 +127,23 @@ impl ConnectOver {
 }
 
 impl Accept {
+    /// Treats the peer as a [guest](crate::NodeBuilder::guests), which reaches only what it is given.
+    ///
+    /// All guests that are accepted like this count as the connections of one listener, and have its
+    /// [limits](crate::Limits::connections_per_listener_max). The limit for one address applies if the connection's `remote`
+    /// is an IP address. Beyond a limit, the future fails with `Connect`.
+    pub fn as_guest(mut self) -> Self {
+        self.0.terms.standing = Standing::Guest;
+        self
+    }
+
+    /// Treats the peer as a guest that needs neither the shared secret nor the name of the cluster. For `Pages`.
+    #[doc(hidden)]
+    pub fn as_page(mut self) -> Self {
+        self.0.terms.standing = Standing::Page;
+        self
+    }
+
     /// Attaches a value to the connection, such as its user. It replaces an earlier one of the same type.
     ///
     /// The methods that the peer calls over this connection get it with [`Context::get`](actor_core::Context::get). The value
@@ -183,7 +204,7 @@ impl PeerConnection {
         }
     }
 
-    /// Ends the session, and closes the connection. Calls in flight are lost.
+    /// Ends the session, and closes the connection. Calls in flight are lost. A guest is [dismissed](Node::dismiss).
     pub fn close(&self) {
         self.0.dismiss();
     }

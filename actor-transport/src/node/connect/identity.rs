@@ -24,13 +24,21 @@ pub struct PeerIdentity {
     shares_secret: bool,
     account: Arc<str>,
     process: Option<PeerProcess>,
+    is_guest: bool,
 }
 
 impl PeerIdentity {
-    pub(crate) fn new(agreed: &Agreed, proof: Proof, remote: String, process: Option<PeerProcess>) -> Self {
+    pub(crate) fn new(
+        agreed: &Agreed,
+        proof: Proof,
+        remote: String,
+        process: Option<PeerProcess>,
+        is_guest: bool,
+    ) -> Self {
         let peer = agreed.peer();
         let (node, name, shares_secret) = (peer.node, peer.name.clone(), agreed.shares_secret());
-        let mut identity = Self { node, name, remote, proof, shares_secret, account: Arc::default(), process };
+        let mut identity =
+            Self { node, name, remote, proof, shares_secret, account: Arc::default(), process, is_guest };
         identity.account = match identity.proven_name() {
             Some(name) => format!("`{name}`").into(),
             None => network_of(&identity.remote).into(),
@@ -79,6 +87,12 @@ impl PeerIdentity {
     #[must_use]
     pub fn shares_secret(&self) -> bool {
         self.shares_secret
+    }
+
+    /// Returns `true` if this node treats the peer as a [guest](crate::NodeBuilder::guests).
+    #[must_use]
+    pub fn is_guest(&self) -> bool {
+        self.is_guest
     }
 
     /// Returns `true` if the peer cannot connect to this node directly, and other nodes relay its traffic.

@@ -166,7 +166,7 @@ impl Peers {
         {
             return Err(error.clone());
         }
-        let link = Link::new(inner, node, SessionOrder::next(orders, node));
+        let link = Link::new(inner, node, None, SessionOrder::next(orders, node));
         peer.link = Some(link.clone());
         peer.dial = DialStage::Waiting;
         Ok((link, true))
@@ -185,6 +185,8 @@ impl Peers {
         hello: &PeerHello,
         wins: bool,
     ) -> Result<AcceptedLink, Reject> {
+        // A guest must not keep a node out by claiming its id.
+        inner.dismiss_guest(hello.node);
         let mut table = lock(&self.table);
         if table.closed {
             return Err(Reject::ShuttingDown);
@@ -195,6 +197,10 @@ impl Peers {
         let peer = peers.entry(hello.node).or_default();
         let mut superseded = None;
         let known = match peer.link.take() {
+            Some(link) if link.guest.is_some() => {
+                peer.link = Some(link);
+                return Err(Reject::Duplicate);
+            }
             // Another thread may be about to attach an accepted connection.
             Some(link) if link.is_attached() || (peer.dial == DialStage::Accepted && !link.is_closed()) => {
                 if !has_lost(hello, link.token_of_peer(), peer.sessions) {
@@ -213,7 +219,7 @@ impl Peers {
             None => None,
         };
         let is_new = known.is_none();
-        let link = known.unwrap_or_else(|| Link::new(inner, hello.node, SessionOrder::next(orders, hello.node)));
+        let link = known.unwrap_or_else(|| Link::new(inner, hello.node, None, SessionOrder::next(orders, hello.node)));
         peer.link = Some(link.clone());
         peer.dial = DialStage::Accepted;
         peer.began(hello);
@@ -221,6 +227,22 @@ impl Peers {
         if is_new {
             writer::start(&link);
         }
+        Ok(AcceptedLink { link, superseded })
+    }
+
+    /// Makes a connection the link to a guest. It replaces an earlier one only if the guest has proved to be the same.
+    pub(crate) fn take_guest(&self, inner: &Arc<Inner>, hello: &PeerHello) -> Result<AcceptedLink, Reject> {
+        let mut table = lock(&self.table);
+        if table.closed {
+            return Err(Reject::ShuttingDown);
+        }
+        // A guest has an entry only while it has a link.
+        let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
+        let guest = inner.admit_guest(hello, table.peers.get(&hello.node).is_some_and(is_other))?;
+        let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&mut table.orders, hello.node));
+        let superseded = table.heard_of(hello.node).link.replace(link.clone());
+        drop(table);
+        writer::start(&link);
         Ok(AcceptedLink { link, superseded })
     }
 
@@ -431,8 +453,17 @@ impl Peers {
         lock(&self.table).peers.values().filter_map(|peer| peer.link.clone()).collect()
     }
 
+    /// Returns the link to a node, if it has a connection and the node is no guest.
     pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<Link>> {
-        lock(&self.table).peers.get(&node)?.link.clone().filter(|link| link.is_attached())
+        self.attached_or_guest(node).filter(|link| link.guest.is_none())
+    }
+
+    pub(crate) fn attached_or_guest(&self, node: NodeId) -> Option<Arc<Link>> {
+        self.any_link(node).filter(|link| link.is_attached())
+    }
+
+    pub(crate) fn any_link(&self, node: NodeId) -> Option<Arc<Link>> {
+        lock(&self.table).peers.get(&node)?.link.clone()
     }
 
     /// Prevents new links, and returns the existing ones.

@@ -22,10 +22,21 @@ pub(crate) enum MadeBy {
     Closure,
 }
 
+/// How far the peer of an accepted connection is trusted.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Standing {
+    #[default]
+    Trusted,
+    Guest,
+    /// A guest that knows neither the shared secret nor the name of the cluster.
+    Page,
+}
+
 /// The terms of a connection. The default ones are those of a transport's connections.
 #[derive(Default)]
 pub(crate) struct Terms {
     pub(crate) made_by: MadeBy,
+    pub(crate) standing: Standing,
     /// Replaces the node's limits on silence and stalls.
     pub(crate) silence_max: Option<Duration>,
     pub(crate) values: PeerValues,
@@ -37,7 +48,7 @@ impl Terms {
     }
 
     pub(super) fn of_closure(silence_max: Option<Duration>) -> Self {
-        Self { made_by: MadeBy::Closure, silence_max, values: Vec::new() }
+        Self { made_by: MadeBy::Closure, silence_max, ..Self::default() }
     }
 
     /// Checks that a peer has time to answer a ping.

@@ -160,10 +160,10 @@ pub(crate) async fn forward_call_with<T: Send + 'static>(
 pub(crate) fn forward_signal<T: Send + 'static>(
     inner: &Arc<Inner>,
     locator: Arc<dyn Locator>,
-    signal: impl Fn(&Arc<Inner>, ActorId) -> T + Send + Sync + 'static,
+    signal: impl Fn(&Node, ActorId) -> T + Send + Sync + 'static,
 ) -> BoxFuture<'static, Result<T, SystemError>> {
     let (inner, header) = (inner.clone(), Header::new(inner.settings.call_timeout));
-    let send = move |to: Destination| Box::pin(std::future::ready(Ok(signal(&to.node.inner, to.actor)))) as _;
+    let send = move |to: Destination| Box::pin(std::future::ready(Ok(signal(&to.node, to.actor)))) as _;
     Box::pin(async move { forward_other(&inner, &locator, RequestKind::Signal, header, send).await })
 }
 

@@ -38,6 +38,7 @@ impl Link {
 
     /// Ends the session, because the program no longer wants it.
     pub(crate) fn dismiss(self: &Arc<Self>) {
+        self.guest.iter().for_each(|guest| guest.leave(&self.inner));
         let goodbye = Goodbye::Protocol("its program has ended the session".into());
         self.say_goodbye(goodbye.clone());
         self.end(&CloseReason::OwnGoodbye(goodbye));
@@ -88,7 +89,10 @@ impl Link {
         }
         let lost = actor_core::NetworkError::new(self.peer, why.to_string());
         self.watches.lose(&Terminated::NodeLost(lost));
-        self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
+        self.inner.references_lost(self, why.has_peer_ended());
+        if self.guest.is_none() {
+            self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
+        }
         self.changed.notify_waiters();
         self.session.writer.notify_one();
         if let Some(reader) = &*lock(&self.reader) {

@@ -40,6 +40,7 @@ use super::{
         terms::{MadeBy, Terms},
         tokens::OwnToken,
     },
+    guests::Guest,
 };
 use crate::{
     Proof,
@@ -49,19 +50,25 @@ use crate::{
 };
 
 impl Link {
-    pub(crate) fn new(inner: &Arc<Inner>, peer: NodeId, session_order: SessionOrder) -> Arc<Self> {
-        let inbound = inner.inbound.share();
+    pub(crate) fn new(
+        inner: &Arc<Inner>,
+        peer: NodeId,
+        guest: Option<Arc<Guest>>,
+        session_order: SessionOrder,
+    ) -> Arc<Self> {
+        let (inbound, context) = (inner.inbound.share(), inner.decode_context_for(peer, guest.clone()));
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
             peer,
+            guest,
             session_order,
             inner: inner.clone(),
             identity: OnceLock::new(),
             origin: OnceLock::new(),
             token: Mutex::default(),
             caller: OnceLock::new(),
-            context: inner.decode_context(),
-            context_of_arguments: inner.decode_context().with_memory(inbound.clone()),
+            context_of_arguments: context.clone().with_memory(inbound.clone()),
+            context,
             session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
             changed: Notify::new(),
             ended: AtomicBool::new(false),
@@ -204,7 +211,7 @@ impl Link {
         terms: Terms,
         token: OwnToken,
     ) -> bool {
-        let identity = PeerIdentity::new(&agreed, proof, remote, carries.process);
+        let identity = PeerIdentity::new(&agreed, proof, remote, carries.process, self.guest.is_some());
         let attached = self.with(|session| {
             let free = !session.is_attached() && !session.is_closed();
             if free {
@@ -224,7 +231,7 @@ impl Link {
             free
         });
         self.changed.notify_waiters();
-        if attached {
+        if attached && self.guest.is_none() {
             self.inner.extensions.iter().for_each(|extension| extension.peer_connected(self));
         }
         attached
@@ -314,6 +321,11 @@ impl Link {
         self.session.peek(|session| session.next_timeout())
     }
 
+    /// Returns `false` if the peer is a guest that was not given this actor of the node.
+    pub(crate) fn may_reach(&self, instance: u64) -> bool {
+        self.guest.as_ref().is_none_or(|guest| guest.may_reach(&self.inner, instance))
+    }
+
     /// Checks that the peer may call a method or constructor.
     ///
     /// # Errors
@@ -328,10 +340,11 @@ impl Link {
     }
 
     /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates
-    /// may do only what is `public`. All other peers may do everything.
+    /// may do only what is `public`. All other peers may do everything. No hook gives a guest more than what is `public`.
     pub(crate) fn authorize(&self, method: &MethodInfo, public: bool) -> Result<(), SystemError> {
         let why = match (self.identity.get(), &self.inner.authorize) {
             (None, _) => "",
+            _ if !public && self.guest.is_some() => ": guests may only look up, call and watch actors",
             // A panic must not end the task that serves all calls of this peer.
             (Some(peer), Some(authorize)) => match catch_panic(|| authorize(peer, method)) {
                 Ok(true) => return Ok(()),

@@ -150,7 +150,7 @@ fn stall_max(link: &Link) -> Duration {
 fn is_depended_on(link: &Link) -> bool {
     let inner = &link.inner;
     // Without an address, this node cannot be reached by a peer that calls it back.
-    let is_called_back = inner.addresses.is_empty() && inner.lent.has(link.peer());
+    let is_called_back = inner.addresses_for(false).is_empty() && inner.lent.has(link.peer());
     // A connection that the program has made is costly to replace, or cannot be replaced at all.
     is_called_back
         || link.made_by() != MadeBy::Node

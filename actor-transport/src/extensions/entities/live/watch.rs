@@ -154,6 +154,7 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
     let Request { kind, key, methods, updates } =
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
+    Entities::of(&link.inner).check_access(link, id.kind())?;
     let (entity, notices) = watch(&link.inner, &id, updates)?;
     let name = || format!("a live method of {id}");
     let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
@@ -162,7 +163,12 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
         Some(first) => known.fold(may_use(first), |allowed, method| allowed.or_else(|_| may_use(method))),
         None => may_use(&UNKNOWN_METHOD).and_then(|()| Err(SystemError::UnknownMethod { method: name().into() })),
     };
-    allowed.map(|()| (number(&link.inner, &id, &entity).instance(), notices))
+    allowed?;
+    let number = number(&link.inner, &id, &entity).instance();
+    let Some(guest) = &link.guest else { return Ok((number, notices)) };
+    // The subscriber reads the entity by this number, and holds no reference.
+    let pass = guest.passes.get_or_add(number, || ());
+    Ok((number, Streaming::endless(notices.inspect_ok(move |_| _ = &pass))))
 }
 
 /// Watches an entity of this node. No update is read before the notices are.
