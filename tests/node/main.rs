@@ -20,6 +20,7 @@ mod contract;
 mod credentials;
 mod determinism;
 mod errors;
+mod guests;
 mod holding;
 mod hooks;
 mod keeping;

@@ -20,6 +20,7 @@ mod client_simulation;
 mod contract_protobuf;
 mod end_simulation;
 mod frozen_owner;
+mod guest_entities;
 mod handshakes;
 mod limits;
 mod macro_errors;

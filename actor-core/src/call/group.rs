@@ -67,8 +67,8 @@ impl<A: ?Sized + Callable> Group<A> {
         }
         if let Some(member) = members.actors.get_mut(actor.id()) {
             member.count = member.count.saturating_add(1);
-            // Keep the newer watch: the older one may have ended with a connection.
-            member.ended = ended;
+            // Keep the newer watch and reference: the older ones may have ended with a connection.
+            (member.actor, member.ended) = (actor.downgrade(), ended);
         } else if members.actors.len() >= MEMBERS_MAX {
             return Err(SystemError::Overloaded { what: format!("the group is full ({MEMBERS_MAX} members)").into() });
         } else {

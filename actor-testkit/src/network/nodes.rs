@@ -98,8 +98,12 @@ impl Network {
         let node = build(builder).start().await.unwrap_or_else(|error| panic!("a node could not start: {error}"));
         let mut nodes = self.started_nodes();
         for other in &*nodes {
-            node.introduce(other.id(), other.addresses());
-            other.introduce(id, node.addresses());
+            // A node refuses a guest with the id of a node that it knows.
+            for (told, of) in
+                [(&node, other), (other, &node)].into_iter().filter(|(told, _)| !told.listens_only_for_guests())
+            {
+                told.introduce(of.id(), of.addresses());
+            }
         }
         nodes.push(node.unguarded());
         drop(nodes);

@@ -19,6 +19,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             serve_until_input_ends(&node, node.address().as_str()).await?;
         }
         ["visit", address, security] => wire::visit(address, security).await,
+        ["visit-as-guest", address] => wire::visit_as_guest(address).await,
         ["member", store, ref contacts @ ..] => {
             let node = cluster::member(store::open(store).await, contacts).await;
             serve_until_input_ends(&node, node.address().as_str()).await?;

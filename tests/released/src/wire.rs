@@ -114,9 +114,29 @@ fn builder(name: &str, security: &str) -> NodeBuilder {
 }
 
 pub async fn serve(address: &str, security: &str) -> Node {
-    let node = builder("server", security).listen(address).start().await.unwrap();
+    open(builder("server", security).listen(address)).await
+}
+
+pub async fn open(builder: NodeBuilder) -> Node {
+    let node = builder.start().await.unwrap();
     node.register("peer", &node.spawn(Peer::create("server".into()))).unwrap();
     node
+}
+
+/// Does what a guest may do, is dismissed when it has written a line, and does it again.
+pub async fn visit_as_guest(address: &str) {
+    let node = builder("visitor", "plain").start().await.unwrap();
+    let own: ActorRef<dyn Named> = node.spawn(Peer::create("visitor".into())).into();
+    for _ in 0..2 {
+        let peer: ActorRef<Peer> = node.lookup(address, "peer").await.unwrap();
+        streams(&peer).await;
+        assert_eq!(peer.ask_name(own.clone()).await.unwrap(), ("visitor".into(), own.clone()));
+        assert!(node.spawn_on(peer.id().node(), Peer::spawn_create("started".into())).await.is_err());
+        let end = peer.stop();
+        assert_eq!(peer.halve(8).await, Ok(4));
+        println!("{}", node.id());
+        assert!(matches!(end.await, Terminated::NodeLost(_)));
+    }
 }
 
 /// Calls the node that `serve` has started, and is called by it.

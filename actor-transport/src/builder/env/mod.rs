@@ -49,7 +49,8 @@ impl NodeBuilder {
     ///
     /// A variable replaces what the builder has, so set defaults and your own transports before this call. With the
     /// feature `cluster`, a node that has `LISTEN` and no contacts is the first member of its cluster, unless it
-    /// listens on `0.0.0.0` and advertises nothing.
+    /// listens on `0.0.0.0` and advertises nothing. `LISTEN` keeps the listeners for [guests](Self::guests). If there are no others,
+    /// it replaces those, and is for guests, too.
     ///
     /// # Errors
     /// Fails with the name of a variable that is malformed, or that is missing although others need it. Also fails if
@@ -209,7 +210,8 @@ impl NodeBuilder {
         let listeners = valid(&self.listen);
         let advertised =
             Advertised::new(valid(&self.advertise), &listeners).map_err(|error| variables.error(Advertise, error))?;
-        let unreachable = listeners.iter().find(|at| at.is_unspecified() && !advertised.replaces(at, &listeners));
+        let mut of_members = listeners.iter().skip(self.guest_listeners);
+        let unreachable = of_members.find(|at| at.is_unspecified() && !advertised.replaces(at, &listeners));
         let can_join =
             self.joining.membership.is_some() || inventory::iter::<DefaultMembership>.into_iter().next().is_some();
         if let Some(set) = [Join, Discover].into_iter().find(is_set) {
@@ -231,6 +233,7 @@ impl NodeBuilder {
             self.joining.discoveries = discoveries.map_err(|error| variables.error(Discover, error))?;
         }
         if can_join && unreachable.is_none() && [Listen, Discover].iter().any(is_set) {
+            self.joining.is_optional = self.joining.contacts.is_none() && !is_set(&Discover);
             self.joining.contacts.get_or_insert_default();
         }
         Ok(())

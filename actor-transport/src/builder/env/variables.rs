@@ -3,8 +3,7 @@
 use std::{ffi::OsString, fmt::Display, path::Path};
 
 use actor_core::SystemError;
-
-use crate::sort::sort_by;
+use actor_wire::sort_by;
 
 /// An environment variable that is missing, misspelt or malformed: see [`from_env`](crate::NodeBuilder::from_env).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -31,6 +31,8 @@ static GOSSIP: Permission = Permission::new("distributed_actor::Node::gossip");
 #[derive(Default)]
 pub(crate) struct Joining {
     pub(crate) contacts: Option<Vec<Result<Address, SystemError>>>,
+    /// `true` if the node founds a cluster only because the environment has given it a listener.
+    pub(crate) is_optional: bool,
     pub(crate) labels: Labels,
     pub(crate) discoveries: Vec<Arc<dyn Discovery>>,
     pub(crate) membership: Option<Arc<dyn Membership>>,
@@ -50,6 +52,9 @@ impl Joining {
     /// Checks the settings. Returns `None` if the node joins no cluster.
     pub(crate) fn prepare(mut self, listens: bool, transports: &Transports) -> Result<Option<Joined>, SystemError> {
         let Some(contacts) = self.contacts.take() else { return Ok(None) };
+        if self.is_optional && !listens && contacts.is_empty() && self.discoveries.is_empty() {
+            return Ok(None);
+        }
         self.check_labels()?;
         let contacts = contacts.into_iter().collect::<Result<Vec<_>, _>>()?;
         // These errors are not about a particular contact.

@@ -65,8 +65,16 @@ impl Node {
     /// one that calls this.
     ///
     /// The guest loses its references, and the references to its actors no longer work. It may connect again as a new guest.
+    /// The references that it passes then are equal to the earlier ones, so replace those in your tables.
     pub fn dismiss(&self, guest: NodeId) -> bool {
         self.inner.dismiss_guest(guest)
+    }
+
+    /// Returns `true` if the node has listeners, and all are for guests. For the testkit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn listens_only_for_guests(&self) -> bool {
+        !self.addresses().is_empty() && self.inner.addresses_for(false).is_empty()
     }
 }
 

@@ -1,6 +1,6 @@
 //! A node of a release and one of today call each other. The memory transport does not leave its process.
 
-use distributed_actor::{Outcome, security::DevelopmentCa, snapshot::SnapshotRequest};
+use distributed_actor::{Node, Outcome, security::DevelopmentCa, snapshot::SnapshotRequest};
 
 use crate::{program::Build, release::Release, servers::Server};
 
@@ -33,6 +33,19 @@ async fn two_nodes_of_today_call_each_other() {
 async fn old_and_new_call_each_other_over_tcp() {
     meet(|_| "tcp://127.0.0.1:0".into(), "plain").await;
     meet(|_| "tcp://127.0.0.1:0".into(), "secret").await;
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_nodes_are_guests_and_come_back_as_new_ones() {
+    let server = released::wire::open(Node::builder().listen("tcp://127.0.0.1:0").guests()).await;
+    for build in Release::all().map(Build::Released).chain([Build::Today]) {
+        let mut guest = build.start(&["visit-as-guest", server.address().as_str()]);
+        for _ in 0..2 {
+            assert!(server.dismiss(guest.read_line().await.parse().unwrap()));
+        }
+        guest.finish().await;
+    }
 }
 
 #[tokio::test]

@@ -155,6 +155,11 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
     Entities::of(&link.inner).check_access(link, id.kind())?;
+    let updates = match link.guest {
+        // A guest cannot speak for a user.
+        Some(_) => Streaming::endless(updates.map_ok(|update| Update { users: Vec::new(), ..update })),
+        None => updates,
+    };
     let (entity, notices) = watch(&link.inner, &id, updates)?;
     let name = || format!("a live method of {id}");
     let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));

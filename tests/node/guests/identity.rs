@@ -1,0 +1,87 @@
+//! A guest's id proves nothing, but the guest keeps what is its own.
+
+use std::time::Duration;
+
+use distributed_actor::{ActorRef, Group, Node, Terminated};
+use tokio::time::sleep;
+
+use super::{Scene, Shelf, is_unauthorized, is_unknown, settle, through};
+
+#[tokio::test(start_paused = true)]
+async fn an_impostor_is_refused_while_anything_of_a_guest_is_left() {
+    let scene = Scene::begin().await;
+    let (anna, shop) = scene.guest().await;
+    let (cart, screen) = (shop.open().await.unwrap(), anna.spawn(Shelf::default()));
+    shop.keep(screen.clone()).await.unwrap();
+    let (callback, (_impostor, attempt)) = (scene.shop.last().await.unwrap(), scene.impostor(&anna).await);
+    let is_refused = async || attempt.bump().timeout(Duration::from_secs(1)).await.is_err();
+    assert!(is_refused().await);
+    // First within the time for a reconnect, and then after it.
+    for (round, away) in [(1, 7), (2, 60)] {
+        scene.network.partition(&anna, &scene.server);
+        sleep(Duration::from_secs(away)).await;
+        assert!(is_refused().await && callback.bump().await.is_err());
+        scene.network.heal();
+        assert_eq!(shop.bump().await, Ok(round));
+        assert_eq!(callback.bump().await, Ok(round));
+        assert_eq!(cart.bump().await.ok(), (round == 1).then_some(1));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dismissed_guest_comes_back_without_its_references_and_its_callbacks() {
+    let scene = Scene::begin().await;
+    let (anna, shop) = scene.guest().await;
+    let (cart, screen) = (shop.open().await.unwrap(), anna.spawn(Shelf::default()));
+    shop.keep(screen.clone()).await.unwrap();
+    let (callback, group) = (scene.shop.last().await.unwrap(), Group::new());
+    group.join(&callback).unwrap();
+    let (ben, bens_shop) = scene.guest().await;
+    let (weak, passed_on) = (callback.downgrade(), bens_shop.last().await.unwrap());
+    assert!(scene.server.dismiss(anna.id()) && !scene.server.dismiss(scene.server.id()));
+    settle().await;
+    shop.keep(screen.clone()).await.unwrap();
+    assert!(is_unknown(cart.bump().await));
+    assert!(callback.bump().await.is_err() && weak.upgrade().unwrap().bump().await.is_err());
+    assert!(callback.bump().send().is_err() && through(&bens_shop, passed_on).await.is_err());
+    assert!(matches!(callback.stop().await, Terminated::NodeLost(_)) && !ActorRef::is_alive(&callback));
+    group.join(&scene.shop.last().await.unwrap()).unwrap();
+    assert_eq!(group.members()[0].bump().await, Ok(1));
+    let lost = scene.server.watch_node(ben.id());
+    ben.close();
+    assert_eq!(lost.await.node(), ben.id());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_gets_nothing_that_is_meant_for_the_node_whose_id_it_claims() {
+    let scene = Scene::begin().await;
+    let backend = scene.network.node().await;
+    let vault = backend.spawn(Shelf::default());
+    backend.register("vault", &vault).unwrap();
+    let (impostor, shop) = scene.impostor(&backend).await;
+    let fake = impostor.spawn(Shelf::default());
+    assert_eq!(fake.id(), vault.id());
+    shop.keep(fake.clone()).await.unwrap();
+
+    let real: ActorRef<Shelf> = scene.server.service(backend.address(), "vault").unwrap();
+    assert_eq!((real.bump().await, fake.bump().await), (Ok(1), Ok(1)));
+    assert!(scene.shop.last().await.unwrap().bump().await.is_err());
+    scene.network.partition(&backend, &scene.server);
+    sleep(Duration::from_secs(60)).await;
+    assert!(is_unauthorized(shop.bump().await));
+    assert_eq!(vault.bump().await, Ok(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_program_reaches_a_guest_by_its_connection() {
+    let (server, guest) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    guest.register("screen", &guest.spawn(Shelf::default())).unwrap();
+    let (near, far) = tokio::io::duplex(4096);
+    let (peer, _) = tokio::try_join!(server.accept(far).as_guest(), guest.connect_over(near)).unwrap();
+    let found: ActorRef<Shelf> = server.lookup(&peer, "screen").await.unwrap();
+    let service: ActorRef<Shelf> = server.service(&peer, "screen").unwrap();
+    assert_eq!((found.bump().await, service.bump().await), (Ok(1), Ok(2)));
+    assert_eq!(service.stop().await, Terminated::Stopped);
+    peer.close();
+    assert!(!server.dismiss(guest.id()));
+}

@@ -1,0 +1,273 @@
+//! What a guest can reach, and what it cannot.
+
+mod identity;
+mod limits;
+mod model;
+
+use std::time::Duration;
+
+use actor_testkit::Network;
+use distributed_actor::{
+    ActorId, ActorRef, CallError, Context, Node, NodeBuilder, SpawnOptions, SystemError, Terminated, distributed_actor,
+    snapshot::SnapshotRequest,
+};
+use tokio::time::sleep;
+
+/// Serves as the shop, as its carts, and as the callbacks of guests.
+#[derive(Default)]
+struct Shelf {
+    count: u32,
+    others: Vec<ActorRef<Shelf>>,
+}
+
+#[distributed_actor]
+impl Shelf {
+    #[distributed(spawn)]
+    fn create() -> Self {
+        Self::default()
+    }
+
+    #[distributed]
+    fn bump(&mut self) -> u32 {
+        self.count += 1;
+        self.count
+    }
+
+    #[distributed]
+    fn open(&self, #[ctx] ctx: &Context<Self>) -> ActorRef<Shelf> {
+        ctx.system().spawn(Self::default())
+    }
+
+    /// Returns `true` if the shelf has had this reference already.
+    #[distributed]
+    fn keep(&mut self, other: ActorRef<Shelf>) -> bool {
+        let is_known = self.others.contains(&other);
+        self.others.push(other);
+        is_known
+    }
+
+    #[distributed]
+    fn last(&self) -> ActorRef<Shelf> {
+        self.others.last().unwrap().clone()
+    }
+
+    #[distributed]
+    async fn bump_other(&self, other: ActorRef<Shelf>) -> (Result<u32, SystemError>,) {
+        (other.bump().await.map_err(Into::into),)
+    }
+
+    #[distributed]
+    fn link(&self, #[ctx] ctx: &Context<Self>, other: ActorRef<Shelf>) {
+        ctx.link(&other);
+    }
+
+    #[distributed]
+    fn metadata(&self, #[ctx] ctx: &Context<Self>, key: String) -> Option<String> {
+        ctx.metadata(&key).map(Into::into)
+    }
+
+    #[distributed]
+    fn panic(&self) {
+        panic!("on purpose");
+    }
+}
+
+/// A node for guests with the registered actor `shop`, in virtual time.
+struct Scene {
+    network: Network,
+    server: Node,
+    shop: ActorRef<Shelf>,
+}
+
+impl Scene {
+    async fn begin() -> Self {
+        Self::with(|builder| builder).await
+    }
+
+    async fn with(build: impl FnOnce(NodeBuilder) -> NodeBuilder) -> Self {
+        let network = Network::seeded(1);
+        let server = network.node_with(|builder| build(builder.guests())).await;
+        let shop = server.spawn(Shelf::default());
+        server.register("shop", &shop).unwrap();
+        Self { network, server, shop }
+    }
+
+    /// Returns a new guest, and its reference to the shop.
+    async fn guest(&self) -> (Node, ActorRef<Shelf>) {
+        self.visit(self.network.node().await)
+    }
+
+    /// Returns a new guest that claims the id of another node.
+    async fn impostor(&self, of: &Node) -> (Node, ActorRef<Shelf>) {
+        self.visit(self.network.node_with(|builder| builder.id(of.id())).await)
+    }
+
+    fn visit(&self, guest: Node) -> (Node, ActorRef<Shelf>) {
+        let shop = guest.service(self.server.address(), "shop").unwrap();
+        (guest, shop)
+    }
+}
+
+fn is_unknown<T>(result: Result<T, CallError>) -> bool {
+    matches!(result, Err(CallError::System(SystemError::UnknownActor { .. })))
+}
+
+/// Has the shop call a reference, and returns the result of that call.
+async fn through(shop: &ActorRef<Shelf>, other: ActorRef<Shelf>) -> Result<u32, CallError> {
+    shop.bump_other(other).await.unwrap().0.map_err(Into::into)
+}
+
+fn is_unauthorized<T>(result: Result<T, impl Into<SystemError>>) -> bool {
+    matches!(result.map_err(Into::into), Err(SystemError::Unauthorized { .. }))
+}
+
+/// Waits until the nodes have done all that was asked of them.
+async fn settle() {
+    sleep(Duration::from_secs(1)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guessed_id_is_answered_like_one_that_does_not_exist() {
+    let scene = Scene::begin().await;
+    let ((_anna, shop), (guest, _)) = (scene.guest().await, scene.guest().await);
+    let cart = shop.open().await.unwrap();
+    let closed = scene.server.spawn_with(Shelf::default(), SpawnOptions::new().local_only());
+    for id in [*cart.id(), *closed.id(), ActorId::new(scene.server.id(), 999)] {
+        let guessed: ActorRef<Shelf> = guest.resolve(&id).unwrap();
+        assert_eq!(guessed.bump().await, Err(SystemError::UnknownActor { actor: id.to_string().into() }.into()));
+        guessed.bump().cast().await.unwrap();
+        assert_eq!(guessed.terminated().await, Terminated::NoSuchActor);
+    }
+    assert_eq!((cart.bump().await, closed.bump().await), (Ok(1), Ok(1)));
+    let end = cart.terminated();
+    assert!(cart.panic().await.is_err());
+    assert_eq!(end.await, Terminated::Panicked);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_is_out_of_reach_once_its_name_or_its_reference_is_gone() {
+    let scene = Scene::begin().await;
+    let (guest, shop) = scene.guest().await;
+    let cart = shop.open().await.unwrap();
+    let _kept: ActorRef<Shelf> = scene.server.resolve(cart.id()).unwrap();
+    let (cart_id, by_id) = (*cart.id(), guest.resolve::<Shelf>(scene.shop.id()).unwrap());
+    assert_eq!((cart.bump().await, by_id.bump().await), (Ok(1), Ok(1)));
+    drop(cart);
+    scene.server.unregister("shop");
+    settle().await;
+    assert!(is_unknown(guest.resolve::<Shelf>(&cart_id).unwrap().bump().await) && is_unknown(by_id.bump().await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guessed_reference_in_an_argument_leads_nowhere_and_equals_no_other() {
+    let scene = Scene::begin().await;
+    let ((anna, annas_shop), (guest, shop)) = (scene.guest().await, scene.guest().await);
+    let (cart, screen) = (annas_shop.open().await.unwrap(), anna.spawn(Shelf::default()));
+    let backend = scene.network.node().await;
+    let secret = backend.spawn(Shelf::default());
+    backend.register("secret", &secret).unwrap();
+    let service: ActorRef<Shelf> = scene.server.service(backend.address(), "secret").unwrap();
+    let remote: ActorRef<Shelf> = scene.server.lookup(backend.address(), "secret").await.unwrap();
+    for known in [&cart, &screen] {
+        annas_shop.keep(known.clone()).await.unwrap();
+    }
+    for known in [service, remote] {
+        scene.shop.keep(known).await.unwrap();
+    }
+    let by_id = [&cart, &screen, &secret].map(|actor| guest.resolve::<Shelf>(actor.id()).unwrap());
+    for guessed in by_id.into_iter().chain([guest.service(backend.address(), "secret").unwrap()]) {
+        assert!(is_unknown(through(&shop, guessed.clone()).await));
+        shop.keep(guessed.clone()).await.unwrap();
+        let returned = shop.last().await.unwrap();
+        assert!(returned != guessed && is_unknown(returned.bump().await));
+    }
+    assert_eq!((cart.bump().await, screen.bump().await, secret.bump().await), (Ok(1), Ok(1), Ok(1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_can_pass_back_what_it_was_sent_but_reaches_no_third_node_through_the_server() {
+    let scene = Scene::begin().await;
+    let ((anna, annas_shop), (guest, shop)) = (scene.guest().await, scene.guest().await);
+    annas_shop.keep(anna.spawn(Shelf::default())).await.unwrap();
+    let (cart, annas) = (shop.open().await.unwrap(), shop.last().await.unwrap());
+    for given in [cart, annas, guest.resolve(scene.shop.id()).unwrap(), guest.spawn(Shelf::default())] {
+        assert_eq!(shop.keep(given.clone()).await, Ok(given.id().node() == anna.id()));
+        assert_eq!(scene.shop.last().await.unwrap().bump().await, Ok(1));
+    }
+    // Only the server leads to this guest.
+    let hidden = Node::builder().start().await.unwrap();
+    let (near, far) = tokio::io::duplex(4096);
+    tokio::spawn(scene.server.accept(far).as_guest());
+    let server = hidden.connect_over(near).await.unwrap();
+    hidden.lookup::<Shelf>(&server, "shop").await.unwrap().keep(hidden.spawn(Shelf::default())).await.unwrap();
+    let far_away = shop.last().await.unwrap();
+    assert!(matches!(far_away.bump().await, Err(CallError::System(SystemError::UnknownNode { .. }))));
+    guest.introduce(hidden.id(), &[format!("relay://{}", scene.server.id()).parse().unwrap()]);
+    assert!(is_unauthorized(far_away.bump().await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_hook_gives_a_guest_the_operations_of_the_node() {
+    let scene = Scene::with(|builder| builder.authorize(|_, _| true).admit(|call| Ok::<_, String>(call))).await;
+    let (guest, shop) = scene.guest().await;
+    let (cart, own) = (shop.open().await.unwrap(), guest.spawn(Shelf::default()));
+    drop((cart.stop(), ActorRef::stop_after_queue(&cart)));
+    assert!(is_unauthorized(ActorRef::kill(&cart).await));
+    own.link(cart.clone()).await.unwrap();
+    assert!(own.panic().await.is_err());
+    assert!(is_unauthorized(guest.spawn_on(scene.server.id(), Shelf::spawn_create()).await));
+    assert!(is_unauthorized(guest.snapshot_of(scene.server.id(), &SnapshotRequest::new()).await));
+    assert!(is_unauthorized(guest.inspect(cart.id()).await));
+    settle().await;
+    assert_eq!(cart.bump().await, Ok(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn hooks_restrict_a_guest_further_and_see_no_user_that_it_claims() {
+    let scene = Scene::with(|builder| {
+        builder.authorize(|_, method| method.method() != "open").admit(|call| {
+            let is_welcome = call.peer().is_guest() && call.metadata("user").is_none() && call.credential().is_some();
+            if is_welcome { Ok(call) } else { Err("no key") }
+        })
+    })
+    .await;
+    let (_guest, stranger) = scene.guest().await;
+    let shop = ActorRef::with_credential(&stranger, "key");
+    assert!(is_unauthorized(stranger.bump().await) && is_unauthorized(shop.open().await));
+    for (key, arrives) in [("user", None), ("tenant", Some("anna".into()))] {
+        assert_eq!(shop.metadata(key.into()).metadata(key, "anna").await, Ok(arrives));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_node_dials_no_address_of_a_guest() {
+    let scene = Scene::begin().await;
+    let ((guest, shop), elsewhere) = (scene.guest().await, scene.network.node().await);
+    let (own, third) = (guest.spawn(Shelf::default()), elsewhere.spawn(Shelf::default()));
+    elsewhere.register("third", &third).unwrap();
+    assert!(is_unknown(through(&shop, guest.resolve(third.id()).unwrap()).await));
+    assert!(is_unknown(through(&shop, guest.service(elsewhere.address(), "third").unwrap()).await));
+    shop.keep(own).await.unwrap();
+    let known = scene.server.peers();
+    assert!(known.len() == 1 && known[0].addresses.is_empty(), "{known:?}");
+    assert!(elsewhere.peers().iter().all(|peer| !peer.connected));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_listener_is_an_ordinary_one_and_each_peer_learns_only_its_own() {
+    let builder = || Node::builder().listen("mem://guests-front").guests().listen("mem://guests-back");
+    // The variable takes the place of the ordinary listener, and is for guests if there is no such listener.
+    let only_guests = Node::builder().listen("mem://unused").guests();
+    let alone = only_guests.from_vars("SHOP", [("SHOP_LISTEN", "mem://guests-alone")]).unwrap().start().await.unwrap();
+    let server = builder().from_vars("SHOP", [("SHOP_LISTEN", "mem://guests-rear")]).unwrap().start().await.unwrap();
+    for (server, address, is_guest) in [
+        (&server, "mem://guests-front", true),
+        (&server, "mem://guests-rear", false),
+        (&alone, "mem://guests-alone", true),
+    ] {
+        let (actor, client) = (server.spawn(Shelf::default()), Node::builder().start().await.unwrap());
+        client.connect(address).await.unwrap();
+        assert_eq!(client.peers()[0].addresses, [address.parse().unwrap()]);
+        assert_eq!(is_unknown(client.resolve::<Shelf>(actor.id()).unwrap().bump().await), is_guest, "{address}");
+    }
+}

@@ -1,0 +1,67 @@
+//! Guests reach entities only of the types that are open to them.
+
+use actor_testkit::Network;
+use distributed_actor::{
+    ActorId, ActorRef, CallError, Context, MemoryStore, SystemError, distributed_actor, entities::Entities,
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Default, Serialize, Deserialize)]
+struct Board(u32);
+
+#[distributed_actor]
+impl Board {
+    #[distributed]
+    fn bump(&mut self) {
+        self.0 += 1;
+    }
+
+    #[distributed]
+    fn count(&self, #[ctx] ctx: &Context<Self>) -> (u32, usize) {
+        (self.0, ctx.present().len())
+    }
+
+    #[distributed]
+    async fn reaches(&self, board: ActorRef<Board>, vault: ActorRef<Vault>) -> (bool, bool) {
+        (board.bump().await.is_ok(), vault.gold().await.is_ok())
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Vault(u32);
+
+#[distributed_actor]
+impl Vault {
+    #[distributed]
+    fn gold(&self) -> u32 {
+        self.0
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_calls_and_watches_only_open_entities_and_operates_none() {
+    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let open = Entities::new(store.clone()).open_to_guests();
+    let server = network.node_with(|node| node.guests().entities::<Board>(open).entities::<Vault>(store)).await;
+    let guest = network.node().await;
+    let (board, vault) = (guest.entity::<Board>("a"), guest.entity::<Vault>("a"));
+    let mut counts = board.count().metadata("user", "anna").live().await.unwrap();
+    assert_eq!(counts.next().await.unwrap().unwrap(), (0, 0));
+    server.entity::<Board>("a").bump().await.unwrap();
+    assert_eq!(counts.next().await.unwrap().unwrap(), (1, 0));
+    assert_eq!(board.reaches(guest.entity("b"), vault.clone()).await, Ok((true, false)));
+
+    let is_refused = |error: SystemError| matches!(error, SystemError::Unauthorized { .. });
+    assert!(is_refused(vault.gold().await.unwrap_err().into()));
+    assert!(is_refused(vault.gold().live().await.unwrap_err().into()));
+    assert!(is_refused(guest.export_entity::<Board>("a").await.unwrap_err()));
+    assert!(is_refused(guest.delete_entity::<Board>("a").await.unwrap_err()));
+    assert!(is_refused(ActorRef::kill(&board).await.unwrap_err()));
+
+    // Another guest finds no entity by its number.
+    let other = network.node().await;
+    for number in 1..10 {
+        let guessed: ActorRef<Board> = other.resolve(&ActorId::new(server.id(), number)).unwrap();
+        assert!(matches!(guessed.bump().await, Err(CallError::System(SystemError::UnknownActor { .. }))));
+    }
+}
