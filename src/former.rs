@@ -19,13 +19,13 @@ pub use actor_transport::{
 pub use transport_memory::MemoryTransport;
 #[cfg(feature = "quic")]
 pub use transport_quic::QuicTransport;
-#[cfg(feature = "tcp")]
+#[cfg(all(feature = "tcp", not(target_family = "wasm")))]
 pub use transport_tcp::TcpTransport;
 #[cfg(feature = "tls")]
 pub use transport_tls::TlsTransport;
 #[cfg(all(feature = "unix", unix))]
 pub use transport_unix::UnixTransport;
-#[cfg(feature = "websocket")]
+#[cfg(all(feature = "websocket", not(target_family = "wasm")))]
 pub use transport_websocket::WebSocketTransport;
 
 // No `pub use .. as ..`: the compiler would show the former names in its errors.

@@ -360,6 +360,7 @@
 //! | `tls` | addresses `tls://host:port`: [`TlsTransport`], [`security`] |
 //! | `quic` | addresses `quic://host:port`: [`QuicTransport`], [`security`] |
 //! | `websocket` | addresses `ws://host:port/path`, with `tls` also `wss://`: [`WebSocketTransport`] |
+//! | `pages` | [`Pages`]: serves nodes in web pages from a server of axum. A page itself needs no feature |
 //! | `nats` | addresses `nats://server:port/subject`: [`NatsTransport`](transport::NatsTransport) |
 //! | `cluster` | [`NodeBuilder::join`], [`cluster::Registry`] |
 //! | `entities` | [`NodeBuilder::entities`], [`entities`]: actors that are addressed by key and outlive every process |
@@ -393,9 +394,11 @@ pub use actor_entity::{Cursor, FileStore, Log, MemoryStore, Table};
 pub use actor_gateway::{Gateway, GrpcService};
 #[cfg(feature = "entities")]
 pub use actor_transport::Live;
-pub use actor_transport::{
-    Address, Dial, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming, TestContext,
-};
+#[cfg(not(target_family = "wasm"))]
+pub use actor_transport::TestContext;
+pub use actor_transport::{Address, Dial, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming};
+#[cfg(all(feature = "pages", not(target_family = "wasm")))]
+pub use transport_websocket::Pages;
 
 /// Clusters, whose nodes find each other and share names.
 ///
@@ -444,7 +447,8 @@ pub mod process;
 ///
 /// Between machines, load a `Tls` and pass it to the transport for TLS or QUIC. [`NodeBuilder::admit`] then decides which
 /// calls a peer may make. By default, each peer with a certificate may also stop actors:
-/// [`operations_only_for`](crate::security::operations_only_for) restricts that.
+/// [`operations_only_for`](crate::security::operations_only_for) restricts that. Strangers should be
+/// [guests](NodeBuilder::guests), which reach only what they were given.
 pub mod security;
 #[cfg(feature = "signal")]
 pub mod signal;
@@ -483,7 +487,7 @@ actor_transport::__private::inventory::submit! {
     actor_transport::DefaultTransport(|| std::sync::Arc::new(transport::MemoryTransport::shared()))
 }
 
-#[cfg(feature = "tcp")]
+#[cfg(all(feature = "tcp", not(target_family = "wasm")))]
 actor_transport::__private::inventory::submit! {
     actor_transport::DefaultTransport(|| std::sync::Arc::new(transport::TcpTransport::new()))
 }
@@ -493,7 +497,7 @@ actor_transport::__private::inventory::submit! {
     actor_transport::DefaultTransport(|| std::sync::Arc::new(transport::UnixTransport::new()))
 }
 
-#[cfg(feature = "websocket")]
+#[cfg(all(feature = "websocket", not(target_family = "wasm")))]
 actor_transport::__private::inventory::submit! {
     actor_transport::DefaultTransport(|| std::sync::Arc::new(transport::WebSocketTransport::new()))
 }

@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{BoxFuture, has_budget};
-use tokio::time::Sleep;
+use actor_wire::runtime::{self, Sleep};
 
 use crate::{
     handle::{Handle, Reference},
@@ -116,7 +116,7 @@ impl<'a, R> Receive<'a, R> {
     fn poll_expired(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(Otherwise { after, expiry, .. }) = &mut self.otherwise else { return false };
         after.is_zero() || {
-            let expiry = expiry.get_or_insert_with(|| Box::pin(tokio::time::sleep(*after)));
+            let expiry = expiry.get_or_insert_with(|| Box::pin(runtime::sleep(*after)));
             expiry.as_mut().poll(cx).is_ready()
         }
     }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use actor_core::SystemError;
+use actor_wire::runtime;
 
 use crate::{letter::Letter, mailbox::Mailbox, process::Pid};
 
@@ -40,7 +41,7 @@ impl<T: Send + 'static> Mailbox<T> {
         }
         // An idle process takes the message here, which saves the detour over another task. Dropping a cast that waits
         // for room withdraws its message.
-        let mut cast = pin!(tokio::task::coop::unconstrained(to.deliver(letter).cast()));
+        let mut cast = pin!(runtime::coop::unconstrained(to.deliver(letter).cast()));
         // The first poll of a cast may yield to other tasks although the message was delivered.
         for _ in 0..2 {
             if let Poll::Ready(sent) = cast.as_mut().poll(&mut Context::from_waker(Waker::noop())) {

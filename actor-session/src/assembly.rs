@@ -1,7 +1,6 @@
 //! Assembles messages from chunks.
 
-use std::time::Instant;
-
+use actor_wire::Instant;
 use bytes::Bytes;
 
 use super::{

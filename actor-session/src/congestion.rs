@@ -5,7 +5,9 @@
 //! Jitter and the peer's chunks delay reports, too. A smaller window does not help against those, and only lowers the rate.
 //! So a sender whose rate has fallen makes a *probe*: it keeps a larger window for as long as its rate then grows.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use actor_wire::Instant;
 
 /// The gains until the path is full. The window doubles with each round trip.
 const START: Gains = Gains { window: 2.0, pace: 1.5 };

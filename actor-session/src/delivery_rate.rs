@@ -1,9 +1,8 @@
 //! Estimates how fast a path carries chunks, from the receiver's reports.
 
-use std::{
-    collections::VecDeque,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, time::Duration};
+
+use actor_wire::Instant;
 
 /// The highest rate at which chunks have arrived lately. Positions count all bytes of chunks that were sent.
 ///

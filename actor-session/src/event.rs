@@ -1,11 +1,8 @@
 //! The events, calls and replies that a session and its owner exchange.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use actor_wire::{EncodeBuffer, NodeId, SystemError, Terminated};
+use actor_wire::{EncodeBuffer, Instant, NodeId, SystemError, Terminated};
 use bytes::Bytes;
 
 use super::{

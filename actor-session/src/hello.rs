@@ -106,11 +106,12 @@ pub mod feature {
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
 
-    /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve.
+    /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve, and a page reads no JSON.
     #[doc(hidden)]
     #[must_use]
     pub fn of(limits: &Limits) -> u64 {
-        if limits.inbound_bytes_max >= Limits::default().inbound_bytes_max { ALL } else { ALL & !RESERVE }
+        let all = if actor_wire::IN_PAGE { ALL & !JSON } else { ALL };
+        if limits.inbound_bytes_max >= Limits::default().inbound_bytes_max { all } else { all & !RESERVE }
     }
 }
 
@@ -538,5 +539,5 @@ pub(crate) fn write_reject(reject: &Reject) -> Vec<u8> {
 /// Adds the header: magic, length of the body (16 bits) and CRC32 of the body.
 fn enclose(body: &[u8]) -> Vec<u8> {
     let length = u16::try_from(body.len()).unwrap_or(u16::MAX);
-    [&MAGIC[..], &length.to_le_bytes(), &crc32fast::hash(body).to_le_bytes(), body].concat()
+    [&MAGIC[..], &length.to_le_bytes(), &crate::checksum::hash(body).to_le_bytes(), body].concat()
 }

@@ -1,6 +1,6 @@
 //! The slots of the peer's calls. A slot is free again when its answer was sent.
 
-use std::time::Instant;
+use actor_wire::Instant;
 
 use super::{
     assembly::{Assembly, Partial},

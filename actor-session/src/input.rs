@@ -46,7 +46,7 @@ impl Framing {
     pub(crate) fn next<'a>(
         self,
         whole: &mut &'a [u8],
-        hasher: &crc32fast::Hasher,
+        hasher: &crate::checksum::Hasher,
     ) -> Result<Option<&'a [u8]>, CloseReason> {
         let Some((length, rest)) = whole.split_first_chunk::<LENGTH>() else { return Ok(None) };
         let (checksum, rest) = match rest.split_first_chunk::<CHECKSUM>() {

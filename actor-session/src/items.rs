@@ -3,10 +3,9 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     task::Waker,
-    time::Instant,
 };
 
-use actor_wire::{EncodeBuffer, SystemError};
+use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
 
 use super::{

@@ -1,8 +1,8 @@
 //! Detects whether the peer is still alive.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use actor_wire::{NodeId, later};
+use actor_wire::{Instant, NodeId, later};
 
 use crate::{
     close::{CloseReason, milliseconds},

@@ -18,6 +18,7 @@
 mod assembly;
 mod backlogs;
 mod byte_stream;
+mod checksum;
 mod close;
 mod congestion;
 mod connection_facts;

@@ -3,14 +3,9 @@
 //! An allocator may return this much memory to the operating system when a message is dropped. The next message then
 //! waits for each of its pages, which can take longer than copying it.
 
-use std::{
-    collections::VecDeque,
-    mem,
-    sync::Mutex,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, mem, sync::Mutex, time::Duration};
 
-use actor_wire::lock;
+use actor_wire::{Instant, lock};
 use bytes::Bytes;
 
 /// Most bytes that are kept while no message uses them.

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
+use crate::checksum::Hasher;
 use bytes::{Bytes, BytesMut};
-use crc32fast::Hasher;
 
 use super::{
     frame::{Frame, Pause},

@@ -1,8 +1,8 @@
 //! Spreads chunks over time, so that they do not queue in front of the slowest part of the path.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use actor_wire::later;
+use actor_wire::{Instant, later};
 
 /// A leaky bucket that is measured in time.
 #[derive(Debug, Default)]

@@ -1,12 +1,8 @@
 //! Calls and casts of this node, as seen by the caller.
 
-use std::{
-    sync::Arc,
-    task::Waker,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, task::Waker, time::Duration};
 
-use actor_wire::{EncodeBuffer, SystemError};
+use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
 
 use super::{

@@ -3,7 +3,9 @@
 //! A small message cannot overtake bytes that were already sent: it waits behind everything in the buffers below. So
 //! the sender keeps little in flight, and the receiver reports what has arrived.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use actor_wire::Instant;
 
 use crate::{congestion::Congestion, delivery_rate::DeliveryRate, pacer::Pacer};
 

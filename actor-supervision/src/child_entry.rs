@@ -1,11 +1,9 @@
 //! What a supervisor stores about one child.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorSystem, BoxFuture, ExitReason, KeyWaker};
+use actor_wire::Instant;
 
 use crate::{
     child_driver::ChildDriver,

@@ -1,9 +1,8 @@
 //! Limits how often a supervisor restarts its children.
 
-use std::{
-    collections::VecDeque,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, time::Duration};
+
+use actor_wire::Instant;
 
 /// A sliding window over the restarts of one supervisor.
 #[derive(Debug)]

@@ -8,6 +8,7 @@
 
 mod builder;
 
+#[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page joins no cluster"))]
 mod extensions;
 pub mod health;
 
@@ -15,7 +16,6 @@ pub mod health;
 mod node;
 
 pub mod snapshot;
-mod sort;
 mod transport;
 mod waiting;
 mod weak_table;
@@ -26,6 +26,8 @@ pub use actor_session::{
     limits::{Limits, LimitsError},
 };
 
+#[cfg(not(target_family = "wasm"))]
+pub use self::builder::test_context::TestContext;
 #[cfg(feature = "entities")]
 pub use self::builder::test_post::TestPost;
 #[cfg(feature = "entities")]
@@ -33,7 +35,7 @@ pub use self::extensions::entities::{live::values::Live, stored::StoredEntities}
 #[cfg(feature = "proofs")]
 pub use self::transport::PeerCertificate;
 pub use self::{
-    builder::{NodeBuilder, env::EnvError, test_context::TestContext},
+    builder::{NodeBuilder, env::EnvError},
     extensions::{
         cluster,
         foreign::table::{Foreign, ForeignCall},
@@ -78,6 +80,8 @@ pub mod __private {
 
     #[cfg(feature = "entities")]
     pub use crate::extensions::entities::live::shared::{LiveRequest, LiveSubscription, LiveValue};
+    #[cfg(not(target_family = "wasm"))]
+    pub use crate::transport::bound::BoundSocket;
     pub use crate::{
         builder::env::{DiscoveryFromEnv, TlsFiles, TlsFilesError, TransportFromEnv},
         node::calls::{
@@ -85,7 +89,6 @@ pub mod __private {
             json::{GatewayForms, decode_base64},
         },
         transport::{
-            bound::BoundSocket,
             connection::{Carries, Proven},
             messages::next_message,
             open_files::{FileUser, warn_of_few_files},

@@ -1,13 +1,8 @@
-//! The time on the clock of the runtime.
+//! Deadlines on the clock of the runtime.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Returns the current time, which is virtual in a paused tokio runtime.
-#[inline]
-#[must_use]
-pub fn now() -> Instant {
-    tokio::time::Instant::now().into_std()
-}
+use crate::{Instant, now};
 
 /// Returns the time that is `time` from now, limited to a century.
 #[inline]

@@ -13,6 +13,9 @@ mod lock;
 mod log;
 mod panics;
 mod pauses;
+#[doc(hidden)]
+pub mod runtime;
+mod sort;
 
 // Ids and errors.
 mod dead_letter;
@@ -60,7 +63,7 @@ pub use self::{
 // For the other crates of the project.
 #[doc(hidden)]
 pub use self::{
-    clock::{FOR_EVER, after, now},
+    clock::{FOR_EVER, after},
     codec::{Described, JsonForms, KeptMessage, Piece, Reads},
     entity_names::{EntityNames, NameTable},
     error::system_error,
@@ -72,4 +75,6 @@ pub use self::{
     panics::{OnDrop, drop_safely},
     rare_fields::{Credential, RareFields},
     reply::{NotResult, Probe},
+    runtime::{IN_PAGE, Instant, now},
+    sort::{sort_by, sort_by_key},
 };

@@ -4,10 +4,10 @@ use std::{
     fmt::{self, Display, Write},
     hash::{DefaultHasher, Hash, Hasher},
     sync::Mutex,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use crate::{clock::now, lock::lock};
+use crate::{Instant, lock::lock, now};
 
 /// The number of characters after which a text is cut off.
 const LENGTH_MAX: usize = 2000;

@@ -6,10 +6,10 @@ use std::{
     pin::{Pin, pin},
     sync::{Arc, OnceLock, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll, ready},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::{FOR_EVER, now_or_never, system_error};
+use actor_wire::{FOR_EVER, Instant, now_or_never, system_error};
 use tracing::Span;
 
 use super::{

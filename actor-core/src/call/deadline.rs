@@ -1,9 +1,8 @@
 //! Waiting for a deadline.
 
-use std::{
-    task::{Context, Poll},
-    time::Instant,
-};
+use std::task::{Context, Poll};
+
+use actor_wire::Instant;
 
 use crate::{ActorSystem, BoxFuture, scheduler::tick::is_polled_before};
 

@@ -1,11 +1,8 @@
 //! The header of a call: all that travels with it beside its method and its arguments.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, RareFields, after, compat, now};
+use actor_wire::{FOR_EVER, Instant, RareFields, after, compat, now};
 
 use crate::{CallScope, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
 

@@ -41,8 +41,7 @@ use std::{
     task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::system_error;
-use tokio::task::coop;
+use actor_wire::{runtime::coop, system_error};
 
 pub(crate) use self::options::CallOptions;
 use crate::{

@@ -1,13 +1,8 @@
 //! The options of calls: how a caller sets them, how a method reads them, and how they become a header in between.
 
-use std::{
-    borrow::Cow,
-    fmt,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{borrow::Cow, fmt, sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, RareFields, lock, now};
+use actor_wire::{FOR_EVER, Instant, RareFields, lock, now};
 use tracing::Span;
 
 use super::{

@@ -4,8 +4,10 @@ use std::{
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
-    time::{Duration, Instant},
+    time::Duration,
 };
+
+use actor_wire::Instant;
 
 use super::{
     deadline::{Expiry, poll_expired},

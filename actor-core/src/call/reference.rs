@@ -11,9 +11,8 @@ use std::{
     task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::{lock, now_or_never};
+use actor_wire::{lock, now_or_never, runtime::coop::unconstrained};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
-use tokio::task::coop::unconstrained;
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,

@@ -1,11 +1,8 @@
 //! A call's header as actor systems see it: when the call leaves, on its way, and when it arrives.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, RareFields, now};
+use actor_wire::{FOR_EVER, Instant, RareFields, now};
 use serde::{Deserialize, Serialize};
 
 use super::header::Header;

@@ -4,12 +4,10 @@ use std::{
     borrow::Cow,
     cell::Cell,
     fmt,
-    hash::{BuildHasher, RandomState},
     sync::{Arc, OnceLock},
-    time::Instant,
 };
 
-use actor_wire::compat;
+use actor_wire::{Instant, compat};
 
 use super::{
     header::Header,
@@ -310,7 +308,7 @@ impl fmt::Debug for CallScope {
 /// own sequence.
 pub(crate) fn random_call_id() -> u64 {
     thread_local! {
-        static NEXT: Cell<u64> = Cell::new(RandomState::new().hash_one(0_u64));
+        static NEXT: Cell<u64> = Cell::new(actor_wire::runtime::random());
     }
     actor_wire::split_mix(NEXT.replace(NEXT.get().wrapping_add(actor_wire::SPLIT_MIX_STEP)))
 }

@@ -1,8 +1,8 @@
 //! One piece of work for an actor.
 
-use std::{any::Any, marker::PhantomData, sync::Arc, task::Context as TaskContext, time::Instant};
+use std::{any::Any, marker::PhantomData, sync::Arc, task::Context as TaskContext};
 
-use actor_wire::{drop_safely, now_or_never};
+use actor_wire::{Instant, drop_safely, now_or_never};
 
 use super::{
     ActorType, AnyActor, AnyWork, Downcast, ViewOf, Work, WorkPart,

@@ -6,10 +6,10 @@ use std::{
     pin::Pin,
     sync::{Arc, Mutex, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::{lock, now};
+use actor_wire::{Instant, lock, now};
 use tracing::Span;
 
 use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_abandoned, mailbox::LongRun};

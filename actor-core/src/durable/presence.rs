@@ -5,10 +5,10 @@ use std::{
         LazyLock,
         atomic::{AtomicBool, AtomicI64, AtomicU32, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::now;
+use actor_wire::{Instant, now};
 
 /// The time of confirmation of a state that has to be confirmed before any method runs.
 const DOUBTED: i64 = i64::MIN;

@@ -3,10 +3,10 @@
 use std::{
     future::poll_fn,
     sync::Arc,
-    time::{Duration, Instant, SystemTime},
+    time::{Duration, SystemTime},
 };
 
-use actor_wire::{FOR_EVER, now};
+use actor_wire::{FOR_EVER, Instant, now};
 
 use super::stored::Stored;
 use crate::{
@@ -39,7 +39,7 @@ impl ReminderTime for Duration {
 #[must_use]
 pub fn calendar_time() -> SystemTime {
     let (measured, real) = (now(), Instant::now());
-    let time = SystemTime::now();
+    let time = actor_wire::runtime::system_time();
     match measured.checked_duration_since(real) {
         Some(ahead) => time + ahead,
         None => time - real.duration_since(measured),

@@ -1,12 +1,8 @@
 //! The store of an actor's state, and replies that wait until the state is saved.
 
-use std::{
-    fmt,
-    sync::Arc,
-    time::{Instant, SystemTime},
-};
+use std::{fmt, sync::Arc, time::SystemTime};
 
-use actor_wire::now;
+use actor_wire::{Instant, now};
 use bytes::Bytes;
 
 use super::{

@@ -4,10 +4,9 @@ use std::{
     error::Error,
     fmt,
     sync::{Arc, Mutex, OnceLock, Weak},
-    time::Instant,
 };
 
-use actor_wire::lock;
+use actor_wire::{Instant, lock};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,

@@ -4,10 +4,10 @@ use std::{
     fmt,
     sync::{Arc, Mutex},
     task::Poll,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::{after, lock, now};
+use actor_wire::{Instant, after, lock, now};
 
 use super::inputs::Input;
 use crate::{

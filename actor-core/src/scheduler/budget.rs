@@ -9,9 +9,11 @@
 
 use std::{future::poll_fn, task::Poll};
 
-use actor_wire::now_or_never;
-use tokio::task::coop;
-pub(crate) use tokio::task::coop::has_budget_remaining;
+use actor_wire::{
+    now_or_never,
+    runtime::{self, coop},
+};
+pub(crate) use runtime::coop::has_budget_remaining;
 
 /// Runs `run` without a limit.
 #[inline(always)]

@@ -9,10 +9,10 @@ use std::{
         atomic::{AtomicU32, Ordering::Relaxed},
     },
     thread::{self, Thread},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::lock;
+use actor_wire::{Instant, lock};
 
 /// The time in milliseconds. It wraps around, and is always odd, so that 0 can stand for no time.
 static MILLIS: AtomicU32 = AtomicU32::new(1);

@@ -15,8 +15,12 @@ use std::{
     thread,
 };
 
-use actor_wire::{OnDrop, lock, now, try_lock, wake};
-use tokio::{runtime::Handle, sync::oneshot, task::AbortHandle};
+use actor_wire::{
+    OnDrop, lock, now,
+    runtime::{AbortHandle, Handle},
+    try_lock, wake,
+};
+use tokio::sync::oneshot;
 
 use super::{
     abandon::abandon,
@@ -115,6 +119,7 @@ impl Dispatcher {
     ///
     /// # Errors
     /// Fails if called outside a tokio runtime.
+    #[cfg(not(target_family = "wasm"))]
     pub fn blocking() -> io::Result<Self> {
         let runtime = Handle::try_current().map_err(io::Error::other)?;
         let shared = Arc::<DispatcherState>::default();
@@ -186,6 +191,7 @@ impl Dispatcher {
         match (&self.0.host, driver) {
             (DispatcherHost::System, Some(strand)) => drop(system.execute(Box::pin(strand))),
             (DispatcherHost::Runtime(runtime), Some(strand)) => drop(runtime.spawn(strand)),
+            #[cfg(not(target_family = "wasm"))]
             (DispatcherHost::Pool(runtime, _), Some(strand)) => {
                 let driver = runtime.clone();
                 drop(runtime.spawn_blocking(move || strand.drive(&driver)));
@@ -234,6 +240,7 @@ enum DispatcherHost {
     /// Holds the task that closes the dispatcher when the runtime ends.
     Thread(AbortHandle),
     /// The runtime's threads for blocking work. Holds such a task, too.
+    #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no such threads"))]
     Pool(Handle, AbortHandle),
 }
 

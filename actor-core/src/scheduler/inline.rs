@@ -20,7 +20,7 @@ use std::{
     task::{Context, Wake, Waker},
 };
 
-use tokio::runtime::{Handle, Id, RuntimeFlavor};
+use actor_wire::runtime::{self, Handle, Id};
 
 use super::{coarse_clock::wake_watchdog, pool::Pool};
 use crate::Settings;
@@ -113,9 +113,9 @@ impl Thread {
         if wanted.is_some_and(|wanted| wanted != self.runtime.get()) {
             return false;
         }
-        let Ok(runtime) = Handle::try_current() else { return false };
+        let Some(runtime) = Handle::try_current().ok() else { return false };
         if let Some(wanted) = wanted {
-            let is_task = functions == self.of_tasks.get() || runtime.runtime_flavor() == RuntimeFlavor::CurrentThread;
+            let is_task = functions == self.of_tasks.get() || runtime::workers_of(&runtime) == 0;
             if wanted != Some(runtime.id()) || !(is_task || is_worker()) {
                 return false;
             }
@@ -124,7 +124,7 @@ impl Thread {
             self.floor.set(depth.saturating_sub(STACK_USE_MAX));
         }
         // A waker without data can be used anywhere, and a future in `block_on` can enter a runtime across an await.
-        if data != 0 && (wanted.is_none() || tokio::task::try_id().is_some()) {
+        if data != 0 && (wanted.is_none() || runtime::try_id().is_some()) {
             known.set(place);
         }
         true
@@ -146,7 +146,7 @@ pub(super) fn is_worker() -> bool {
     }
     let is_put_off = WOKEN.try_with(|woken| {
         woken.0.store(false, Relaxed);
-        let _ = pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(&woken.clone().into()));
+        let _ = pin!(runtime::yield_now()).poll(&mut Context::from_waker(&woken.clone().into()));
         !woken.0.load(Relaxed)
     });
     is_put_off == Ok(true)

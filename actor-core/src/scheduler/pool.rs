@@ -12,11 +12,10 @@ use std::{
             fence,
         },
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::lock;
-use tokio::runtime::Id;
+use actor_wire::{Instant, lock, runtime::Id};
 
 use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;

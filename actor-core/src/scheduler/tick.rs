@@ -7,10 +7,10 @@ use std::{
     cell::Cell,
     sync::{Arc, Mutex, Weak},
     task::Waker,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::{OnDrop, after, lock};
+use actor_wire::{Instant, OnDrop, after, lock};
 
 use super::yielding::{free_next_task, workers};
 use crate::{ActorSystem, Settings};

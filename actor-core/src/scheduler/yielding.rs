@@ -9,11 +9,13 @@ use std::{
     mem,
     sync::{Arc, Mutex, Weak},
     task::{Context, Poll, Wake, Waker},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::{OnDrop, lock, now};
-use tokio::runtime::{Handle, Id, RuntimeFlavor};
+use actor_wire::{
+    Instant, OnDrop, lock, now,
+    runtime::{self, Handle, Id},
+};
 
 use crate::ActorSystem;
 
@@ -73,10 +75,7 @@ fn may_exceed_by_clock() -> bool {
 
 /// Returns the number of threads that run tasks of the current runtime.
 pub(crate) fn workers() -> usize {
-    match Handle::try_current() {
-        Ok(runtime) if runtime.runtime_flavor() != RuntimeFlavor::CurrentThread => runtime.metrics().num_workers(),
-        _ => 1,
-    }
+    Handle::try_current().map_or(1, |runtime| runtime::workers_of(&runtime).max(1))
 }
 
 /// The tasks that have yielded on one thread.
@@ -101,7 +100,7 @@ pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
     YIELDED.with(|(yielded, waker)| {
         lock(&yielded.0).extend(tasks);
         // This wakes the thread's waker, as for any task that yields.
-        let _ = std::pin::pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(waker));
+        let _ = std::pin::pin!(runtime::yield_now()).poll(&mut Context::from_waker(waker));
     });
 }
 
@@ -146,7 +145,7 @@ pub(crate) fn may_be_long() -> bool {
 #[doc(hidden)]
 pub fn release_woken_task() {
     if MAY_BE_LONG.get() && workers() > 1 {
-        tokio::spawn(async {});
+        runtime::spawn(async {});
     }
 }
 

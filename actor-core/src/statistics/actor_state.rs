@@ -1,6 +1,6 @@
 //! What an actor is doing, for tools.
 
-use std::time::Instant;
+use actor_wire::Instant;
 
 use crate::MethodInfo;
 

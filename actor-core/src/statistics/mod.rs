@@ -17,7 +17,7 @@ use std::{
         Mutex, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 pub(crate) use self::flows::CallOrigin;
@@ -38,7 +38,7 @@ use self::{
     thread::THREADS_MAX,
 };
 use crate::{ExitReason, MethodInfo, NodeId, SystemError};
-use actor_wire::{lock, now, try_lock};
+use actor_wire::{IN_PAGE, Instant, lock, now, try_lock};
 
 /// How long errors of methods are recorded after a tool has asked for them.
 const WATCHED_TIME: Duration = Duration::from_secs(60);
@@ -200,7 +200,7 @@ impl Statistics {
     #[inline]
     pub fn flow(&self, to: &'static MethodInfo, node: Option<NodeId>) {
         let recording = self.recording.load(Ordering::Relaxed);
-        if recording != 0 {
+        if !IN_PAGE && recording != 0 {
             self.record_flow(recording, to, node);
         }
     }
@@ -209,7 +209,7 @@ impl Statistics {
     #[must_use]
     #[inline]
     pub fn records_flows(&self) -> bool {
-        self.recording.load(Ordering::Relaxed) != 0
+        !IN_PAGE && self.recording.load(Ordering::Relaxed) != 0
     }
 
     /// Notes that calls come from another node until the result is dropped. That node counts them itself.

@@ -1,13 +1,8 @@
 //! The latest events of one kind.
 
-use std::{
-    collections::VecDeque,
-    fmt::Display,
-    sync::Mutex,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, fmt::Display, sync::Mutex, time::Duration};
 
-use actor_wire::{lock, now};
+use actor_wire::{Instant, lock, now};
 
 use crate::ExitReason;
 

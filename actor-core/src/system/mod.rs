@@ -20,7 +20,9 @@ pub(crate) mod protocol;
 pub(crate) mod settings;
 pub(crate) mod thread_safety;
 
-use std::{any::Any, sync::Arc, task::Waker, time::Instant};
+use std::{any::Any, sync::Arc, task::Waker};
+
+use actor_wire::{Instant, runtime};
 
 pub use self::{actor::*, entry::*, handles::*};
 use self::{
@@ -181,7 +183,7 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// # Errors
     /// Returns the task if there is no runtime to run it.
     fn execute(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
-        match tokio::runtime::Handle::try_current() {
+        match runtime::Handle::try_current() {
             Ok(runtime) => {
                 runtime.spawn(task);
                 Ok(())
@@ -205,10 +207,10 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Waits until the deadline. The default uses the clock of the current tokio runtime, and waits forever if there is
     /// none.
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
-        if tokio::runtime::Handle::try_current().is_err() {
+        if runtime::Handle::try_current().is_err() {
             return Box::pin(std::future::pending());
         }
-        Box::pin(tokio::time::sleep_until(deadline.into()))
+        Box::pin(runtime::sleep_until(deadline.into()))
     }
 
     /// Returns a new number for a call that makes further calls. It must be unique across all nodes.

@@ -1,8 +1,6 @@
 //! Replies to the peer's calls, from the owner to the wire.
 
-use std::time::Instant;
-
-use actor_wire::{EncodeBuffer, SystemError, Terminated};
+use actor_wire::{EncodeBuffer, Instant, SystemError, Terminated};
 
 use super::{Answer, Session};
 use crate::{

@@ -10,8 +10,7 @@
 //! call that used such a stream is reused only when the data has arrived. Each stream has its own method table and its
 //! own slots for casts.
 
-use std::time::Instant;
-
+use actor_wire::Instant;
 use bytes::BytesMut;
 
 use super::Session;

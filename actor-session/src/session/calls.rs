@@ -3,11 +3,11 @@
 use std::{
     sync::Arc,
     task::{Poll, Waker},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_wire::{
-    CodecError, EncodeBuffer, FOR_EVER, Postcard, Reads, SystemError,
+    CodecError, EncodeBuffer, FOR_EVER, Instant, Postcard, Reads, SystemError,
     compat::{has_credential, without_credential},
     store_waker,
 };

@@ -1,8 +1,6 @@
 //! Control messages: introductions, watches, system messages and goodbyes.
 
-use std::time::Instant;
-
-use actor_wire::{NodeId, SystemError, later};
+use actor_wire::{Instant, NodeId, SystemError, later};
 use bytes::Bytes;
 
 use super::Session;

@@ -1,11 +1,8 @@
 //! Receiving calls, casts and replies.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, SystemError, later};
+use actor_wire::{FOR_EVER, Instant, SystemError, later};
 use bytes::Bytes;
 
 use super::{METHODS_LENGTH_MAX, STREAMS_BYTES_MAX, Session, keep_earlier};

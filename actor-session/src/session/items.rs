@@ -1,11 +1,8 @@
 //! Streams of items: sending, receiving, and their ends.
 
-use std::{
-    task::{Poll, Waker},
-    time::Instant,
-};
+use std::task::{Poll, Waker};
 
-use actor_wire::{EncodeBuffer, Outcome, SystemError, later, store_waker};
+use actor_wire::{EncodeBuffer, Instant, Outcome, SystemError, later, store_waker};
 
 use super::{Session, incoming::check_whole, keep_earlier};
 use crate::{
@@ -411,7 +408,7 @@ impl Session {
     pub(super) fn refuse_items(&mut self, error: &SystemError) {
         let held = self.streams.receiving.iter().map(|(stream, receiving)| (receiving.held(), *stream));
         let mut held: Vec<_> = held.filter(|(held, _)| *held > 0).collect();
-        held.sort_unstable();
+        actor_wire::sort_by(&mut held, Ord::cmp);
         let all = held.iter().fold(0_u64, |all, (held, _)| all.saturating_add(*held));
         let mut freed = 0_u64;
         while freed < all.div_ceil(2)

@@ -14,14 +14,9 @@ mod requests;
 mod timeouts;
 mod transmit;
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-    task::Waker,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, sync::Arc, task::Waker, time::Duration};
 
-use actor_wire::{EncodeBuffer, SystemError, later};
+use actor_wire::{EncodeBuffer, Instant, SystemError, later};
 
 use self::leaving::Leaving;
 use crate::{

@@ -1,6 +1,6 @@
 //! Flow control for the casts to one actor, so that an actor that is stuck holds up no others.
 
-use std::time::Instant;
+use actor_wire::Instant;
 
 use super::Session;
 use crate::{

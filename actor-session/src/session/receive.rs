@@ -1,8 +1,6 @@
 //! Receiving frames.
 
-use std::time::Instant;
-
-use actor_wire::compat::RECEIPT_INSTANCE;
+use actor_wire::{Instant, compat::RECEIPT_INSTANCE};
 use bytes::{Bytes, BytesMut};
 
 use super::Session;
@@ -111,7 +109,7 @@ impl Session {
 
     fn receive_frames(&mut self, now: Instant, batch: &Bytes, bulk: Option<usize>) -> Result<(), CloseReason> {
         self.note_arrival(bulk, batch.len());
-        let (mut rest, hasher) = (&batch[..], crc32fast::Hasher::new());
+        let (mut rest, hasher) = (&batch[..], crate::checksum::Hasher::new());
         let mut replies = ReplyBytes::of(batch);
         while let Some(body) = self.framing.next(&mut rest, &hasher)? {
             self.is_partial = false;

@@ -1,8 +1,8 @@
 //! Calls and casts to the peer, from the queue to the wire.
 
-use std::{collections::VecDeque, time::Instant};
+use std::collections::VecDeque;
 
-use actor_wire::{EncodeBuffer, SystemError};
+use actor_wire::{EncodeBuffer, Instant, SystemError};
 use bytes::Bytes;
 
 use super::{Session, calls::remaining_ms};

@@ -1,8 +1,8 @@
 //! Timeouts.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use actor_wire::{Outcome, SystemError, later};
+use actor_wire::{Instant, Outcome, SystemError, later};
 
 use super::Session;
 use crate::{assembly::Assembly, close::CloseReason, event::CallKey, keepalive::Keepalive, request::CallState};

@@ -1,8 +1,8 @@
 //! Sending: what to send, and when.
 
-use std::{collections::VecDeque, time::Instant};
+use std::collections::VecDeque;
 
-use actor_wire::later;
+use actor_wire::{Instant, later};
 use bytes::Bytes;
 
 use super::Session;

@@ -3,17 +3,22 @@
 #[cfg(feature = "entities")]
 pub(crate) mod entities;
 pub(crate) mod env;
+#[cfg(not(target_family = "wasm"))]
+mod listeners;
 pub(crate) mod start;
+#[cfg(not(target_family = "wasm"))]
 pub(crate) mod test_context;
 #[cfg(feature = "entities")]
 pub(crate) mod test_post;
 
-use std::{collections::HashMap, fmt, net::IpAddr, sync::Arc, time::Duration};
+use std::{fmt, net::IpAddr, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, DeadLetter, MethodInfo, NodeId, SystemError, TracePropagator};
 
 #[cfg(feature = "entities")]
 use crate::extensions::entities::types::EntityTypes;
+#[cfg(not(target_family = "wasm"))]
+use crate::transport::bound::BoundSocket;
 use crate::{
     Address, IntoAddress, Limits, Transport,
     extensions::cluster::{Discovery, Membership, discovery::Contained, join::Joining},
@@ -24,7 +29,6 @@ use crate::{
         inner::NodeOptions,
         runtimes::WrapTask,
     },
-    transport::bound::BoundSocket,
 };
 
 /// Configures and starts a [`Node`].
@@ -38,7 +42,8 @@ pub struct NodeBuilder {
     /// So many of `listen`, from the first one on, are for guests.
     pub(crate) guest_listeners: usize,
     /// The sockets for those of `listen` that are bound already.
-    pub(crate) sockets: HashMap<Address, BoundSocket>,
+    #[cfg(not(target_family = "wasm"))]
+    pub(crate) sockets: std::collections::HashMap<Address, BoundSocket>,
     pub(crate) advertise: Vec<Result<Address, SystemError>>,
     /// The environment variables that addresses come from, for errors.
     pub(crate) sources: Vec<(Address, String)>,
@@ -99,6 +104,7 @@ impl NodeBuilder {
     /// # Ok::<(), std::io::Error>(())
     /// ```
     #[must_use]
+    #[cfg(not(target_family = "wasm"))]
     pub fn listen_on(
         mut self,
         #[cfg(unix)] listener: impl std::os::fd::AsFd,

@@ -1,30 +1,25 @@
 //! Starts a node.
 
-use std::{mem, ops::RangeInclusive, sync::Arc};
+use std::{any::Any, mem, ops::RangeInclusive, sync::Arc};
 
 use actor_core::{BoxFuture, Settings, SystemError};
+use actor_wire::IN_PAGE;
 
 use super::NodeBuilder;
 use crate::{
     Address, Limits,
     extensions::{
-        cluster::{join::Joined, state::ClusterState},
-        foreign::table::ForeignActors,
-        inspect::snapshot::Inspection,
-        relay::tunnels::Tunnels,
-        services::Services,
-        spawn::construct::Spawning,
+        cluster::state::ClusterState, foreign::table::ForeignActors, inspect::snapshot::Inspection,
+        relay::tunnels::Tunnels, services::Services, spawn::construct::Spawning,
     },
     node::{
         Inner, Node,
         actors::SharedActors,
         connect::{accept, announced::Advertised, identity::mint_id, terms::Standing, transports::Transports},
         extension::{Extension, Extensions, Route},
-        own_runtime::OwnRuntime,
         runtimes::Runtimes,
     },
     protocol::{CLUSTER_NAME_LENGTH_MAX, limits::LimitsError},
-    transport::TransportError,
 };
 
 /// Allowed lengths of a cluster's name, in bytes.
@@ -76,34 +71,19 @@ impl NodeBuilder {
         let (name, proven) = transports.name_in_certificates(mem::take(&mut self.node.name), advertised.addresses())?;
         self.node.name = name;
         let joined = mem::take(&mut self.joining).prepare(listen.len() > self.guest_listeners, &transports)?;
-        let own_runtime = joined.as_ref().filter(|joined| !joined.shares_threads).and_then(|_| OwnRuntime::start());
-        let mut listeners = Vec::new();
+        #[cfg(target_family = "wasm")]
+        let (own_runtime, listeners) = match listen.first() {
+            None => (None, <[Box<dyn crate::Listener>; 0]>::default()),
+            Some(at) => {
+                return Err(SystemError::BadAddress {
+                    address: at.as_str().into(),
+                    why: "a web page cannot listen".into(),
+                });
+            }
+        };
+        #[cfg(not(target_family = "wasm"))]
+        let (own_runtime, listeners) = self.bind(&listen, &advertised, &transports, joined.as_ref()).await?;
         let is_for_guests = |place| place < self.guest_listeners;
-        for (place, address) in listen.iter().enumerate() {
-            if joined.is_some() && !is_for_guests(place) && !advertised.replaces(address, &listen) {
-                Joined::check_listen(address)?;
-            }
-            let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
-            let transport = transports.serving(address)?;
-            if !self.plaintext && transport.is_exposed(address) {
-                return Err(wrong(
-                    "it is not encrypted, and other machines can reach it; use a transport with encryption, or build the node with `danger_allow_plaintext()`"
-                        .into(),
-                ));
-            }
-            let listener = match self.sockets.remove(address) {
-                Some(socket) => {
-                    let _runtime = own_runtime.as_ref().map(|own| own.handle().enter());
-                    transport.listen_on(address, socket)
-                }
-                None => OwnRuntime::listen(own_runtime.as_ref(), transport, address).await,
-            };
-            listeners.push(listener.map_err(|error| match error {
-                // The full text of this error would repeat the address.
-                TransportError::Address { why, .. } => wrong(why),
-                error => wrong(error.to_string()),
-            })?);
-        }
         let id = self.id.map_or_else(|| mint_id(&proven), Ok)?;
         let announced =
             advertised.announced(&listeners.iter().map(|listener| listener.address()).collect::<Vec<_>>())?;
@@ -126,7 +106,9 @@ impl NodeBuilder {
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]
         self.entity_types.start(&inner)?;
-        ClusterState::of(&inner).start(&inner, membership);
+        if !IN_PAGE {
+            ClusterState::of(&inner).start(&inner, membership);
+        }
         for (place, listener) in listeners.into_iter().enumerate() {
             accept::listen(&inner, listener, if is_for_guests(place) { Standing::Guest } else { Standing::Trusted });
         }
@@ -150,6 +132,17 @@ fn bad_limits(error: &LimitsError) -> SystemError {
 
 /// Returns the extensions of a node. Their hooks are called in this order.
 fn extensions(cluster: ClusterState) -> Extensions {
+    if IN_PAGE {
+        // A page has to be small. It serves only its actors, and finds only services.
+        let services = Arc::new(Services::default());
+        let passive: Vec<Arc<dyn Any + Send + Sync>> = vec![
+            Arc::new(cluster),
+            Arc::new(ForeignActors::default()),
+            Arc::new(Spawning::default()),
+            Arc::new(Inspection::new()),
+        ];
+        return Extensions::new(vec![Arc::new(SharedActors), services.clone()], passive, vec![services]);
+    }
     #[cfg(feature = "entities")]
     let entities = Arc::new(crate::extensions::entities::table::Entities::default());
     let (foreign, services) = (Arc::new(ForeignActors::default()), Arc::new(Services::default()));
@@ -174,7 +167,7 @@ fn extensions(cluster: ClusterState) -> Extensions {
         Arc::new(Tunnels::default()),
         Arc::new(Inspection::new()),
     ];
-    Extensions::new(all, routes)
+    Extensions::new(all, Vec::new(), routes)
 }
 
 /// Copies the limits that apply to local actors into their settings.

@@ -34,7 +34,9 @@ pub(crate) trait Extension: Any + Send + Sync {
     where
         Self: Sized,
     {
-        let found = inner.extensions.iter().find_map(|extension| (extension as &dyn Any).downcast_ref());
+        let all = inner.extensions.all.iter().map(|extension| &**extension as &dyn Any);
+        let found =
+            all.chain(inner.extensions.passive.iter().map(|state| &**state as _)).find_map(<dyn Any>::downcast_ref);
         #[allow(clippy::expect_used, reason = "every node has all extensions")]
         found.expect("the builder lists every extension")
     }
@@ -186,14 +188,20 @@ pub(crate) enum ShutdownStep {
 /// The extensions of a node, with their routes and operations.
 pub(crate) struct Extensions {
     all: Vec<Arc<dyn Extension>>,
+    /// Those of which only the state is kept. Their hooks are not called, and so are not linked into the program.
+    passive: Vec<Arc<dyn Any + Send + Sync>>,
     routes: Vec<Arc<dyn Route>>,
     operations: Vec<Handler>,
 }
 
 impl Extensions {
-    pub(crate) fn new(all: Vec<Arc<dyn Extension>>, routes: Vec<Arc<dyn Route>>) -> Self {
+    pub(crate) fn new(
+        all: Vec<Arc<dyn Extension>>,
+        passive: Vec<Arc<dyn Any + Send + Sync>>,
+        routes: Vec<Arc<dyn Route>>,
+    ) -> Self {
         let operations = all.iter().flat_map(|extension| extension.operations()).collect();
-        Self { all, routes, operations }
+        Self { all, passive, routes, operations }
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &dyn Extension> {

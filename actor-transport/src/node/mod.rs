@@ -15,6 +15,7 @@ pub(crate) mod guests;
 pub(crate) mod handle;
 pub(crate) mod inner;
 pub(crate) mod link;
+#[cfg_attr(target_family = "wasm", path = "page_runtime.rs")]
 pub(crate) mod own_runtime;
 pub(crate) mod runtimes;
 pub(crate) mod shutdown;
@@ -22,6 +23,7 @@ mod spare_thread;
 pub(crate) mod stalls;
 pub(crate) mod streams;
 pub(crate) mod system;
+#[cfg_attr(target_family = "wasm", path = "page_watchdog.rs")]
 pub(crate) mod watchdog;
 
 use std::{
@@ -33,7 +35,8 @@ use std::{
 };
 
 use actor_core::{CallScope, DeadLetter, DecodeContext, NodeId, OnceNumbers, Settings, Statistics};
-use tokio::{sync::Notify, task::AbortHandle};
+use actor_wire::runtime::AbortHandle;
+use tokio::sync::Notify;
 
 use self::{
     actors::{held::HeldActors, kept::KeptActors, lent::LentActors, table::Actors, watches::Watches},

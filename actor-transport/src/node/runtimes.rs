@@ -5,15 +5,16 @@ use std::{
     pin::{Pin, pin},
     sync::Arc,
     task::Poll,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{BoxFuture, Outcome, SystemError, later};
-use actor_wire::{OnDrop, now};
-use tokio::{
-    runtime::{EnterGuard, Handle, RuntimeFlavor},
-    task::JoinHandle,
+use actor_wire::{
+    Instant, OnDrop, now,
+    runtime::{self, EnterGuard, Handle, JoinHandle},
 };
+#[cfg(not(target_family = "wasm"))]
+pub(super) use tokio::task::block_in_place;
 
 use super::{own_runtime::OwnRuntime, spare_thread::SpareThread, stalls::Stalls};
 
@@ -43,8 +44,8 @@ impl Runtimes {
     pub(crate) fn new(own: Option<OwnRuntime>) -> Self {
         let actors = Handle::current();
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
-        let allows_takeover = io.runtime_flavor() == RuntimeFlavor::MultiThread;
-        let has_workers = allows_takeover && io.metrics().num_workers() > 1;
+        let workers = runtime::workers_of(&io);
+        let (allows_takeover, has_workers) = (workers > 0, workers > 1);
         let spare_thread = SpareThread::of(&actors);
         Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), spare_thread, wrap_task: None }
     }
@@ -65,8 +66,9 @@ impl Runtimes {
     /// Drops a future that belongs to the runtime which serves connections. Its parts may spawn tasks as they end.
     pub(super) fn drop_on_io(&self, future: BoxFuture<'static, ()>) {
         // No runtime can be entered while the thread's locals are being destroyed.
-        let is_ending = Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed());
-        let _entered = (!is_ending).then(|| self.io.enter());
+        #[cfg(not(target_family = "wasm"))]
+        let _entered =
+            (!Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed())).then(|| self.io.enter());
         drop(future);
     }
 
@@ -88,7 +90,7 @@ impl Runtimes {
     pub(crate) async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
         // The caller's runtime is preferred, because the node's may have ended.
         if Handle::try_current().is_ok() {
-            return tokio::time::timeout(time, work).await.ok();
+            return runtime::timeout(time, work).await.ok();
         }
         before(self.sleep_until(later(now(), time)), work).await
     }
@@ -97,11 +99,11 @@ impl Runtimes {
     pub(crate) fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
         let is_on_runtime = is_current(&self.actors);
         // A task runs only while its runtime does, so the runtime's timer is enough for it.
-        if is_on_runtime && tokio::task::try_id().is_some() {
-            return Box::pin(tokio::time::sleep_until(deadline.into()));
+        if is_on_runtime && runtime::try_id().is_some() {
+            return Box::pin(runtime::sleep_until(deadline.into()));
         }
         let _runtime = (!is_on_runtime).then(|| self.actors.enter());
-        let (sleep, stalls) = (tokio::time::sleep_until(deadline.into()), self.stalls.clone());
+        let (sleep, stalls) = (runtime::sleep_until(deadline.into()), self.stalls.clone());
         Box::pin(async move {
             before(pin!(stalls.backstop(deadline)), sleep).await;
         })
@@ -145,6 +147,12 @@ impl Runtimes {
         })
         .await
     }
+}
+
+/// Calls `run`. A page has no other thread for its tasks.
+#[cfg(target_family = "wasm")]
+pub(super) fn block_in_place<T>(run: impl FnOnce() -> T) -> T {
+    run()
 }
 
 fn is_current(runtime: &Handle) -> bool {

@@ -5,12 +5,15 @@ use std::{
     pin::pin,
     sync::{Arc, atomic::Ordering},
     task::Poll,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, CallScope, Drain, in_method, later, stop_parents_first};
-use actor_wire::now;
-use tokio::runtime::Handle;
+use actor_wire::{
+    Instant, now,
+    runtime::{self, Handle},
+    sort_by_key,
+};
 
 use super::{
     Inner, Link, Node, NodeStage, calls::reply::NodeReply, extension::ShutdownStep, forwarder::promise::await_promises,
@@ -85,7 +88,7 @@ impl Inner {
         leaving::deliver(&self.peers.links(), deadline).await;
         let _parting = self.parting.lock().await;
         let ending = Vec::from_iter(self.actors.all().into_iter().filter(|actor| !actor.may_return()));
-        let ended = tokio::time::timeout(END_TIME_MAX, all_ended(&ending));
+        let ended = runtime::timeout(END_TIME_MAX, all_ended(&ending));
         // Relayed links go first, because they need the others.
         let (relayed, direct): (Vec<_>, Vec<_>) = self.stop_all().into_iter().partition(|link| link.is_relayed());
         drop((ending, actors));
@@ -97,7 +100,7 @@ impl Inner {
 
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
     async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) -> Instant {
-        let _ = tokio::time::timeout_at(deadline.into(), await_promises(self)).await;
+        let _ = runtime::timeout_at(deadline.into(), await_promises(self)).await;
         self.drain(deadline, actors, Link::serves_calls).await;
         let time = self.limits.drain_time_max;
         if now() >= deadline && !time.is_zero() {
@@ -106,7 +109,7 @@ impl Inner {
             );
         }
         let end = deadline.max(later(now(), SAVE_TIME_MIN));
-        let is_saved = tokio::time::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
+        let is_saved = runtime::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
         // Streams end before the actors do, which may feed them. Entities need not wait for that to move on.
         self.drain(deadline, actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
         // Otherwise the end of an actor could look like the end of its stream.
@@ -130,14 +133,14 @@ impl Inner {
     /// Waits until no link `is_busy`, and the calls and messages that were accepted have run.
     async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>, is_busy: fn(&Link) -> bool) {
         while now() < deadline && self.peers.links().iter().any(|link| is_busy(link)) {
-            tokio::time::sleep(DRAIN_POLL).await;
+            runtime::sleep(DRAIN_POLL).await;
         }
         self.drain_actors(deadline, actors).await;
     }
 
     async fn drain_actors(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) {
         if now() < deadline {
-            let _ = tokio::time::timeout_at(deadline.into(), actors.wait(&|| self.actors.all())).await;
+            let _ = runtime::timeout_at(deadline.into(), actors.wait(&|| self.actors.all())).await;
         }
     }
 
@@ -158,10 +161,10 @@ impl Inner {
             ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
             if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
         });
-        if tokio::time::timeout_at(deadline.max(later(now(), hook_time)).into(), ended).await.is_err() {
+        if runtime::timeout_at(deadline.max(later(now(), hook_time)).into(), ended).await.is_err() {
             // A slow parent does not cost its children their hooks.
             children.iter().for_each(AnyLocal::stop);
-            let _ = tokio::time::timeout_at(later(now(), hook_time).into(), all_ended(&children)).await;
+            let _ = runtime::timeout_at(later(now(), hook_time).into(), all_ended(&children)).await;
         }
         if !has_hooks {
             return deadline;
@@ -169,7 +172,7 @@ impl Inner {
         let deadline = deadline.max(later(now(), LAST_MESSAGES_TIME_MIN));
         self.drain_actors(deadline, actors).await;
         // The hooks may have sent messages to entities, which have to be found first.
-        let _ = tokio::time::timeout_at(deadline.into(), self.take_step(ShutdownStep::Save)).await;
+        let _ = runtime::timeout_at(deadline.into(), self.take_step(ShutdownStep::Save)).await;
         deadline
     }
 
@@ -192,7 +195,7 @@ impl Inner {
             self.connector.listening.stop(&self.runtimes);
             let mut links = self.stop_all();
             // Relayed links go first, because they need the others.
-            links.sort_by_key(|link| !link.is_relayed());
+            sort_by_key(&mut links, |link| !link.is_relayed());
             links.iter().for_each(|link| link.say_goodbye(Goodbye::Done));
         }
     }

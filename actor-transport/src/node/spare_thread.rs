@@ -3,11 +3,13 @@
 use std::{
     hint::spin_loop,
     sync::atomic::{AtomicUsize, Ordering::Relaxed},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use actor_wire::OnDrop;
-use tokio::runtime::{Handle, RuntimeFlavor};
+use actor_wire::{
+    Instant, OnDrop,
+    runtime::{self, Handle},
+};
 
 /// How long a method waits for another one to leave its thread. That is about what an added thread costs.
 const WAIT_TIME_MAX: Duration = Duration::from_micros(20);
@@ -24,12 +26,12 @@ pub(super) struct SpareThread {
 
 impl SpareThread {
     pub(super) fn of(runtime: &Handle) -> Self {
-        let has_workers = runtime.runtime_flavor() == RuntimeFlavor::MultiThread;
-        let threads = if has_workers { runtime.metrics().num_workers() } else { 0 };
+        let threads = runtime::workers_of(runtime);
         Self { threads, taken: AtomicUsize::new(0), added: AtomicUsize::new(0) }
     }
 
     /// Calls `run`. If that would take the last thread of `runtime`, another thread takes the place of this one.
+    #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page has no threads"))]
     pub(super) fn compute(&self, runtime: &Handle, may_be_long: bool, run: &mut dyn FnMut()) {
         // With one thread, each short call would move to another one.
         if self.threads == 0 || (self.threads == 1 && !may_be_long) {
@@ -47,6 +49,7 @@ impl SpareThread {
         }
         let Some(_added) = count(&self.added, ADDED_MAX) else { return run() };
         // Within `block_on`, the method has a budget, as it has on any task.
+        #[cfg(not(target_family = "wasm"))]
         tokio::task::block_in_place(|| runtime.block_on(async { run() }));
     }
 }

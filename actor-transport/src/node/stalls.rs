@@ -9,11 +9,10 @@ use std::{
         atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     task::{Context, Poll, Waker},
-    time::Instant,
 };
 
 use actor_core::wake_watchdog;
-use actor_wire::{OnDrop, lock};
+use actor_wire::{Instant, OnDrop, lock};
 
 #[derive(Default)]
 pub(crate) struct Stalls {

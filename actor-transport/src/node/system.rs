@@ -4,7 +4,6 @@ use std::{
     any::{TypeId, type_name},
     sync::{Arc, atomic::Ordering},
     task::Waker,
-    time::Instant,
 };
 
 use actor_core::{
@@ -12,6 +11,7 @@ use actor_core::{
     Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard, RemoteCall, Reply,
     ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
 };
+use actor_wire::Instant;
 
 use super::{
     Node,

@@ -18,7 +18,7 @@ use super::{
 };
 
 /// The default for the longest message that is sent, in bytes.
-const MESSAGE_LENGTH: usize = 64 * 1024;
+pub(super) const MESSAGE_LENGTH: usize = 64 * 1024;
 /// Empty messages that are skipped in a row before other tasks get to run.
 const EMPTY_PER_TURN: usize = 32;
 

@@ -1,7 +1,10 @@
 //! What a transport implements: connections that carry bytes in order.
 
 mod address;
+#[cfg(not(target_family = "wasm"))]
 pub(crate) mod bound;
+#[cfg(target_family = "wasm")]
+pub(crate) mod browser;
 pub(crate) mod connection;
 mod error;
 mod handshake;
@@ -57,6 +60,7 @@ pub trait Transport: Send + Sync + 'static {
     /// # Errors
     /// Fails if the transport cannot use such a socket.
     #[doc(hidden)]
+    #[cfg(not(target_family = "wasm"))]
     fn listen_on(&self, address: &Address, socket: bound::BoundSocket) -> Result<Box<dyn Listener>, TransportError> {
         Err(socket.refused(address))
     }

@@ -2,7 +2,7 @@
 
 use std::{fmt, future::poll_fn, net::SocketAddr, sync::Arc, task::Poll, time::Duration};
 
-use tokio::time::timeout;
+use actor_wire::runtime::timeout;
 
 /// How long an attempt has to itself before the next address is tried as well (RFC 8305).
 pub(crate) const HEAD_START: Duration = Duration::from_millis(250);

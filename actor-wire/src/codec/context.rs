@@ -63,14 +63,14 @@ impl DecodeContext {
 
     #[inline]
     pub(super) fn json(&self) -> Option<&'static JsonForms> {
-        self.json
+        self.json.filter(|_| !crate::IN_PAGE)
     }
 
     /// Returns `true` if the innermost scope reads or describes a gateway's JSON.
     #[doc(hidden)]
     #[must_use]
     pub fn is_in_json() -> bool {
-        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.json.is_some()))
+        CURRENT.with_borrow(|current| current.as_ref().is_some_and(|context| context.json().is_some()))
     }
 
     /// Sets the limits for decoded values.

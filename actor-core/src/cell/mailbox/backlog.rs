@@ -4,8 +4,9 @@ use std::{
     any::Any,
     collections::{BTreeMap, BTreeSet, VecDeque},
     task::Waker,
-    time::Instant,
 };
+
+use actor_wire::Instant;
 
 use super::KEPT_LENGTH_MAX;
 use crate::{CallScope, MethodInfo, call::enqueue::Stop, scheduler::estimate::RunMode};

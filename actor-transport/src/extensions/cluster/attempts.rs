@@ -3,14 +3,13 @@
 use std::{collections::HashMap, sync::Mutex, time::Duration};
 
 use actor_core::SystemError;
-use actor_wire::lock;
+use actor_wire::{lock, sort_by_key};
 
 use super::view::ClusterView;
 use crate::{
     Address,
     health::{Problem, ProblemKind},
     node::{Inner, connect::known_addresses::Endpoint},
-    sort::sort_by_key,
 };
 
 /// How long a node may take to join, or its contacts to start, before that is reported.

@@ -1,14 +1,9 @@
 //! Logs the start of a node, the changes of its cluster, and what keeps it from joining.
 
-use std::{
-    collections::HashMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use actor_core::{LogLimit, NodeId, OneLine};
-use actor_wire::now;
-use tokio::time::timeout;
+use actor_wire::{Instant, now, runtime::timeout};
 
 use super::{
     ClusterEvent, ClusterEvents, Member, MemberState,

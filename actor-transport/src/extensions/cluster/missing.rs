@@ -1,8 +1,9 @@
 //! The members that have died, and whose places no others have taken.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use actor_core::NodeId;
+use actor_wire::Instant;
 
 use super::{
     member::{Member, MemberState},

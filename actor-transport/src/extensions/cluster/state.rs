@@ -1,11 +1,8 @@
 //! What a node keeps for its cluster.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
-use actor_wire::now;
+use actor_wire::{Instant, now};
 
 use super::{attempts::Finding, board::Board, discovery::Discovery, news::MembershipQueue};
 use crate::{

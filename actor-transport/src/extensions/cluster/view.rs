@@ -3,9 +3,9 @@
 use std::{fmt, ops::Deref, sync::Arc};
 
 use actor_core::NodeId;
+use actor_wire::sort_by_key;
 
 use super::member::{Member, MemberState};
-use crate::sort::sort_by_key;
 
 /// The members of a cluster as one node saw them at one time, including itself. Cheap to clone.
 ///

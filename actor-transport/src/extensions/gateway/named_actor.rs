@@ -5,19 +5,17 @@ use std::{fmt, sync::Arc};
 use actor_core::{
     __json::JsonForms, ActorId, AnyLocal, AnyRef, IncomingCall, MethodInfo, MethodSchema, MethodTypes, SystemError,
 };
+use actor_wire::sort_by;
 
 use super::json_caller::{call_in_json, takes_json};
-use crate::{
-    node::{
-        Inner, Node, NodeStage,
-        calls::{
-            arguments::NodeDecoder,
-            encoded::{Encoded, ErrorJudge, WrittenArguments},
-            here::{EncodedCall, RunningCall},
-        },
-        system::NodeHandler,
+use crate::node::{
+    Inner, Node, NodeStage,
+    calls::{
+        arguments::NodeDecoder,
+        encoded::{Encoded, ErrorJudge, WrittenArguments},
+        here::{EncodedCall, RunningCall},
     },
-    sort::sort_by,
+    system::NodeHandler,
 };
 
 /// An actor without its type: one of this node that is registered under a name, or one of any node to which there is a

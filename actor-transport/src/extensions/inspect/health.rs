@@ -1,10 +1,11 @@
 //! Collects the problems of a node.
 
+use actor_wire::sort_by_key;
+
 use crate::{
     extensions::cluster::state::ClusterState,
     health::{Problem, ProblemKind},
     node::{Inner, Node, NodeStage, extension::Extension},
-    sort::sort_by_key,
 };
 
 impl Node {

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use actor_core::{CallSide, LATENCY_BOUNDS, LATENCY_BUCKETS, MethodInfo};
+use actor_wire::runtime;
 use metrics::{
     Histogram, Label, Unit, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
@@ -100,7 +101,7 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
         }
         counter!(Metric::DEAD_LETTERS.0).absolute(inner.dead_letter_count());
         counter!(Metric::LATE_REPLIES.0).absolute(inner.statistics.late_replies());
-        tokio::time::sleep(period).await;
+        runtime::sleep(period).await;
     }
 }
 

@@ -3,12 +3,11 @@
 use std::{
     collections::{BTreeMap, HashMap},
     sync::{Arc, Mutex},
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use actor_core::{ActorId, ActorState, AnyLocal, NodeId, SystemError, WeakAnyLocal};
-use actor_wire::{lock, now};
-use tokio::task::yield_now;
+use actor_wire::{Instant, lock, now, runtime::yield_now};
 
 use crate::{
     node::{
@@ -394,7 +393,7 @@ struct Clock {
 
 impl Clock {
     fn new() -> Self {
-        let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+        let unix = actor_wire::runtime::system_time().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
         Self { now: now(), unix }
     }
 

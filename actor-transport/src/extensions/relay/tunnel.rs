@@ -8,8 +8,9 @@ use std::{
 };
 
 use actor_core::{NodeId, SystemError};
+use actor_wire::runtime::JoinHandle;
 use bytes::{Bytes, BytesMut};
-use tokio::{sync::mpsc, task::JoinHandle};
+use tokio::sync::mpsc;
 
 use super::{
     packet::{Hops, Packet, TunnelNumber, send_packet},

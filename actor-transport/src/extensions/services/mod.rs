@@ -9,7 +9,7 @@ mod search;
 use std::{any::TypeId, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, SystemError};
-use tokio::time::sleep;
+use actor_wire::{IN_PAGE, runtime::sleep};
 
 use self::role::Role;
 use crate::{
@@ -124,7 +124,7 @@ impl Route for Services {
 }
 
 fn send_to_holder(node: Node, request: Request) -> Sending<'static> {
-    if request.target.node() == node.id() {
+    if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {
         node.send_owned(request)

@@ -11,11 +11,11 @@ use std::{
 };
 
 use actor_core::{Outcome, Pauses, SystemError};
-use actor_wire::{later, lock, now};
-use tokio::{
-    sync::watch,
-    time::{sleep, timeout},
+use actor_wire::{
+    later, lock, now,
+    runtime::{sleep, timeout},
 };
+use tokio::sync::watch;
 
 use super::{role::Role, search::Holder};
 use crate::{

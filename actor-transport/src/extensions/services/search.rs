@@ -5,12 +5,16 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{ActorId, BoxFuture, Header, Pauses, SystemError};
-use actor_wire::{compat::is_unknown_operation, lock, now};
-use tokio::time::{sleep, timeout};
+use actor_wire::{
+    Instant,
+    compat::is_unknown_operation,
+    lock, now,
+    runtime::{sleep, timeout},
+};
 
 use super::{
     offer::{self, LEAVE_SERVICE, LOOK_UP_SERVICE},

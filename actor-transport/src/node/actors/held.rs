@@ -10,10 +10,8 @@ use std::{
 };
 
 use actor_core::{ActorId, NodeId};
-use actor_wire::lock;
+use actor_wire::{lock, sort_by_key};
 use tokio::sync::Notify;
-
-use crate::sort::sort_by_key;
 
 /// Actors, each with a number of references.
 pub(crate) type ReferenceCounts = Vec<(ActorId, u64)>;

@@ -4,18 +4,15 @@ use std::{
     collections::{BTreeMap, HashMap},
     mem,
     sync::{Arc, Mutex, MutexGuard},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{ActorId, ActorSystem, AnyLocal, Hold, NodeId, later};
-use actor_wire::{lock, now};
+use actor_wire::{Instant, lock, now, sort_by};
 use tokio::sync::Notify;
 
 use super::held::{HeldActor, ReferenceCounts};
-use crate::{
-    node::{Link, Node, guests::Guest},
-    sort::sort_by,
-};
+use crate::node::{Link, Node, guests::Guest};
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
@@ -115,7 +112,7 @@ impl LentActors {
             }
             // A few guests could otherwise take all references.
             let half = limits.references_max / 2;
-            if is_guest && *count >= half && loans.len() > half / limits.connections_per_listener_max {
+            if is_guest && *count >= half && loans.len() >= half.div_ceil(limits.connections_per_listener_max) {
                 return Err(format!(
                     "other nodes hold references to {count} actors, and this guest has more than its share \
                      (see `Limits::references_max`)"

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use actor_core::{ActorId, BoxFuture, CodecError, EncodeBuffer, Header, MethodInfo, Postcard, SystemError};
+use actor_wire::runtime;
 use bytes::Bytes;
 
 use super::held::HeldActor;
@@ -66,7 +67,7 @@ async fn named_at(
         return here();
     }
     let call = Header::new(inner.settings.call_timeout);
-    let link = match tokio::time::timeout(call.timeout, inner.link_at(address)).await {
+    let link = match runtime::timeout(call.timeout, inner.link_at(address)).await {
         Ok(Ok(link)) => link,
         Ok(Err(_)) if is_here() => return here(),
         Ok(Err(error)) => return Err(error),

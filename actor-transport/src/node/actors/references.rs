@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, EncodeBuffer, EntityNames, NameTable, NodeId, SystemError};
-use actor_wire::now;
+use actor_wire::{now, runtime};
 use bytes::Bytes;
 
 use super::{
@@ -117,7 +117,7 @@ impl Inner {
         if has_ended {
             if self.lent.has(peer) {
                 self.clone().run_until_closed(move |inner| async move {
-                    tokio::time::sleep(GOODBYE_PAUSE).await;
+                    runtime::sleep(GOODBYE_PAUSE).await;
                     inner.lent.forget(peer);
                 });
             }
@@ -182,7 +182,7 @@ impl Inner {
             let began = now();
             match self.link_by_id(peer) {
                 Ok(link) => {
-                    let _ = tokio::time::timeout(left.min(RETURN_STEP), link.settled()).await;
+                    let _ = runtime::timeout(left.min(RETURN_STEP), link.settled()).await;
                     if link.is_attached() {
                         return true;
                     }
@@ -192,7 +192,7 @@ impl Inner {
                 Err(_) if self.peers.attached_or_guest(peer).is_some() => return true,
                 Err(_) => {}
             }
-            tokio::time::sleep(RETURN_PAUSE).await;
+            runtime::sleep(RETURN_PAUSE).await;
             // If a step has taken longer than it can, this node was not running. That does not count against the peer.
             left = left.saturating_sub(now().saturating_duration_since(began).min(RETURN_STEP + 2 * RETURN_PAUSE));
         }
@@ -222,7 +222,7 @@ impl Inner {
             }
             let is_balanced =
                 self.peers.addresses(peer).iter().any(|address| self.connector.known_at.is_shared(address));
-            tokio::time::sleep(if is_balanced { BALANCED_CALLBACK_PAUSE } else { CALLBACK_PAUSE }).await;
+            runtime::sleep(if is_balanced { BALANCED_CALLBACK_PAUSE } else { CALLBACK_PAUSE }).await;
         }
         false
     }
@@ -362,7 +362,7 @@ where
 /// Regularly asks peers whether they still have the references that were sent to them.
 async fn check(inner: Arc<Inner>) {
     loop {
-        let emptied = tokio::time::timeout(CHECK_PAUSE / 2, inner.lent.emptied()).await;
+        let emptied = runtime::timeout(CHECK_PAUSE / 2, inner.lent.emptied()).await;
         if emptied.is_ok() && !inner.lent.is_empty() {
             continue;
         }
@@ -385,7 +385,7 @@ async fn check(inner: Arc<Inner>) {
 async fn release(inner: Arc<Inner>) {
     loop {
         inner.held.dropped().await;
-        tokio::time::sleep(RELEASE_PAUSE).await;
+        runtime::sleep(RELEASE_PAUSE).await;
         for (peer, released) in inner.held.take_released() {
             // A peer that is not connected asks about its references when it is back.
             let Some(link) = inner.peers.attached_or_guest(peer) else { continue };

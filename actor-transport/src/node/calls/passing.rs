@@ -5,11 +5,11 @@ use std::{
     mem::{self, ManuallyDrop},
     sync::{Arc, Mutex, OnceLock, atomic::AtomicBool},
     task::{Context, Poll},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{ActorId, DecodeContext, EncodeBuffer, SystemError, catch_panic};
-use actor_wire::now;
+use actor_wire::{Instant, now};
 
 use super::encoded::EncodedItems;
 use crate::{

@@ -11,7 +11,7 @@ use actor_core::{
     AnyResult, Awaited, AwaitedResult, BoxFuture, CallSide, CodecError, ErrorType, Header, MethodInfo, NodeId, Outcome,
     SystemError, catch_panic,
 };
-use actor_wire::{compat::Refusal, now};
+use actor_wire::{IN_PAGE, compat::Refusal, now};
 use bytes::Bytes;
 use tracing::{Span, level_filters::LevelFilter};
 
@@ -46,7 +46,7 @@ impl Node {
                 return Sending::Later(failed(not_here(inner, &request)));
             }
         }
-        if inner.is_behind() || request.header.is_json() {
+        if !IN_PAGE && (inner.is_behind() || request.header.is_json()) {
             return Sending::Later(self.clone().send_later(request));
         }
         self.send_to_peer(&mut request, waker)

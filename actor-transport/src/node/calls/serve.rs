@@ -1,19 +1,16 @@
 //! Serves a peer's requests: calls of this node's actors, watches and operations of the node itself.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{
     ActorId, AnyLocal, CancelToken, DeadLetter, Header, Incoming, IncomingCall, MethodInfo, MethodTypes, SystemError,
     TraceParent,
 };
 use actor_wire::{
+    IN_PAGE, Instant,
     compat::{Refusal, unknown_operation},
-    now,
+    now, sort_by,
 };
-use tokio::task::block_in_place;
 
 use super::{
     admission::{admit_call, admit_unknown},
@@ -30,6 +27,7 @@ use crate::{
         actors::watch::serve_watch,
         extension::{BeginCall, ExtensionMethod},
         link::{reader_state::ReaderState, takeover},
+        runtimes::block_in_place,
     },
     protocol::{CloseReason, Event, InboundCall, InboundKey, RemoteMethod},
 };
@@ -75,7 +73,9 @@ impl ReaderTurn<'_> {
         let events = reader.serving.events.iter();
         let mut cancelled: Vec<InboundKey> =
             events.filter_map(|event| if let Event::Cancel(key) = event { Some(*key) } else { None }).collect();
-        cancelled.sort_unstable();
+        if cancelled.len() > 1 {
+            sort_by(&mut cancelled, Ord::cmp);
+        }
         let (arrived, half) = (reader.budget.arrived, reader.serving.half.take());
         let inline = reader.budget.allows_inline() && !self.inner.runtimes.stalls.has_blocked_reader();
         if let Some(call) = reader.serving.waiting.take() {
@@ -264,7 +264,7 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
     let once = once.filter(|_| instance != NODE_INSTANCE).map(|id| reply.record(id));
     let key = reply.key();
     // Other versions of a method, extensions and stored results all need values with their types.
-    if is_json && !matches!((runner, written, key), (Runner::Actor(_), None, Some(_))) {
+    if is_json && (IN_PAGE || !matches!((runner, written, key), (Runner::Actor(_), None, Some(_)))) {
         return reply.fail(Refusal::NeedsTypes.error(info.name()));
     }
     // Flat arguments are quick to decode, however long they are.

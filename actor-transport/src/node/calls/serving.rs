@@ -1,13 +1,9 @@
 //! What a reader remembers to serve its peer: the requests that it has not served yet, and the actors that they call.
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, Header, MethodInfo, MethodTypes, NodeId, SystemError, WeakAnyLocal};
-use actor_wire::now;
+use actor_wire::{Instant, now};
 use bytes::Bytes;
 
 use super::{

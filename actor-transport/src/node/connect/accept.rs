@@ -8,9 +8,12 @@ use std::{
 };
 
 use actor_core::{BoxFuture, Pauses, SystemError};
-use actor_wire::lock;
+use actor_wire::{
+    lock,
+    runtime::{self, timeout},
+};
 use bytes::BytesMut;
-use tokio::{sync::OwnedSemaphorePermit, time::timeout};
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
     announced::retain_meaningful,
@@ -80,7 +83,7 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: St
                 if let Some(line) = inner.connector.lines.admit(&error) {
                     tracing::warn!(%error, %address, skipped = line.skipped, "a connection could not be accepted");
                 }
-                tokio::time::sleep(pauses.take()).await;
+                runtime::sleep(pauses.take()).await;
             }
         }
     }

@@ -2,13 +2,10 @@
 //!
 //! Requests for an address share one dial. It has a task of its own, so it goes on when they give up.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, SystemError, later};
-use actor_wire::now;
+use actor_wire::{IN_PAGE, Instant, now};
 use tokio::sync::oneshot;
 
 use super::{
@@ -51,7 +48,7 @@ impl Inner {
     /// Returns an endpoint for each IP address of a host name.
     pub(crate) async fn endpoints_of(&self, address: &Address) -> Vec<Endpoint> {
         let transport = self.connector.transports.get(address);
-        let Some(transport) = transport.filter(|_| !address.is_numeric()) else { return Vec::new() };
+        let Some(transport) = transport.filter(|_| !IN_PAGE && !address.is_numeric()) else { return Vec::new() };
         let attempts = self.connector.known_at.attempts(&Endpoint::any(address));
         let mut known = attempts.sockets.lock().await;
         if known.as_ref().is_none_or(|(found_at, _)| now() >= later(*found_at, SOCKETS_TIME)) {

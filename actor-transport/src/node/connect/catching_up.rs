@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_core::{BoxFuture, Header, Outcome, SystemError};
-use actor_wire::{OnDrop, lock, now_or_never};
+use actor_wire::{IN_PAGE, OnDrop, lock, now_or_never, runtime};
 use tokio::sync::oneshot;
 
 use crate::node::{Inner, runtimes::before};
@@ -40,7 +40,7 @@ impl Inner {
     /// Returns `true` while requests have to go through [`in_turn`](Self::in_turn).
     #[inline]
     pub(crate) fn is_behind(&self) -> bool {
-        self.connector.catching_up.is_behind.load(Ordering::Relaxed)
+        !IN_PAGE && self.connector.catching_up.is_behind.load(Ordering::Relaxed)
     }
 
     /// Holds requests back until the runtime has run again.
@@ -57,7 +57,7 @@ impl Inner {
         let release = OnDrop(move || held.connector.catching_up.release());
         self.runtimes.serve(Box::pin(async move {
             while inner.connector.catching_up.rounds_left.fetch_sub(1, Ordering::Relaxed) > 0 {
-                tokio::task::yield_now().await;
+                runtime::yield_now().await;
             }
             drop(release);
         }));

@@ -2,14 +2,13 @@
 
 use std::{
     fmt,
-    hash::{BuildHasher, RandomState},
     sync::{Arc, Mutex, Weak},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{BoxFuture, NodeId, SystemError};
-use actor_wire::{OnDrop, later, lock, now};
-use tokio::{sync::oneshot, time::sleep};
+use actor_wire::{Instant, OnDrop, later, lock, now, runtime::sleep};
+use tokio::sync::oneshot;
 
 use super::terms::Terms;
 use crate::{
@@ -74,7 +73,7 @@ impl Dial {
             let making = make();
             Box::pin(async move { making.await.map(Into::into).map_err(|error| format!("{error:#}")) })
         };
-        let address = Address::of_closure(RandomState::new().hash_one(()));
+        let address = Address::of_closure(actor_wire::runtime::random());
         Self { address, make: Arc::new(Mutex::new(make)), silence_max: None }
     }
 

@@ -3,10 +3,10 @@
 //! If two nodes dial each other, the connection of the smaller id survives. A node that dials an unknown peer cannot
 //! apply that rule to an incoming connection. So it decides on those that would lose only when it has its answer.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use actor_wire::now;
-use tokio::{sync::watch, time::timeout};
+use actor_wire::{Instant, now, runtime::timeout};
+use tokio::sync::watch;
 
 /// How long a hello or its answer may be in the network. If it takes longer and dials cross, both connections may end.
 const CROSSING_TIME_MAX: Duration = Duration::from_secs(1);

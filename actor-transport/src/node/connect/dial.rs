@@ -3,9 +3,12 @@
 use std::{collections::VecDeque, future::poll_fn, io, pin::pin, sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, Pauses, SystemError, later};
-use actor_wire::{now, now_or_never};
+use actor_wire::{
+    IN_PAGE, now, now_or_never,
+    runtime::{timeout, timeout_at},
+    sort_by_key,
+};
 use bytes::BytesMut;
-use tokio::time::{timeout, timeout_at};
 
 use super::{
     announced::retain_meaningful,
@@ -30,7 +33,6 @@ use crate::{
     protocol::{
         Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
     },
-    sort::sort_by_key,
     transport::{
         Connection, DialTarget, Receiver, Sender, TransportError,
         connection::Carries,
@@ -430,6 +432,8 @@ async fn try_sockets(
     let transports = &inner.connector.transports;
     let transport = transports.get(address).ok_or_else(|| Failure::Other(transports.none_fits(address)))?;
     let mut sockets = match socket {
+        // The browser resolves names.
+        _ if IN_PAGE => Vec::new(),
         Some(socket) => vec![*socket],
         None => timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??,
     };

@@ -4,11 +4,11 @@ use std::{
     collections::{HashMap, HashSet},
     net::SocketAddr,
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{NodeId, Pauses, SystemError, later};
-use actor_wire::{lock, now};
+use actor_wire::{Instant, lock, now};
 
 use crate::Address;
 

@@ -8,8 +8,10 @@ use std::{
 };
 
 use actor_core::BoxFuture;
-use actor_wire::lock;
-use tokio::task::{self, AbortHandle};
+use actor_wire::{
+    lock,
+    runtime::{AbortHandle, try_id},
+};
 
 use crate::node::runtimes::Runtimes;
 
@@ -34,7 +36,7 @@ impl Listening {
         let tasks = mem::take(&mut *lock(&self.0));
         for (task, accepting) in tasks {
             // The hook for refused connections may close the node on that task, which then holds the lock.
-            let accepting = accepting.upgrade().filter(|_| task::try_id() != Some(task.id()));
+            let accepting = accepting.upgrade().filter(|_| try_id() != Some(task.id()));
             let accepting = accepting.and_then(|accepting| lock(&accepting).take());
             task.abort();
             if let Some(accepting) = accepting {

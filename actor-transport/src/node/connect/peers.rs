@@ -3,11 +3,11 @@
 use std::{
     collections::{BTreeMap, HashSet},
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{NodeId, SystemError, later};
-use actor_wire::{lock, now};
+use actor_wire::{Instant, lock, now};
 
 use super::tokens::has_lost;
 use crate::{

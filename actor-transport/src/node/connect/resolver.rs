@@ -7,11 +7,11 @@ use std::{
     collections::HashMap,
     net::SocketAddr,
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::BoxFuture;
-use actor_wire::{lock, now, now_or_never};
+use actor_wire::{Instant, lock, now, now_or_never};
 
 use crate::{Address, Transport, TransportError, waiting::HandOver};
 

@@ -6,21 +6,20 @@
 
 use std::{
     collections::BTreeSet,
-    hash::{BuildHasher, RandomState},
+    hash::{Hash, Hasher},
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
 };
 
-use actor_wire::lock;
+use actor_wire::{lock, runtime::random};
 
 use crate::protocol::{PeerHello, SessionToken};
 
 /// The tokens of a node. They are hashes with a random key, so nothing has to be kept of a session that was lost.
-#[derive(Default)]
 pub(crate) struct Tokens {
-    key: RandomState,
+    key: (u64, u64),
     minted: AtomicU64,
     in_use: Arc<Mutex<BTreeSet<u64>>>,
 }
@@ -33,7 +32,7 @@ pub(crate) struct OwnToken {
 
 impl Tokens {
     pub(super) fn mint(&self) -> OwnToken {
-        let tag = self.key.hash_one(("tag", self.minted.fetch_add(1, Ordering::Relaxed)));
+        let tag = self.hash(("tag", self.minted.fetch_add(1, Ordering::Relaxed)));
         lock(&self.in_use).insert(tag);
         OwnToken { token: self.token_of(tag), in_use: self.in_use.clone() }
     }
@@ -44,8 +43,21 @@ impl Tokens {
     }
 
     fn token_of(&self, tag: u64) -> SessionToken {
-        let half = |name: &str| u128::from(self.key.hash_one((name, tag)));
+        let half = |name: &str| u128::from(self.hash((name, tag)));
         SessionToken { tag, secret: (half("high") << 64 | half("low")).to_le_bytes() }
+    }
+
+    fn hash(&self, value: (&str, u64)) -> u64 {
+        #[allow(deprecated, reason = "its successor takes no key, and has none that is secret in a web page")]
+        let mut hasher = std::hash::SipHasher::new_with_keys(self.key.0, self.key.1);
+        value.hash(&mut hasher);
+        hasher.finish()
+    }
+}
+
+impl Default for Tokens {
+    fn default() -> Self {
+        Self { key: (random(), random()), minted: AtomicU64::new(0), in_use: Arc::default() }
     }
 }
 

@@ -3,10 +3,10 @@
 use std::{collections::HashMap, sync::Arc};
 
 use actor_core::SystemError;
+use actor_wire::sort_by;
 
 use crate::{
     Address, Transport,
-    sort::sort_by,
     transport::names::{covers, covers_host},
 };
 
@@ -27,6 +27,10 @@ impl Transports {
     /// Returns the default transports and `more` of them. The last one for each scheme counts.
     pub(crate) fn new(more: Vec<Arc<dyn Transport>>) -> Self {
         let defaults = inventory::iter::<DefaultTransport>.into_iter().map(|default| default.0());
+        // Named here, because a linker for WebAssembly may drop an entry of `inventory` that nothing else refers to.
+        #[cfg(target_family = "wasm")]
+        let defaults = defaults
+            .chain(["ws", "wss"].map(|scheme| Arc::new(crate::transport::browser::BrowserTransport(scheme)) as _));
         Self(defaults.chain(more).map(|transport| (transport.scheme().to_owned(), transport)).collect())
     }
 

@@ -9,12 +9,16 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{Pauses, Terminated};
-use actor_wire::{compat::RECEIPT_INSTANCE, later, lock, now};
-use tokio::time::{sleep, sleep_until};
+use actor_wire::{
+    Instant,
+    compat::RECEIPT_INSTANCE,
+    later, lock, now,
+    runtime::{sleep, sleep_until},
+};
 
 use super::{RENEWAL_TIME, TRUST_TIME};
 use crate::{

@@ -12,11 +12,11 @@ use std::{
     pin::Pin,
     sync::{Arc, Mutex},
     task::{Context, Poll, Waker},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{ActorId, Header, Outcome, Pauses, SystemError};
-use actor_wire::{after, later, lock, now, now_or_never};
+use actor_wire::{Instant, after, later, lock, now, now_or_never};
 
 use super::{Destination, Forwarder, Locator, RENEWAL_TIME, RequestKind, search::Search};
 use crate::node::{

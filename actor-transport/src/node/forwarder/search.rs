@@ -3,8 +3,10 @@
 use std::{mem, pin::pin, sync::Arc};
 
 use actor_core::{Pauses, SystemError};
-use actor_wire::now;
-use tokio::time::{sleep, timeout_at};
+use actor_wire::{
+    now,
+    runtime::{sleep, timeout_at},
+};
 
 use super::{Destination, Locator, RENEWAL_TIME, RequestKind, queue::Stage};
 use crate::{

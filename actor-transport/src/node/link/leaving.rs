@@ -1,13 +1,12 @@
 //! The links of a node that shuts down. They deliver what the node has accepted, and then say goodbye.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{Pauses, later};
-use actor_wire::now;
-use tokio::time::{sleep, timeout, timeout_at};
+use actor_wire::{
+    Instant, now,
+    runtime::{sleep, timeout, timeout_at},
+};
 
 use crate::{
     node::{Inner, Link},

@@ -19,12 +19,12 @@ use std::{
         Arc, Mutex, OnceLock,
         atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{CallScope, CancelToken, Header, MethodInfo, NodeId, Peer, SystemError, catch_panic};
-use actor_wire::{later, lock, now};
-use tokio::{sync::Notify, task::AbortHandle};
+use actor_wire::{Instant, later, lock, now, runtime::AbortHandle};
+use tokio::sync::Notify;
 
 use self::{
     session_order::SessionOrder,
@@ -317,7 +317,7 @@ impl Link {
     }
 
     /// Returns the next deadline of the session.
-    pub(crate) fn next_timeout(&self) -> Option<std::time::Instant> {
+    pub(crate) fn next_timeout(&self) -> Option<Instant> {
         self.session.peek(|session| session.next_timeout())
     }
 

@@ -5,11 +5,11 @@ use std::{
     mem,
     sync::Arc,
     task::{Poll, Waker},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use actor_core::{wake_later, yield_now};
-use actor_wire::now;
+use actor_wire::{Instant, now};
 use bytes::BytesMut;
 
 use super::{reader_state::ReaderState, shared_session::ReaderStage};

@@ -11,10 +11,9 @@ use std::{
     iter,
     sync::{Arc, PoisonError, atomic::Ordering},
     task::{Context, Poll, Waker},
-    time::Instant,
 };
 
-use actor_wire::now;
+use actor_wire::{Instant, now};
 use bytes::Bytes;
 #[cfg(loom)]
 use loom::sync::{Mutex, MutexGuard, atomic::AtomicUsize};

@@ -1,17 +1,13 @@
 //! The task that sends data. Each link has one from its beginning. It runs no user code, so that pings are sent in
 //! time.
 
-use std::{
-    future::poll_fn,
-    pin::pin,
-    sync::Arc,
-    task::Poll,
-    time::{Duration, Instant},
-};
+use std::{future::poll_fn, pin::pin, sync::Arc, task::Poll, time::Duration};
 
 use actor_core::{later, yield_now};
-use actor_wire::now;
-use tokio::time::timeout;
+use actor_wire::{
+    Instant, now,
+    runtime::{self, timeout},
+};
 
 use super::{
     guard::{LinkGuard, LinkTask},
@@ -168,7 +164,7 @@ enum WokenBy {
 /// Waits for work, for `wake_at` or, while stalled, for any wake-up.
 async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) -> WokenBy {
     let mut work = pin!(link.session.writer.notified());
-    let mut sleep = pin!(wake_at.map(|at| tokio::time::sleep_until(at.into())));
+    let mut sleep = pin!(wake_at.map(|at| runtime::sleep_until(at.into())));
     let mut polled = false;
     poll_fn(|cx| {
         if work.as_mut().poll(cx).is_ready() {

@@ -11,11 +11,10 @@ use std::{
         atomic::{AtomicUsize, Ordering},
     },
     task::{Context, Poll, ready},
-    time::Instant,
 };
 
 use actor_core::{CodecError, DecodeContext, EncodeBuffer, Schema, SystemError, catch_panic};
-use actor_wire::{lock, now};
+use actor_wire::{Instant, lock, now, runtime};
 use bytes::Bytes;
 
 use crate::{
@@ -330,7 +329,7 @@ impl Reading {
         };
         if self.items.as_ref().is_none_or(|items| items.count == 0) {
             // A reader that always finds items must let other tasks run.
-            ready!(tokio::task::coop::poll_proceed(cx)).made_progress();
+            ready!(runtime::coop::poll_proceed(cx)).made_progress();
             match ready!(link.session.update(SentBy::ThisTask, |session| session.poll_items(now(), number, cx.waker())))
             {
                 Some(Ok(items)) => self.items = Some(items),

@@ -86,7 +86,7 @@ impl<'a> Search<'a, '_> {
             return Some(());
         }
         let mut absent: Vec<_> = absent.into_iter().map(|(key, (index, value))| (index, key, value)).collect();
-        absent.sort_unstable();
+        crate::sort_by(&mut absent, Ord::cmp);
         absent.truncate(FIELDS_MAX);
         // The reader knows the alias, and has the value under its own name.
         lost.retain(|(_, value)| {

@@ -203,7 +203,7 @@ impl Schema {
                 variants[position].push(name);
             }
         }
-        variants.iter_mut().for_each(|names| names.sort_by_key(|name| !self.has(node, Quirk::OwnName(name))));
+        variants.iter_mut().for_each(|names| crate::sort_by_key(names, |name| !self.has(node, Quirk::OwnName(name))));
         variants
     }
 

@@ -285,7 +285,7 @@ impl Tracer {
             None => true,
         };
         let mut order: Vec<usize> = (0..fields.len()).filter(is_given).collect();
-        order.sort_by_key(|field| {
+        crate::sort_by_key(&mut order, |field| {
             let value = &self.nodes[fields[*field].node as usize];
             (self.is_json && value.is_given_up || self.tries_defaults() && !value.was_read, value.failures)
         });

@@ -1,0 +1,31 @@
+//! Takes the place of the watchdog in a web page, which has no threads. It ends a node after a panic.
+
+use std::sync::{Arc, Mutex};
+
+use actor_wire::{lock, runtime::after_panic};
+
+use super::Inner;
+use crate::protocol::CloseReason;
+
+/// The id of each node's steps.
+static WATCHED: Mutex<Vec<(usize, [Arc<()>; 2])>> = Mutex::new(Vec::new());
+
+/// Watches a node until it is closed.
+pub(crate) fn watch(inner: &Arc<Inner>) {
+    let step = |end: fn(Arc<Inner>)| {
+        let inner = Arc::downgrade(inner);
+        after_panic(Box::new(move || inner.upgrade().into_iter().for_each(end)))
+    };
+    // The connections come first, because the panic may have left an actor unusable.
+    let fail_calls = step(|inner| {
+        let why = CloseReason::Abandoned { why: "the page has panicked" };
+        inner.peers.close().iter().for_each(|link| link.close(&why));
+    });
+    let steps = [fail_calls, step(|inner| inner.close())];
+    lock(&WATCHED).push((Arc::as_ptr(inner).addr(), steps));
+}
+
+/// Stops watching a node.
+pub(crate) fn forget(inner: &Arc<Inner>) {
+    lock(&WATCHED).retain(|(node, _)| *node != Arc::as_ptr(inner).addr());
+}

@@ -1,0 +1,129 @@
+//! `ws://` and `wss://` in a web page, over the browser's `WebSocket`.
+
+use std::{
+    collections::VecDeque,
+    io,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use actor_wire::runtime::after_panic;
+use async_trait::async_trait;
+use bytes::{Bytes, BytesMut};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use wasm_bindgen::prelude::*;
+use web_sys::{BinaryType, MessageEvent, WebSocket, js_sys::Uint8Array};
+
+use super::{
+    Address, Connection, Listener, Receiver, Sender, Transport, TransportError,
+    connection::{Carries, Proven},
+    messages::{MESSAGE_LENGTH, next_message},
+};
+
+/// The transport for one of the two schemes.
+pub(crate) struct BrowserTransport(pub(crate) &'static str);
+
+#[async_trait]
+impl Transport for BrowserTransport {
+    fn scheme(&self) -> &str {
+        self.0
+    }
+
+    async fn listen(&self, _: &Address) -> Result<Box<dyn Listener>, TransportError> {
+        Err(TransportError::Other("a web page cannot listen".into()))
+    }
+
+    async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
+        let mut receiver = SocketReceiver::open(address)?;
+        let Some(Event::Opened) = receiver.events.recv().await else {
+            let why =
+                "the WebSocket did not open, and browsers hide why: no server is there, or its log has the reason";
+            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, why).into());
+        };
+        let (sender, carries) = (SocketSender(receiver.socket.clone()), Carries { checksum: true, ..Carries::INTACT });
+        Ok(carries.established(address.to_string(), (Box::new(receiver), Box::new(sender)), Proven::default()))
+    }
+}
+
+enum Event {
+    Opened,
+    Data(Vec<u8>),
+    Closed,
+}
+
+/// Closed when both halves are dropped, or after a panic.
+struct Socket {
+    socket: WebSocket,
+    _after_panic: Arc<()>,
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        let _ = self.socket.close();
+    }
+}
+
+struct SocketReceiver {
+    socket: Arc<Socket>,
+    /// A page cannot slow a socket down. The session's credit limits what the peer sends.
+    events: UnboundedReceiver<Event>,
+}
+
+impl SocketReceiver {
+    fn open(address: &Address) -> Result<Self, TransportError> {
+        let socket = WebSocket::new(address.as_str()).map_err(|_| TransportError::Address {
+            address: address.to_string(),
+            why: "the browser refuses it: it is no URL, or has `ws` in a page with `https`".into(),
+        })?;
+        socket.set_binary_type(BinaryType::Arraybuffer);
+        let (sender, events) = unbounded_channel();
+        let handler = |event: fn(MessageEvent) -> Event| {
+            let sender = sender.clone();
+            Closure::<dyn Fn(MessageEvent)>::new(move |value| drop(sender.send(event(value)))).into_js_value()
+        };
+        socket.set_onopen(Some(handler(|_| Event::Opened).unchecked_ref()));
+        socket.set_onclose(Some(handler(|_| Event::Closed).unchecked_ref()));
+        socket.set_onmessage(Some(
+            handler(|message| Event::Data(Uint8Array::new(&message.data()).to_vec())).unchecked_ref(),
+        ));
+        let copy = socket.clone();
+        let _after_panic = after_panic(Box::new(move || drop(copy.close())));
+        Ok(Self { socket: Arc::new(Socket { socket, _after_panic }), events })
+    }
+}
+
+impl Receiver for SocketReceiver {
+    fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
+        loop {
+            match ready!(self.events.poll_recv(cx)) {
+                Some(Event::Data(data)) if !data.is_empty() => {
+                    into.extend_from_slice(&data);
+                    return Poll::Ready(Ok(data.len()));
+                }
+                Some(Event::Closed) => self.events.close(),
+                Some(_) => {}
+                None => return Poll::Ready(Ok(0)),
+            }
+        }
+    }
+}
+
+struct SocketSender(Arc<Socket>);
+
+impl Sender for SocketSender {
+    fn poll_send(&mut self, _: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
+        let socket = &self.0.socket;
+        while let Some(message) = next_message(batch, MESSAGE_LENGTH) {
+            // A socket that is closed discards data without an error.
+            if socket.ready_state() != WebSocket::OPEN || socket.send_with_u8_array(&message).is_err() {
+                return Poll::Ready(Err(io::Error::from(io::ErrorKind::BrokenPipe).into()));
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_close(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
+        let _ = self.0.socket.close();
+        Poll::Ready(Ok(()))
+    }
+}

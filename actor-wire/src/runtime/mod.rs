@@ -1,0 +1,12 @@
+//! Tasks, timers and clocks. They are tokio's, except in a web page, where the browser's event loop takes its place.
+//!
+//! The crates that a page uses take these items from here, and only `sync` and `io` from tokio itself.
+
+#[cfg_attr(target_family = "wasm", path = "page/mod.rs")]
+#[cfg_attr(not(target_family = "wasm"), path = "native.rs")]
+mod of_target;
+
+pub use self::of_target::*;
+
+/// `true` in a web page. Code behind a test of this is left out of the page, which has to be small.
+pub const IN_PAGE: bool = cfg!(target_family = "wasm");
