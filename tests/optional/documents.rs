@@ -12,6 +12,7 @@ pages! {
     gateway: "../../docs/gateway.md";
     grpc: "../../docs/grpc.md";
     observability: "../../docs/observability.md";
+    pages: "../../docs/pages.md";
     processes: "../../docs/processes.md";
     recipes: "../../docs/recipes.md";
     stored_state: "../../docs/stored-state.md";

@@ -4,5 +4,6 @@ mod browser;
 mod certificates;
 mod conformance;
 mod conformance_secure;
+mod pages;
 mod siege;
 mod strangers;

@@ -20,7 +20,7 @@ use tokio_tungstenite::{
 use crate::stream::{Stream, transport_error};
 
 /// Longest message that this node sends, in bytes.
-const MESSAGE_LENGTH: usize = 64 * 1024;
+pub(crate) const MESSAGE_LENGTH: usize = 64 * 1024;
 
 /// Empty messages, including pings, that are skipped in a row before other tasks get to run.
 const EMPTY_PER_TURN: u32 = 32;

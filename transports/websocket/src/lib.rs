@@ -10,10 +10,14 @@
 
 mod halves;
 mod origin;
+#[cfg(feature = "pages")]
+mod pages;
 mod stream;
 mod transport;
 
 #[cfg(feature = "tls")]
 pub use transport_security::{Identity, Tls, Trust};
 
+#[cfg(feature = "pages")]
+pub use self::pages::Pages;
 pub use self::transport::WebSocketTransport;

@@ -8,7 +8,7 @@ use tokio_tungstenite::{
     WebSocketStream, accept_hdr_async_with_config,
     tungstenite::{
         handshake::server::{ErrorResponse, Request, Response},
-        http::{StatusCode, header::ORIGIN},
+        http::{HeaderMap, StatusCode, header::ORIGIN},
     },
 };
 
@@ -23,7 +23,27 @@ pub(crate) struct Origins(Arc<Vec<String>>);
 
 impl Origins {
     pub(crate) fn allow(&mut self, origin: &str) {
-        Arc::make_mut(&mut self.0).push(origin.trim_end_matches('/').to_ascii_lowercase());
+        // Browsers send an origin without a slash at its end, and without the usual port.
+        let origin = origin.trim_end_matches('/').to_ascii_lowercase();
+        let usual_port = if origin.starts_with("https:") { ":443" } else { ":80" };
+        let all = Arc::make_mut(&mut self.0);
+        all.extend(origin.strip_suffix(usual_port).map(String::from));
+        all.push(origin);
+    }
+
+    /// Returns these origins or, if there are none, those of a server at `host`.
+    ///
+    /// Another site can give its own name the server's address. Its pages lack only the cookies, for which a hook may ask.
+    #[cfg(feature = "pages")]
+    pub(crate) fn or_own(&self, host: &str, has_hook: bool) -> Self {
+        let (mut origins, name) = (self.clone(), host.rsplit_once(':').map_or(host, |(name, _)| name));
+        let is_domain =
+            name.contains('.') && !name.ends_with(".localhost") && name.parse::<std::net::Ipv4Addr>().is_err();
+        if self.0.is_empty() && (has_hook || !is_domain) {
+            origins.allow(&format!("http://{host}"));
+            origins.allow(&format!("https://{host}"));
+        }
+        origins
     }
 
     /// Accepts the WebSocket handshake, or refuses it because of its origin.
@@ -33,7 +53,7 @@ impl Origins {
     ) -> Result<WebSocketStream<S>, TransportError> {
         let mut refused = None;
         #[allow(clippy::result_large_err, reason = "tungstenite wants it so")]
-        let check = |request: &Request, response: Response| match self.refused(request) {
+        let check = |request: &Request, response: Response| match self.refused(request.headers()) {
             None => Ok(response),
             Some(origin) => {
                 refused = Some(origin);
@@ -52,9 +72,8 @@ impl Origins {
     }
 
     /// Returns the first origin in the request that is not allowed.
-    fn refused(&self, request: &Request) -> Option<String> {
-        let mut origins =
-            request.headers().get_all(ORIGIN).iter().map(|origin| String::from_utf8_lossy(origin.as_bytes()));
+    pub(crate) fn refused(&self, headers: &HeaderMap) -> Option<String> {
+        let mut origins = headers.get_all(ORIGIN).iter().map(|origin| String::from_utf8_lossy(origin.as_bytes()));
         origins.find(|origin| !self.0.contains(&origin.to_ascii_lowercase())).map(String::from)
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Frames have checksums even with TLS: a proxy may terminate TLS, and then the two ends would disagree.
-const CARRIES: Carries = Carries { checksum: true, ..Carries::INTACT };
+pub(crate) const CARRIES: Carries = Carries { checksum: true, ..Carries::INTACT };
 
 /// A transport over WebSocket: for the scheme `ws`, or with certificates for `wss`. A node can have both.
 #[derive(Debug, Clone, Default)]
@@ -46,7 +46,8 @@ impl WebSocketTransport {
     /// Accepts connections from web pages of this origin. Can be called several times.
     ///
     /// By default, requests with an origin are refused: browsers send one, nodes do not. A page that may connect is a
-    /// peer like any other. Use `NodeBuilder::authorize` to limit what it may do.
+    /// peer like any other, unless the listener is for [guests](actor_transport::NodeBuilder::guests). The usual way to serve
+    /// pages is `Pages`. They cannot connect to a listener with `wss`, which asks for a certificate.
     ///
     /// ```
     /// # use transport_websocket::WebSocketTransport;

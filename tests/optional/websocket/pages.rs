@@ -1,0 +1,85 @@
+//! `Pages` in a server of axum. `.ci/browsers` tests it with real pages.
+
+use std::net::SocketAddr;
+
+use axum::{Router, http::header::COOKIE};
+use distributed_actor::{ActorRef, Context, Dial, Node, Pages, distributed_actor, transport::message_connection};
+use futures_util::{SinkExt, StreamExt, TryStreamExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio_tungstenite::{
+    WebSocketStream, client_async,
+    tungstenite::{Error, Message, client::IntoClientRequest},
+};
+
+struct User(String);
+struct Desk;
+
+#[distributed_actor]
+impl Desk {
+    #[distributed]
+    fn user(&self, #[ctx] ctx: &Context<Self>) -> (String, String) {
+        (ctx.get::<User>().0.clone(), ctx.peer().unwrap().address().into())
+    }
+}
+
+async fn serve(pages: Pages) -> SocketAddr {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (address, app) = (listener.local_addr().unwrap(), Router::new().nest_service("/actors", pages));
+    tokio::spawn(axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).into_future());
+    address
+}
+
+async fn open(address: SocketAddr, headers: &[(&'static str, &str)]) -> Result<WebSocketStream<TcpStream>, Error> {
+    let mut request = format!("ws://{address}/actors").into_client_request()?;
+    for (name, value) in headers {
+        request.headers_mut().insert(*name, value.parse().unwrap());
+    }
+    Ok(client_async(request, TcpStream::connect(address).await?).await?.0)
+}
+
+#[tokio::test]
+async fn pages_of_other_origins_are_refused() {
+    let node = Node::builder().start().await.unwrap();
+    let plain = serve(Pages::new(&node)).await;
+    let listed = serve(Pages::new(&node).origin("https://Shop.example:443/")).await;
+    let with_hook = serve(Pages::new(&node).admit(|_| Ok::<_, ()>(()))).await;
+    for (address, host, origin, is_accepted) in [
+        (plain, "127.0.0.1:8080", "http://127.0.0.1:8080", true),
+        (plain, "localhost", "https://localhost", true),
+        (plain, "127.0.0.1:8080", "http://127.0.0.1:8081", false),
+        (plain, "localhost", "null", false),
+        // The name may be that of another site.
+        (plain, "shop.example", "https://shop.example", false),
+        (with_hook, "shop.example", "https://shop.example", true),
+        (with_hook, "shop.example", "https://evil.example", false),
+        (listed, "backend", "https://shop.example", true),
+        (listed, "shop.example", "http://shop.example", false),
+        (listed, "shop.example", "https://shop.example.evil.example", false),
+    ] {
+        match open(address, &[("host", host), ("origin", origin)]).await {
+            Err(Error::Http(refusal)) => assert!(!is_accepted && refusal.status() == 403, "{origin} at {host}"),
+            opened => assert!(is_accepted && opened.is_ok(), "{origin} at {host}"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_cookie_becomes_the_user_of_a_guest_that_knows_no_secret() {
+    let server = Node::builder().shared_secret([7; 32]).cluster_name("shop").start().await.unwrap();
+    let (desk, hidden) = (server.spawn(Desk), server.spawn(Desk));
+    server.register("desk", &desk).unwrap();
+    let pages = Pages::new(&server).admit(|request| Some(User(request.headers().get(COOKIE)?.to_str().ok()?.into())));
+    let address = serve(pages).await;
+    assert!(matches!(open(address, &[]).await, Err(Error::Http(refusal)) if refusal.status() == 403));
+
+    let dial = Dial::with(move || async move {
+        let (sink, stream) = open(address, &[("cookie", "anna")]).await?.split();
+        let stream = stream.map_ok(Message::into_data).map_err(std::io::Error::other);
+        let sink = sink.with(async |bytes| Ok::<_, Error>(Message::Binary(bytes)));
+        Ok::<_, Error>(message_connection(stream, sink, "the site"))
+    });
+    let page = Node::builder().start().await.unwrap();
+    let remote: ActorRef<Desk> = page.service(dial, "desk").unwrap();
+    assert_eq!(remote.user().await, Ok(("anna".into(), "127.0.0.1".into())));
+    assert!(page.resolve::<Desk>(hidden.id()).unwrap().user().await.is_err());
+}
