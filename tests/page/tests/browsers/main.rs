@@ -1,0 +1,200 @@
+//! A node in a page, in a debug build, and the example `page`.
+
+#![cfg(not(target_family = "wasm"))]
+
+mod browser;
+
+use std::{
+    fmt::Display,
+    net::SocketAddr,
+    process::Stdio,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+
+use axum::{Router, response::Html, routing::get};
+use browser::{Browser, Kind};
+use distributed_actor::{ActorRef, Bytes, CallError, Node, Pages, SystemError, Terminated};
+use page_tests::{Glass, Mirror, Token, exercise};
+use tokio::{
+    io::{AsyncBufReadExt, BufReader},
+    net::{TcpListener, TcpStream},
+    process::{Child, Command},
+};
+use tokio_rustls::{TlsAcceptor, rustls::ServerConfig};
+
+const KINDS: [Kind; 2] = [Kind::Chromium, Kind::Firefox];
+
+static CHECKS: LazyLock<Router> = LazyLock::new(|| {
+    server::build_page(&["--package", "page-tests", "--example", "checks"], "debug/examples/checks.wasm").unwrap()
+});
+
+async fn soon<T>(what: impl Display, work: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(40), work).await.unwrap_or_else(|_| panic!("no answer: {what}"))
+}
+
+/// A server with pages at `/actors`, and at `/foreign` for another site.
+struct Site {
+    /// The address of a proxy with TLS.
+    secure: SocketAddr,
+    mirror: ActorRef<dyn Mirror>,
+    host: String,
+}
+
+impl Site {
+    async fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let host = listener.local_addr().unwrap().to_string();
+        let node = Node::builder().admit(|call| {
+            let token = Token(call.credential().unwrap_or_default().into());
+            Ok::<_, String>(call.with(token))
+        });
+        let node = node.call_timeout(Duration::from_secs(60)).start().await.unwrap();
+        let mirror: ActorRef<dyn Mirror> = node.spawn(Glass::default()).into();
+        node.register("mirror", &mirror).unwrap();
+        let app = CHECKS
+            .clone()
+            .route("/", get(Html("<!doctype html>")))
+            .nest_service("/actors", Pages::new(&node).origin(format!("http://{host}")));
+        let app = app.nest_service("/foreign", Pages::new(&node).origin("https://shop.example"));
+        tokio::spawn(axum::serve(listener, app).into_future());
+        Self { secure: secure_proxy(host.clone()).await, mirror, host }
+    }
+
+    /// Loads the page anew, with a node `checks` that dials this address.
+    async fn visit(&self, browser: &mut Browser, address: &str) {
+        browser.open(&format!("http://{}/", self.host)).await;
+        let start =
+            format!("async (page) => (await page.default(), self.checks = await page.Checks.start('{address}'))");
+        browser.evaluate(&format!("import('/page.js').then({start})")).await;
+    }
+
+    /// Returns the page's actor.
+    async fn meet(&self, browser: &mut Browser) -> ActorRef<dyn Mirror> {
+        self.visit(browser, &format!("ws://{}/actors", self.host)).await;
+        browser.evaluate("checks.meet()").await;
+        self.mirror.met().await.unwrap().unwrap()
+    }
+}
+
+async fn secure_proxy(server: String) -> SocketAddr {
+    let issued = rcgen::generate_simple_self_signed(["localhost".into()]).unwrap();
+    let (chain, key) = (vec![issued.cert.der().clone()], issued.signing_key.into());
+    let tls = TlsAcceptor::from(Arc::new(
+        ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
+    ));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = listener.accept().await {
+            let (client, server) = (tls.accept(stream), TcpStream::connect(server.clone()));
+            tokio::spawn(async { tokio::io::copy_bidirectional(&mut client.await?, &mut server.await?).await });
+        }
+    });
+    address
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_runs_actors_calls_its_server_and_is_called_back() {
+    for kind in KINDS {
+        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        let page = site.meet(browser).await;
+        browser.evaluate("checks.local()").await;
+        browser.evaluate("checks.remote()").await;
+        exercise(&page).await;
+        let end = page.terminated();
+        browser.evaluate("checks.shut_down()").await;
+        soon("the end", end).await;
+
+        site.visit(browser, &format!("wss://{}/actors", site.secure)).await;
+        browser.evaluate("checks.remote()").await;
+        site.visit(browser, &format!("ws://{}/foreign", site.host)).await;
+        let refusal = browser.evaluate("checks.call(false)").await;
+        assert!(refusal.contains("its log has the reason"), "{kind:?}: {refusal}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_panic_the_server_sees_the_page_leave_and_calls_fail() {
+    for kind in KINDS {
+        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        // In a method, in a handler of the page, and in one whose script catches the exception.
+        for crash in [None, Some("checks.crash()"), Some("{ try { checks.crash() } catch {} }")] {
+            let page = site.meet(browser).await;
+            browser.evaluate("(self.pending = checks.call(true), 0)").await;
+            let end = page.terminated();
+            let lost = match crash {
+                None => page.crash().await,
+                Some(crash) => {
+                    let script = format!("setTimeout(() => {crash}, 100)");
+                    tokio::join!(page.hang(), browser.evaluate(&script)).0
+                }
+            };
+            assert!(matches!(lost, Err(CallError::System(SystemError::Network(_)))), "{kind:?} {crash:?}: {lost:?}");
+            assert!(matches!(end.await, Terminated::NodeLost(_)));
+            let pending = browser.evaluate("pending").await;
+            assert!(pending.contains("the page has panicked"), "{kind:?} {crash:?}: {pending}");
+            let later = browser.evaluate("checks.call(false)").await;
+            assert!(later.contains("ShuttingDown"), "{kind:?} {crash:?}: {later}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_page_that_has_slept_comes_back_as_the_same_guest() {
+    for kind in KINDS {
+        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        let page = site.meet(browser).await;
+        let end = page.terminated();
+        browser.evaluate("(() => { for (const end = Date.now() + 8000; Date.now() < end; ); })()").await;
+        assert!(matches!(soon("the loss", end).await, Terminated::NodeLost(_)));
+        soon("the return", async {
+            while page.reflect(Bytes::new()).await.is_err() {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        })
+        .await;
+        assert_eq!(browser.evaluate("checks.call(false)").await, "Ok(b\"\")");
+    }
+}
+
+/// Starts the example as its reader does, and returns its address.
+async fn run_example(address: &str) -> (Child, String) {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["run", "--quiet", address]).current_dir("../../examples/page");
+    let mut server = cargo.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let line = BufReader::new(server.stdout.take().unwrap()).lines().next_line().await.unwrap().unwrap();
+    (server, line.strip_prefix("open http://").unwrap().into())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_works_in_both_browsers_through_a_restart_of_its_server() {
+    let (mut server, address) = run_example("127.0.0.1:0").await;
+    let mut browsers = [Browser::start(Kind::Chromium).await, Browser::start(Kind::Firefox).await];
+    for browser in &mut browsers {
+        browser.open(&format!("http://{address}/")).await;
+    }
+    let status = |text| format!("document.getElementById('status')?.textContent == '{text}'");
+    for round in ["before", "after"] {
+        for browser in &mut browsers {
+            browser.until(&status("connected")).await;
+        }
+        for speaker in 0..2 {
+            let text = format!("<b>{round} {speaker}</b>");
+            browsers[speaker]
+                .evaluate(&format!("(document.forms[0][0].value = '{text}', document.forms[0][1].click())"))
+                .await;
+            for browser in &mut browsers {
+                browser.until(&format!("lines.textContent.endsWith(': {text}\\n')")).await;
+            }
+        }
+        server.kill().await.unwrap();
+        for browser in &mut browsers {
+            browser.until(&status("connecting")).await;
+        }
+        server = run_example(&address).await.0;
+    }
+    for browser in &mut browsers {
+        assert_eq!(browser.evaluate("lines.textContent.match(/^visitor-\\d+: /gm).length").await, "4");
+    }
+}
