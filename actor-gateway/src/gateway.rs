@@ -254,6 +254,13 @@ impl Gateway {
     ///
     /// Methods that a client may not call look to it as if they did not exist. If the function panics, the call is
     /// refused.
+    ///
+    /// ```
+    /// # use actor_gateway::Gateway;
+    /// fn without_resets(gateway: Gateway) -> Gateway {
+    ///     gateway.authorize(|_client, name, method| (name, method.method()) != ("counter", "reset"))
+    /// }
+    /// ```
     #[must_use]
     pub fn authorize(mut self, may_call: impl Fn(&Client, &str, &MethodInfo) -> bool + Send + Sync + 'static) -> Self {
         self.settings.access.authorize = Some(Arc::new(may_call));
