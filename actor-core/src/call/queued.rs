@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::Instant;
+use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
     deadline::{Expiry, poll_expired},
@@ -29,6 +29,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     /// `None` once the method runs.
     ticket: Option<Ticket<S>>,
     expiry: Expiry,
+    page: PanicWatch,
     /// `true` once the result was taken.
     is_over: bool,
 }
@@ -72,7 +73,7 @@ impl<S: ActorSystem> PendingReply<S> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
-        Self { reply, actor, ticket, expiry: None, is_over: false }
+        Self { reply, actor, ticket, expiry: None, page: PanicWatch::default(), is_over: false }
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
@@ -97,6 +98,12 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
         let ended = if let Poll::Ready(ended) = self.reply.cell.poll(cx.waker()) {
             self.is_over = true;
             ended
+        } else if self.page.has_panicked(cx) {
+            match self.abandon() {
+                Waited::NeverBegan => Err(CallError::System(SystemError::ShuttingDown)),
+                Waited::Running => Err(CallError::System(SystemError::Cancelled)),
+                Waited::Done(ended) => ended,
+            }
         } else {
             let Some(deadline) = self.reply.deadline else { return Poll::Pending };
             let system = &self.actor.system;

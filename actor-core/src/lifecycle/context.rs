@@ -132,6 +132,8 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Returns the deadline of the running call. Calls made by the method inherit it.
     ///
+    /// In a web page, where the clock of `std` panics, this is an `Instant` of the crate `web-time`.
+    ///
     #[doc = include_str!("../examples/deadline.md")]
     pub fn deadline(&self) -> Option<Instant> {
         self.scope.as_ref()?.deadline()

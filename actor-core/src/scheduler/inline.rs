@@ -20,7 +20,7 @@ use std::{
     task::{Context, Wake, Waker},
 };
 
-use actor_wire::runtime::{self, Handle, Id};
+use actor_wire::runtime::{self, Handle, IN_PAGE, Id};
 
 use super::{coarse_clock::wake_watchdog, pool::Pool};
 use crate::Settings;
@@ -60,6 +60,10 @@ thread_local! {
 /// Returns `true` if methods of the system with these settings may run here.
 #[inline(always)]
 pub(crate) fn may_run_inline(settings: &Settings) -> bool {
+    // A page notices an exception of JavaScript only in its runtime's own tasks.
+    if IN_PAGE {
+        return false;
+    }
     let depth = stack_address();
     let caller = THREAD.with(|thread| thread.caller.get().0);
     let place = (key(settings) ^ caller.rotate_left(21)).wrapping_add(depth.rotate_left(42));

@@ -18,7 +18,7 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
     };
     // The connections come first, because the panic may have left an actor unusable.
     let fail_calls = step(|inner| {
-        let why = CloseReason::Abandoned { why: "the page has panicked" };
+        let why = CloseReason::Abandoned { why: "the page has panicked, or a method has thrown an exception" };
         inner.peers.close().iter().for_each(|link| link.close(&why));
     });
     let steps = [fail_calls, step(|inner| inner.close())];

@@ -3,6 +3,7 @@
 pub use std::time::Instant;
 use std::{
     hash::{BuildHasher, RandomState},
+    task::Context,
     time::SystemTime,
 };
 
@@ -12,6 +13,18 @@ pub use tokio::{
     task::{AbortHandle, JoinHandle, coop, spawn, try_id, yield_now},
     time::{Sleep, sleep, sleep_until, timeout, timeout_at},
 };
+
+/// Tells a future that waits for another task that it may wait for ever, as it may after a panic in a web page.
+#[derive(Debug, Default)]
+pub struct PanicWatch(());
+
+impl PanicWatch {
+    /// Returns `false`, because panics are caught here.
+    #[inline(always)]
+    pub fn has_panicked(&mut self, _: &mut Context<'_>) -> bool {
+        false
+    }
+}
 
 /// Returns the current time, which is virtual in a paused tokio runtime.
 #[inline]

@@ -5,7 +5,7 @@
 use std::{future::pending, time::Duration};
 
 use distributed_actor::{
-    ActorRef, Bytes, Context, Node, distributed_actor,
+    ActorRef, Bytes, Context, Node, Streaming, distributed_actor,
     supervision::{Child, Strategy, Supervisor},
 };
 use page_tests::{Glass, Mirror, exercise};
@@ -25,6 +25,16 @@ impl Sum {
     fn add(&mut self, n: u32) -> u32 {
         self.0 += n;
         self.0
+    }
+
+    #[local]
+    fn count_for_ever(&self, #[ctx] ctx: &Context<Self>) {
+        ctx.attach(futures::stream::repeat(0), |me, n| me.add(n));
+    }
+
+    #[local]
+    fn throw(&self) {
+        wasm_bindgen::throw_str("on purpose");
     }
 }
 
@@ -54,8 +64,25 @@ impl Checks {
         while sum.add(0).await.unwrap() < 16 {}
         tree.stop().await;
         assert_eq!(self.node.within(Duration::from_millis(5), pending::<()>()).await, None);
+        assert!(Node::builder().from_env("PAGE").is_err());
         let refusal = Node::builder().listen("ws://127.0.0.1:0").start().await.unwrap_err();
         assert!(refusal.to_string().contains("cannot listen"), "{refusal}");
+    }
+
+    /// Returns only if tasks that always have work let each other and the browser's timers run.
+    pub async fn share_the_thread(&self) {
+        let sums = [self.node.spawn(Sum(0)), self.node.spawn(Sum(0))];
+        for sum in &sums {
+            sum.count_for_ever().await.unwrap();
+        }
+        for mut items in [Streaming::new(futures::stream::repeat(1)), self.server.numbers(u32::MAX).await.unwrap()] {
+            let read = async { while items.next().await.is_some() {} };
+            assert_eq!(self.node.within(Duration::from_millis(30), read).await, None);
+        }
+        for sum in &sums {
+            while sum.add(0).await.unwrap() < 16 {}
+            ActorRef::kill(sum).await.unwrap();
+        }
     }
 
     pub async fn remote(&self) {
@@ -73,6 +100,16 @@ impl Checks {
             return format!("{:?}", self.server.hang().await);
         }
         format!("{:?}", self.server.reflect(Bytes::new()).timeout(Duration::from_secs(2)).await)
+    }
+
+    /// Returns the results of a local call that never ends, and of one that waits behind it.
+    pub async fn call_locally(&self) -> String {
+        let glass: ActorRef<dyn Mirror> = self.node.spawn(Glass::default()).into();
+        format!("{:?}", futures::future::join(glass.hang(), glass.hang()).await)
+    }
+
+    pub async fn throw(&self) -> String {
+        format!("{:?}", self.node.spawn(Sum(0)).throw().await)
     }
 
     pub async fn shut_down(&self) {

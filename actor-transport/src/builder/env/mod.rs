@@ -7,6 +7,7 @@ mod variables;
 use std::{ffi::OsString, sync::Arc};
 
 use actor_core::SystemError;
+use actor_wire::runtime::IN_PAGE;
 
 use self::variables::{Variable, Variables};
 use super::NodeBuilder;
@@ -68,7 +69,8 @@ impl NodeBuilder {
     /// # }
     /// ```
     pub fn from_env(self, prefix: &str) -> Result<Self, EnvError> {
-        self.from_vars(prefix, std::env::vars_os())
+        // A web page has no variables.
+        self.from_vars(prefix, (!IN_PAGE).then(std::env::vars_os).into_iter().flatten())
     }
 
     /// Reads the settings of [`from_env`](Self::from_env) from a list of names and values.

@@ -14,7 +14,10 @@ use std::{
 };
 
 use actor_core::{CodecError, Follows, Postcard, SystemError, Trial};
-use actor_wire::lock;
+use actor_wire::{
+    lock,
+    runtime::{IN_PAGE, coop},
+};
 use futures_core::Stream;
 use serde::{
     Deserialize, Deserializer, Serialize, Serializer,
@@ -152,7 +155,9 @@ impl<T> Streaming<T> {
     /// No item is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<Result<T, SystemError>> {
         // Apart from the others, because the result would otherwise be copied together with the room for an error.
-        if let Some(item) = self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).take_arrived() {
+        if !IN_PAGE
+            && let Some(item) = self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).take_arrived()
+        {
             return Some(Ok(item));
         }
         poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await
@@ -176,6 +181,10 @@ impl<T> Items<T> {
     }
 
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, SystemError>>> {
+        // A page has to draw while its reader works through the items that are there.
+        if IN_PAGE {
+            ready!(coop::poll_proceed(cx)).made_progress();
+        }
         if let Some(item) = self.take_arrived() {
             return Poll::Ready(Some(Ok(item)));
         }

@@ -1,13 +1,15 @@
 //! Lets the page draw and read its sockets while tasks have work.
 //!
-//! Tasks that have yielded go on in a microtask. After some milliseconds they wait for a message instead, before which the
-//! browser does its own work. Unlike a timer, a message is neither delayed nor throttled in a hidden tab.
+//! The budget of tasks is a slice of time. When it is over they wait for a message, before which the browser does its own
+//! work. Unlike a timer, a message is neither delayed nor throttled in a hidden tab.
 
 use std::{
     cell::{Cell, RefCell},
+    collections::{HashSet, VecDeque},
     future::poll_fn,
     mem,
     pin::pin,
+    ptr,
     task::{Context, Poll, Waker},
     time::Duration,
 };
@@ -19,14 +21,10 @@ use super::{Instant, callback, queue_microtask};
 
 /// How long tasks may keep the page's thread.
 const SLICE: Duration = Duration::from_millis(4);
-/// How many operations all tasks together may do before they yield. tokio allows each task as many.
-const BUDGET_MAX: u32 = 128;
 
 thread_local! {
-    /// `None` while there is no limit.
-    static BUDGET: Cell<Option<u32>> = const { Cell::new(Some(BUDGET_MAX)) };
-    static YIELDED: RefCell<Vec<Waker>> = const { RefCell::new(Vec::new()) };
-    static IS_PLANNED: Cell<bool> = const { Cell::new(false) };
+    static IS_LIMITED: Cell<bool> = const { Cell::new(true) };
+    static YIELDED: RefCell<Yielded> = RefCell::default();
     /// When the message that ends the slice was posted.
     static BEGAN: Cell<Option<Instant>> = const { Cell::new(None) };
     static GO_ON: JsValue = callback(go_on);
@@ -41,6 +39,13 @@ thread_local! {
     };
 }
 
+/// The tasks that wait for their turn. Each has one place, so that a busy one cannot crowd out the others.
+#[derive(Default)]
+struct Yielded {
+    order: VecDeque<Waker>,
+    known: HashSet<(usize, usize)>,
+}
+
 /// Lets other tasks and the browser run.
 pub async fn yield_now() {
     let mut has_yielded = false;
@@ -48,71 +53,81 @@ pub async fn yield_now() {
         if mem::replace(&mut has_yielded, true) {
             return Poll::Ready(());
         }
-        defer(Some(cx.waker()));
+        defer(cx.waker());
         Poll::Pending
     })
     .await;
 }
 
-/// One operation of the budget.
+/// One operation within the budget.
 #[derive(Debug)]
 pub struct Operation;
 
 impl Operation {
-    /// Does nothing. Here an operation counts even if it has made no progress.
+    /// Does nothing, because a page counts time.
     pub fn made_progress(&self) {}
 }
 
 /// Returns `true` if another operation may begin.
 #[must_use]
 pub fn has_budget_remaining() -> bool {
-    BUDGET.get() != Some(0)
+    !IS_LIMITED.get() || has_time_left()
 }
 
-/// Counts an operation, or yields.
+/// Lets an operation begin, or yields.
 pub fn poll_proceed(cx: &mut Context<'_>) -> Poll<Operation> {
-    match BUDGET.get() {
-        Some(0) => {
-            defer(Some(cx.waker()));
-            return Poll::Pending;
-        }
-        // The budget is renewed even if no task yields.
-        Some(1) => defer(None),
-        _ => {}
+    if has_budget_remaining() {
+        return Poll::Ready(Operation);
     }
-    BUDGET.set(BUDGET.get().map(|left| left - 1));
-    Poll::Ready(Operation)
+    defer(cx.waker());
+    Poll::Pending
 }
 
 /// Runs a future without a budget.
 pub async fn unconstrained<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     poll_fn(|cx| {
-        let (budget, polled) = (BUDGET.take(), future.as_mut().poll(cx));
-        BUDGET.set(budget);
+        let (was_limited, polled) = (IS_LIMITED.replace(false), future.as_mut().poll(cx));
+        IS_LIMITED.set(was_limited);
         polled
     })
     .await
 }
 
-fn defer(task: Option<&Waker>) {
-    YIELDED.with_borrow_mut(|yielded| yielded.extend(task.cloned()));
-    if IS_PLANNED.replace(true) {
-        return;
+/// Begins a slice if none has begun.
+fn has_time_left() -> bool {
+    if let Some(began) = BEGAN.get() {
+        return began.elapsed() < SLICE;
     }
-    let began = BEGAN.get().unwrap_or_else(|| {
-        CHANNEL.with(|channel| channel.port2().post_message(&JsValue::NULL).unwrap_throw());
-        Instant::now()
-    });
-    BEGAN.set(Some(began));
-    if began.elapsed() < SLICE {
-        GO_ON.with(queue_microtask);
-    }
+    CHANNEL.with(|channel| channel.port2().post_message(&JsValue::NULL).unwrap_throw());
+    BEGAN.set(Some(Instant::now()));
+    true
 }
 
+fn identity(task: &Waker) -> (usize, usize) {
+    (task.data().addr(), ptr::from_ref(task.vtable()).addr())
+}
+
+fn defer(task: &Waker) {
+    YIELDED.with_borrow_mut(|yielded| {
+        if yielded.order.is_empty() {
+            GO_ON.with(queue_microtask);
+        }
+        if yielded.known.insert(identity(task)) {
+            yielded.order.push_back(task.clone());
+        }
+    });
+}
+
+/// Wakes one task, and the next one after that has run. So those that a slice does not reach are the first in the next.
 fn go_on() {
-    IS_PLANNED.set(false);
-    BUDGET.set(Some(BUDGET_MAX));
-    // In tokio's order.
-    YIELDED.take().into_iter().rev().for_each(Waker::wake);
+    let next = YIELDED.with_borrow_mut(|yielded| {
+        let task = (!yielded.order.is_empty() && has_time_left()).then(|| yielded.order.pop_front())??;
+        yielded.known.remove(&identity(&task));
+        Some(task)
+    });
+    if let Some(task) = next {
+        task.wake();
+        GO_ON.with(queue_microtask);
+    }
 }

@@ -1,29 +1,47 @@
-//! Cleans up after a panic, which a page cannot catch.
+//! Cleans up after a panic, which a page cannot catch. An exception of JavaScript that leaves a task counts as one.
 //!
-//! The panic ends the browser's current callback without unwinding. Later callbacks run, but `thread::panicking` stays `true`.
-//! A panic hook would not do, because most pages replace it with their own.
+//! Either ends the browser's current callback without unwinding. Later callbacks run, but `thread::panicking` stays `true`, or
+//! the task stays the current one. A panic hook would not do, because most pages replace it with their own.
 
 use std::{
-    cell::{LazyCell, RefCell},
+    cell::{Cell, LazyCell, RefCell},
+    pin::Pin,
     sync::{Arc, Weak},
+    task::Context,
     thread,
 };
 
+use tokio::sync::{Notify, futures::Notified};
 use wasm_bindgen::prelude::*;
 
-use super::{add_event_listener, callback, set_timeout};
+use super::{add_event_listener, callback, set_timeout, try_id};
 
 /// Whether a step is still wanted, and the step.
 type Step = (Weak<()>, Box<dyn FnOnce()>);
 
+static PANICKED: Notify = Notify::const_new();
+
 thread_local! {
+    static HAS_PANICKED: Cell<bool> = const { Cell::new(false) };
     static STEPS: LazyCell<RefCell<Vec<Step>>> = LazyCell::new(|| {
-        // If the page's own script catches the exception, the next timer notices the panic.
-        let notice = callback(notice_panic);
+        // The event may come while a task runs that is not its cause. If the page's own script catches the exception, there is
+        // no event, and the next task or timer notices the panic.
+        let notice = callback(|| drop(set_timeout(&callback(notice_panic), 0.0)));
         add_event_listener("error", &notice);
         add_event_listener("unhandledrejection", &notice);
         RefCell::default()
     });
+}
+
+/// Tells a future that waits for another task that it may wait for ever.
+#[derive(Debug, Default)]
+pub struct PanicWatch(Option<Pin<Box<Notified<'static>>>>);
+
+impl PanicWatch {
+    /// Returns `true` if the page has panicked. Otherwise the task is woken when it does.
+    pub fn has_panicked(&mut self, cx: &mut Context<'_>) -> bool {
+        HAS_PANICKED.get() || self.0.get_or_insert_with(|| Box::pin(PANICKED.notified())).as_mut().poll(cx).is_ready()
+    }
 }
 
 /// Runs `step` soon after a panic, unless the result was dropped before.
@@ -38,8 +56,13 @@ pub fn after_panic(step: Box<dyn FnOnce()>) -> Arc<()> {
     wanted
 }
 
+/// Must be called between tasks.
 pub(super) fn notice_panic() {
-    if !thread::panicking() {
+    if (thread::panicking() || try_id().is_some()) && !HAS_PANICKED.replace(true) {
+        // A new task also restarts the queue of tasks, which the panic may have left.
+        wasm_bindgen_futures::spawn_local(async { PANICKED.notify_waiters() });
+    }
+    if !HAS_PANICKED.get() {
         return;
     }
     // Each step has a callback of its own, because it may find a lock taken, and panic in turn.

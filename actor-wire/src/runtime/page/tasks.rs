@@ -10,10 +10,12 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 
 use tokio::sync::{Notify, oneshot};
+
+use super::{coop::poll_proceed, panics::notice_panic};
 
 thread_local! {
     static CURRENT: Cell<Option<Id>> = const { Cell::new(None) };
@@ -72,9 +74,11 @@ fn run(mut task: Pin<Box<dyn Future<Output = ()>>>) -> AbortHandle {
     wasm_bindgen_futures::spawn_local(async move {
         let mut aborted = pin!(own.0.aborted.notified());
         poll_fn(|cx| {
+            notice_panic();
             if aborted.as_mut().poll(cx).is_ready() {
                 return Poll::Ready(());
             }
+            ready!(poll_proceed(cx));
             CURRENT.set(Some(own.id()));
             let polled = task.as_mut().poll(cx);
             CURRENT.set(None);

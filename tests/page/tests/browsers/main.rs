@@ -100,6 +100,7 @@ async fn a_page_runs_actors_calls_its_server_and_is_called_back() {
         let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
         let page = site.meet(browser).await;
         browser.evaluate("checks.local()").await;
+        soon("the timers", browser.evaluate("checks.share_the_thread()")).await;
         browser.evaluate("checks.remote()").await;
         exercise(&page).await;
         let end = page.terminated();
@@ -118,10 +119,11 @@ async fn a_page_runs_actors_calls_its_server_and_is_called_back() {
 async fn after_a_panic_the_server_sees_the_page_leave_and_calls_fail() {
     for kind in KINDS {
         let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
-        // In a method, in a handler of the page, and in one whose script catches the exception.
-        for crash in [None, Some("checks.crash()"), Some("{ try { checks.crash() } catch {} }")] {
+        // In a method, in a handler of the page, and in one whose script catches it. The last is an exception in a method.
+        for crash in [None, Some("checks.crash()"), Some("{ try { checks.crash() } catch {} }"), Some("checks.throw()")]
+        {
             let page = site.meet(browser).await;
-            browser.evaluate("(self.pending = checks.call(true), 0)").await;
+            browser.evaluate("(self.pending = checks.call(true), self.local = checks.call_locally(), 0)").await;
             let end = page.terminated();
             let lost = match crash {
                 None => page.crash().await,
@@ -134,6 +136,8 @@ async fn after_a_panic_the_server_sees_the_page_leave_and_calls_fail() {
             assert!(matches!(end.await, Terminated::NodeLost(_)));
             let pending = browser.evaluate("pending").await;
             assert!(pending.contains("the page has panicked"), "{kind:?} {crash:?}: {pending}");
+            let local = soon("local calls", browser.evaluate("local")).await;
+            assert_eq!(local.matches("Err(System(").count(), 2, "{kind:?} {crash:?}: {local}");
             let later = browser.evaluate("checks.call(false)").await;
             assert!(later.contains("ShuttingDown"), "{kind:?} {crash:?}: {later}");
         }
