@@ -37,20 +37,25 @@ type Attach = Box<dyn FnOnce(Accept) -> Accept + Send>;
 
 /// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_transport::NodeBuilder::guests).
 ///
-/// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`]. To
-/// limit them by IP address, too, serve the router with `into_make_service_with_connect_info::<SocketAddr>()`.
+/// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`].
 ///
 /// A browser does not tell a page why it was refused, so this service logs the reason. Needs the feature `pages`.
 ///
 /// ```
+/// # use std::net::SocketAddr;
 /// # use actor_transport::Node;
-/// # use axum::{Router, http::HeaderMap};
+/// # use axum::{Router, http::HeaderMap, serve::ListenerExt};
+/// # use tokio::net::TcpListener;
 /// # use transport_websocket::Pages;
 /// # struct User;
 /// # fn user_of(_: &HeaderMap) -> Option<User> { None }
-/// fn app(node: &Node) -> Router {
+/// async fn serve(node: &Node, listener: TcpListener) -> std::io::Result<()> {
 ///     let pages = Pages::new(node).origin("https://shop.example").admit(|request| user_of(request.headers()));
-///     Router::new().nest_service("/actors", pages)
+///     let app = Router::new().nest_service("/actors", pages);
+///     // Without this, small messages can wait 40 ms.
+///     let listener = listener.tap_io(|tcp| _ = tcp.set_nodelay(true));
+///     // With their IP addresses, pages are limited for each address, too.
+///     axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).await
 /// }
 /// ```
 #[derive(Clone)]

@@ -1,6 +1,11 @@
 //! A chat whose page is written in Rust. Run `cargo run` in `examples/page`, and open the address in two browsers.
 
-use std::{env, error::Error, hash::BuildHasher, hash::RandomState};
+use std::{
+    env,
+    error::Error,
+    hash::{BuildHasher, RandomState},
+    net::SocketAddr,
+};
 
 use api::{Room, Screen};
 use axum::{
@@ -10,6 +15,7 @@ use axum::{
     },
     response::{AppendHeaders, Html, IntoResponse},
     routing::get,
+    serve::ListenerExt,
 };
 use distributed_actor::{ActorRef, Context, Node, Pages, distributed_actor};
 use tokio::net::TcpListener;
@@ -58,5 +64,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let listener = TcpListener::bind(env::args().nth(1).as_deref().unwrap_or("127.0.0.1:8080")).await?;
     println!("open http://{}", listener.local_addr()?);
-    Ok(axum::serve(listener, app).await?)
+    // Without this, small messages can wait 40 ms.
+    let listener = listener.tap_io(|tcp| _ = tcp.set_nodelay(true));
+    Ok(axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).await?)
 }
