@@ -43,16 +43,24 @@ impl<K: Eq + Hash, V> WeakTable<K, V> {
     pub(crate) fn get_usable_or_add(&self, key: K, is_usable: fn(&V) -> bool, make: impl FnOnce() -> V) -> Arc<V> {
         let mut values = lock(&self.values);
         values.get(&key).and_then(Weak::upgrade).filter(|value| is_usable(value)).unwrap_or_else(|| {
-            if values.len() == values.capacity() {
-                values.retain(|_, value| value.strong_count() > 0);
-                let count = values.len();
-                values.reserve(count);
-            }
             let value = Arc::new(make());
-            values.insert(key, Arc::downgrade(&value));
-            self.has_any.store(true, Ordering::Release);
+            self.add(&mut values, key, &value);
             value
         })
+    }
+
+    /// Adds a value, in place of any other with this key.
+    pub(crate) fn insert(&self, key: K, value: &Arc<V>) {
+        self.add(&mut lock(&self.values), key, value);
+    }
+
+    fn add(&self, values: &mut HashMap<K, Weak<V>>, key: K, value: &Arc<V>) {
+        if values.len() == values.capacity() {
+            values.retain(|_, value| value.strong_count() > 0);
+            values.reserve(values.len());
+        }
+        values.insert(key, Arc::downgrade(value));
+        self.has_any.store(true, Ordering::Release);
     }
 
     pub(crate) fn values(&self) -> Vec<Arc<V>> {

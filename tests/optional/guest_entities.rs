@@ -1,10 +1,13 @@
 //! Guests reach entities only of the types that are open to them.
 
+use std::time::Duration;
+
 use actor_testkit::Network;
 use distributed_actor::{
     ActorId, ActorRef, CallError, Context, MemoryStore, SystemError, distributed_actor, entities::Entities,
 };
 use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
 
 #[derive(Default, Serialize, Deserialize)]
 struct Board(u32);
@@ -64,4 +67,49 @@ async fn a_guest_calls_and_watches_only_open_entities_and_operates_none() {
         let guessed: ActorRef<Board> = other.resolve(&ActorId::new(server.id(), number)).unwrap();
         assert!(matches!(guessed.bump().await, Err(CallError::System(SystemError::UnknownActor { .. }))));
     }
+}
+
+struct Screen;
+
+#[distributed_actor]
+impl Screen {
+    #[distributed]
+    fn show(&self) {}
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Room(Option<ActorRef<Screen>>);
+
+#[distributed_actor]
+impl Room {
+    #[distributed]
+    fn join(&mut self, screen: ActorRef<Screen>) {
+        self.0 = Some(screen);
+    }
+
+    #[distributed]
+    async fn call_back(&self) -> bool {
+        self.0.as_ref().unwrap().show().await.is_ok()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
+    let (network, open) = (Network::seeded(1), Entities::new(MemoryStore::new()).open_to_guests());
+    let server = network.node_with(|node| node.guests().entities::<Room>(open)).await;
+    let (anna, room) = (network.node().await, server.entity::<Room>("a"));
+    let screen = anna.spawn(Screen);
+    anna.entity::<Room>("a").join(screen.clone()).await.unwrap();
+    ActorRef::kill(&room).await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(room.call_back().await, Ok(true));
+
+    ActorRef::kill(&room).await.unwrap();
+    network.partition(&anna, &server);
+    sleep(Duration::from_secs(60)).await;
+    let impostor = network.node_with(|node| node.id(anna.id())).await;
+    let fake = impostor.spawn(Screen);
+    assert_eq!(fake.id(), screen.id());
+    impostor.entity::<Room>("b").join(fake).await.unwrap();
+    assert_eq!(room.call_back().await, Ok(false));
 }

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, RareFields, after, compat, now};
 
-use crate::{CallScope, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, CodecError, OnceId, OnceReply, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -118,6 +118,8 @@ impl Header {
         let mut links = compat::decode_chain(chain, &mut rare)?;
         if is_guest {
             links.retain(|link| !compat::needs_trust(link));
+            // Otherwise the keys of guests would count as the program's own.
+            links.extend(rare.once.map(|_| compat::metadata_link(OnceId::OWNER, "guests")));
         }
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());

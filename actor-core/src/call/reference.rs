@@ -67,16 +67,13 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// # Errors
     /// The errors of [`ActorSystem::resolve`]. If a remote actor has ended, this succeeds and the first call fails.
-    pub fn resolve(system: &A::System, mut id: IdOf<A>) -> Result<Self, FailureOf<A>>
+    pub fn resolve(system: &A::System, id: IdOf<A>) -> Result<Self, FailureOf<A>>
     where
         A: 'static,
     {
         Ok(match system.resolve::<A>(&id)? {
             Some(local) => Self::of_local(local),
-            None => {
-                let system = system.for_reference(&mut id);
-                Self::of_remote(id, system)
-            }
+            None => Self::of_remote(id, system.clone()),
         })
     }
 
@@ -310,7 +307,10 @@ impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
         if !Trial::meets(self.system()) {
             self.system().reference_encoded(self.id());
         }
-        self.id().serialize(serializer)
+        match &self.system().encoded_id(self.id()) {
+            Some(id) => id.serialize(serializer),
+            None => self.id().serialize(serializer),
+        }
     }
 }
 

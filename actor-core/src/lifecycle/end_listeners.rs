@@ -65,18 +65,18 @@ pub(crate) struct LinkEntry<S: ActorSystem> {
 #[derive(Clone)]
 pub(super) enum LinkedActor<S: ActorSystem> {
     Here(WeakAnyLocal<S>),
-    /// On another node, with the token of the task that waits for its end.
-    Elsewhere(CancelToken),
+    /// On another node, with the token of the task that waits for its end, and the handle that leads there.
+    Elsewhere(CancelToken, S),
 }
 
 impl<S: ActorSystem> LinkedActor<S> {
-    pub(crate) fn new(local: Option<WeakAnyLocal<S>>) -> Self {
-        local.map_or_else(|| Self::Elsewhere(CancelToken::new()), Self::Here)
+    pub(crate) fn new(local: Option<WeakAnyLocal<S>>, system: &S, id: &S::ActorId) -> Self {
+        local.map_or_else(|| Self::Elsewhere(CancelToken::new(), system.for_message(id)), Self::Here)
     }
 
     /// Stops waiting for the end of an actor on another node. Not to be called under a lock.
     pub(super) fn stop_watching(&self) {
-        if let Self::Elsewhere(token) = self {
+        if let Self::Elsewhere(token, _) = self {
             token.cancel();
         }
     }

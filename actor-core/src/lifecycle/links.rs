@@ -59,7 +59,7 @@ impl<A: ?Sized + Callable> Context<A> {
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
-            me.0.add_link(other.id().clone(), local, kind);
+            me.0.add_link(other.id().clone(), LinkedActor::new(local, other.system(), other.id()), kind);
         }
     }
 }
@@ -111,7 +111,7 @@ impl<S: ActorSystem> CellCore<S> {
                     local.0.receive(self.id.clone(), me, signal);
                 }
             }
-            LinkedActor::Elsewhere(_) => self.system.remote_link(to, &self.id, signal),
+            LinkedActor::Elsewhere(_, system) => system.remote_link(to, &self.id, signal),
         }
     }
 }
@@ -124,12 +124,12 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Adds a link from this actor to another one. `local` is set if that lives on this system.
-    fn add_link(&self, id: S::ActorId, local: Option<WeakAnyLocal<S>>, kind: LinkKind) {
+    /// Adds a link from this actor to another one.
+    fn add_link(&self, id: S::ActorId, peer: LinkedActor<S>, kind: LinkKind) {
         if id == self.id {
             return;
         }
-        let (peer, limit) = (LinkedActor::new(local), self.system.settings().links_max);
+        let limit = self.system.settings().links_max;
         let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
         match added {
             Added::Full => return self.has_no_room_for(&id, kind),
@@ -155,7 +155,7 @@ impl<S: ActorSystem> ActorCell<S> {
             LinkSignal::Unlink => return drop(self.listeners().take_back(&from, LinkKind::TO_CLIENT)),
             LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
         };
-        let peer = LinkedActor::new(local);
+        let peer = LinkedActor::new(local, &self.system, &from);
         match self.listeners().admit(from.clone(), peer.clone(), kind, self.system.settings().links_max) {
             Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
             Ok(Added::Known) => {}
@@ -187,9 +187,8 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
     fn watch_if_elsewhere(&self, id: S::ActorId, peer: LinkedActor<S>, asked_for_it: bool) {
-        let LinkedActor::Elsewhere(token) = peer else { return };
-        let (system, me) = (self.system.clone(), self.weak());
-        let mut ended = system.remote_terminated(&id);
+        let LinkedActor::Elsewhere(token, system) = peer else { return };
+        let (mut ended, me) = (system.remote_terminated(&id), self.weak());
         let watch = async move {
             let Some(how) = token.or_cancelled(ended.as_mut()).await else { return };
             if how == Terminated::NoSuchActor && asked_for_it {
@@ -245,7 +244,7 @@ impl<S: ActorSystem> ActorCell<S> {
                         local.stop();
                     }
                 }
-                LinkedActor::Elsewhere(_) => self.system.remote_stop(&id),
+                LinkedActor::Elsewhere(_, system) => system.remote_stop(&id),
             }
         }
         true

@@ -75,7 +75,10 @@ fn may_exceed_by_clock() -> bool {
 
 /// Returns the number of threads that run tasks of the current runtime.
 pub(crate) fn workers() -> usize {
-    Handle::try_current().map_or(1, |runtime| runtime::workers_of(&runtime).max(1))
+    match Handle::try_current().map(|runtime| runtime::workers_of(&runtime)) {
+        Ok(workers @ 1..) => workers,
+        _ => 1,
+    }
 }
 
 /// The tasks that have yielded on one thread.

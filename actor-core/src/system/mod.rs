@@ -246,16 +246,22 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         self.clone()
     }
 
-    /// Returns an [unguarded](Self::unguarded) handle for a message through the reference that has this one.
+    /// Returns an [unguarded](Self::unguarded) handle for a message or a link through the reference that has this one.
     #[doc(hidden)]
     fn for_message(&self, _id: &Self::ActorId) -> Self {
         self.unguarded()
     }
 
-    /// Returns the handle for a reference that is decoded or resolved. May replace an id that its sender must not use.
+    /// Returns the handle for a reference that is decoded. May replace an id that its sender must not use.
     #[doc(hidden)]
     fn for_reference(&self, _id: &mut Self::ActorId) -> Self {
         self.clone()
+    }
+
+    /// Returns the id under which the reference with this handle is encoded now, unless that is its own.
+    #[doc(hidden)]
+    fn encoded_id(&self, _id: &Self::ActorId) -> Option<Self::ActorId> {
+        None
     }
 
     /// Returns `true` if the system has stopped its actors because its last handle was dropped. Errors then say so.

@@ -392,6 +392,12 @@ impl Session {
         bytes.wrapping_add(messages.wrapping_mul(MESSAGE_OVERHEAD))
     }
 
+    /// Returns `true` if a message of the peer is incomplete, or if items of its streams wait for their reader.
+    #[must_use]
+    pub fn has_unread_data(&self) -> bool {
+        self.buffered.bytes() > 0
+    }
+
     #[inline]
     fn streams_bytes(&self) -> u64 {
         (self.streams.len() as u64).wrapping_mul(STREAM_OVERHEAD)

@@ -126,10 +126,17 @@ impl NodeBuilder {
     /// - Its calls lose the metadata `user`, which a gateway's hook vouches for, and have no `post_id`.
     /// - It keeps its references if it is back within [`Limits::reconnect_time_max`], and proves that it is the same guest. A node of
     ///   version 0.1.3 or earlier cannot do that, and comes back as a new guest.
-    /// - Only this node calls a guest's actors, and a guest calls only this node's actors. Other references can be passed back.
+    /// - Only this node calls a guest's actors, and a guest calls only this node's actors and entities. It can pass other references
+    ///   back, except for services. A service that is sent to a guest tells it the service's addresses.
     ///
     /// A listener that is added later is an ordinary one, such as the one for the members of a cluster. Each kind of peer is told
-    /// only its own addresses. A node that this one dials is never a guest. [`Node::dismiss`] ends a guest's connection.
+    /// only its own addresses, but [`Node::address`] is the first listener's. [`Node::dismiss`] ends a guest's connection.
+    ///
+    /// # Limits
+    /// - A node that this one dials is never a guest, so two nodes cannot be each other's guests.
+    /// - This node reaches a guest by the references that it has passed, or by its connection, and never by an id.
+    /// - A weak reference holds no right. Nor does a reference in a stream's item that stays unread for a minute.
+    /// - For the limits on the results that `exactly_once` keeps, all guests together count as one user.
     ///
     /// ```
     /// # use actor_transport::Node;

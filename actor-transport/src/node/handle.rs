@@ -268,8 +268,11 @@ impl Node {
         // Keeps the actor alive until there is a reference to it.
         let found =
             lookup::lookup(&self.inner, &address.into_address()?, name, actor_core::__macro::methods_of::<A>()).await;
-        let (id, _held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
-        self.resolve(&id)
+        let (id, held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
+        match held.as_ref().and_then(|(link, _)| link.guest.clone()) {
+            Some(guest) => Self::towards(&self.inner, Some(guest)).resolve(&id),
+            None => self.resolve(&id),
+        }
     }
 
     /// Returns a reference to the actor with this id, local or remote. Never blocks.

@@ -23,14 +23,13 @@ use super::{
     calls::{admission::Admit, error_policy::ErrorPolicy, passing::is_noting},
     connect::{connector::Connector, identity::Authorize, peers::Peers},
     extension::Extensions,
-    guests::Guest,
+    guests::{Guest, Guests},
     link::memory::Memory,
     runtimes::{Runtimes, before},
 };
 use crate::{
     Address, Limits,
     protocol::{HelloConfig, feature},
-    weak_table::WeakTable,
 };
 
 /// What the builder collects for a node.
@@ -72,7 +71,7 @@ impl Inner {
             runtimes,
             connector,
             peers: Peers::default(),
-            guests: WeakTable::default(),
+            guests: Guests::default(),
             actors: Actors::new(kept.clone()),
             kept,
             lent: LentActors::default(),
@@ -137,16 +136,16 @@ impl Inner {
 
     /// Returns the context for references in data that this node decodes.
     pub(crate) fn decode_context(self: &Arc<Self>) -> DecodeContext {
-        self.decode_context_for(self.id, None)
+        self.decode_context_for(None)
     }
 
-    /// Returns the context for references in the data of `sender`, which may be a guest.
-    pub(crate) fn decode_context_for(self: &Arc<Self>, sender: NodeId, guest: Option<Arc<Guest>>) -> DecodeContext {
+    /// Returns the context for references in the data of a guest, or of any other sender.
+    pub(crate) fn decode_context_for(self: &Arc<Self>, guest: Option<Arc<Guest>>) -> DecodeContext {
         let mut limits = DecodeLimits::default();
         limits.depth_max = self.limits.decode_depth_max;
         limits.heap_base_bytes = self.limits.decode_heap_base_bytes;
         limits.heap_per_message_byte = self.limits.decode_heap_per_message_byte;
-        let decoding = Node::with_role(self.clone(), Some(HandleRole::Decodes { sender, guest }));
+        let decoding = Node::with_role(self.clone(), guest.map(HandleRole::ReadsGuest));
         DecodeContext::new(decoding).with_limits(limits)
     }
 

@@ -49,14 +49,13 @@ use self::{
         tokens::OwnToken,
     },
     extension::Extensions,
-    guests::Guest,
+    guests::{Guest, Guests},
     link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
     runtimes::Runtimes,
 };
 use crate::{
     Address, Limits,
     protocol::{SessionToken, message_buffer::KeepsBuffers},
-    weak_table::WeakTable,
 };
 
 /// A node, which runs local actors and calls actors on other nodes.
@@ -79,8 +78,8 @@ pub struct Node {
 enum HandleRole {
     /// It keeps the node running.
     Guards(#[allow(dead_code, reason = "it is there to be dropped")] Guard),
-    /// It makes the references in the data of a peer, or of this node itself.
-    Decodes { sender: NodeId, guest: Option<Arc<Guest>> },
+    /// It makes the references in the data of this guest.
+    ReadsGuest(Arc<Guest>),
     /// It belongs to a reference to an actor of this guest.
     CallsGuest(Arc<Guest>),
 }
@@ -109,7 +108,7 @@ pub(crate) struct Inner {
     pub(crate) runtimes: Runtimes,
     pub(crate) connector: Connector,
     pub(crate) peers: Peers,
-    guests: WeakTable<NodeId, Guest>,
+    pub(crate) guests: Guests,
     pub(crate) actors: Actors,
     /// Actors that are registered or retained.
     pub(crate) kept: Arc<KeptActors>,

@@ -15,15 +15,12 @@ use actor_wire::Instant;
 
 use super::{
     Node,
-    actors::{
-        lent::KeepAlive,
-        signals::{Signal, kill, signal},
-    },
+    actors::signals::{Signal, kill, signal},
     calls::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
         encoded_reply::EncodedReply,
-        passing::{Passed, is_noting, note},
+        passing::{for_guest, is_noting, note},
         reply::NodeReply,
         request::Request,
     },
@@ -77,6 +74,11 @@ impl ActorSystem for Node {
     #[inline]
     fn make_invocation_encoder(&self) -> NodeEncoder {
         NodeEncoder::default()
+    }
+
+    #[inline]
+    fn make_invocation_encoder_for(&self, target: &ActorId, _: &'static MethodInfo) -> NodeEncoder {
+        NodeEncoder { references: self.guest_at(target.node()).map(|_| for_guest()), ..NodeEncoder::default() }
     }
 
     fn remote_call<R: Reply<Postcard>>(
@@ -197,6 +199,10 @@ impl ActorSystem for Node {
         self.handle_for(id)
     }
 
+    fn encoded_id(&self, id: &ActorId) -> Option<ActorId> {
+        self.alias_of(id)
+    }
+
     fn was_dropped(&self) -> bool {
         self.inner.was_dropped.load(Ordering::Relaxed)
     }
@@ -206,12 +212,7 @@ impl ActorSystem for Node {
             EntityNames::note(id.node(), || route.description(id));
         }
         if is_noting() {
-            note(match self.guest_at(id.node()) {
-                Some(guest) => {
-                    Passed::Actor { id: *id, keep: Some(KeepAlive::OfGuest(guest.clone(), self.inner.held.get(id))) }
-                }
-                None => self.inner.passed(id),
-            });
+            note(self.passed_of_guest(id).unwrap_or_else(|| self.inner.passed(id)));
         }
     }
 

@@ -1,11 +1,20 @@
 //! A guest's id proves nothing, but the guest keeps what is its own.
 
-use std::time::Duration;
+use std::{
+    collections::VecDeque,
+    time::{Duration, Instant},
+};
 
-use distributed_actor::{ActorRef, Group, Node, Terminated};
-use tokio::time::sleep;
+use actor_core::{Codec, Postcard};
+use actor_transport::protocol::{Event, Handshake, HelloConfig, Progress, Reply, Session};
+use bytes::BytesMut;
+use distributed_actor::{ActorId, ActorRef, EncodeBuffer, Group, Limits, Node, NodeId, SystemError, Terminated};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt, DuplexStream},
+    time::sleep,
+};
 
-use super::{Scene, Shelf, is_unauthorized, is_unknown, settle, through};
+use super::{Line, Scene, Shelf, is_unauthorized, is_unknown, settle, through};
 
 #[tokio::test(start_paused = true)]
 async fn an_impostor_is_refused_while_anything_of_a_guest_is_left() {
@@ -70,6 +79,74 @@ async fn a_guest_gets_nothing_that_is_meant_for_the_node_whose_id_it_claims() {
     sleep(Duration::from_secs(60)).await;
     assert!(is_unauthorized(shop.bump().await));
     assert_eq!(vault.bump().await, Ok(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_reference_of_a_guest_that_claims_an_id_does_not_lead_a_third_node_to_the_real_one() {
+    let scene = Scene::begin().await;
+    let (backend, database) = (scene.network.node().await, Node::builder().start().await.unwrap());
+    let vault = database.spawn(Shelf::default());
+    let _line = Line::open(&backend, &database, |accept| accept).await.unwrap();
+    backend.register("worker", &backend.spawn(Shelf::default())).unwrap();
+    scene.shop.keep(scene.server.lookup(backend.address(), "worker").await.unwrap()).await.unwrap();
+
+    let impostor = Node::builder().id(database.id()).start().await.unwrap();
+    let (line, fake) = (Line::of_guest(&scene.server, &impostor).await.unwrap(), impostor.spawn(Shelf::default()));
+    assert_eq!(fake.id(), vault.id());
+    assert_eq!((line.shop.pass_on(fake).await, vault.bump().await), (Ok(false), Ok(1)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_cannot_take_the_id_of_a_client_that_is_away() {
+    let (scene, admin) = (Scene::begin().await, Node::builder().start().await.unwrap());
+    let line = Line::open(&scene.server, &admin, |accept| accept).await.unwrap();
+    line.shop.keep(admin.spawn(Shelf::default())).await.unwrap();
+    line.cut();
+    for away in [1, 60] {
+        sleep(Duration::from_secs(away)).await;
+        let impostor = Node::builder().id(admin.id()).start().await.unwrap();
+        assert!(Line::of_guest(&scene.server, &impostor).await.is_err());
+    }
+}
+
+#[tokio::test]
+async fn a_guest_cannot_answer_a_lookup_with_an_actor_of_the_node() {
+    let server = Node::builder().start().await.unwrap();
+    let (secret, (near, far)) = (server.spawn(Shelf::default()), tokio::io::duplex(4096));
+    tokio::spawn(answer_each_call_with(*secret.id(), near));
+    let peer = server.accept(far).as_guest().await.unwrap();
+    let found = server.lookup::<Shelf>(&peer, "screen").await;
+    assert!(matches!(found, Err(SystemError::UnknownActor { .. })), "{found:?}");
+}
+
+/// Acts as a node that lies.
+async fn answer_each_call_with(id: ActorId, mut stream: DuplexStream) {
+    let mut handshake = Handshake::dial(HelloConfig::new(NodeId::from_bits(77), Limits::default()));
+    stream.write_all(&handshake.transmit().unwrap()).await.unwrap();
+    let (mut input, mut session) = (BytesMut::new(), Session::new(Limits::default()));
+    loop {
+        stream.read_buf(&mut input).await.unwrap();
+        if let Some(Progress::Accepted(agreed)) = handshake.receive(&mut input).unwrap() {
+            break session.attach(Instant::now(), agreed, true);
+        }
+    }
+    loop {
+        session.receive(Instant::now(), &mut input).unwrap();
+        while let Some(event) = session.poll_event() {
+            let Event::Call(key, _) = event else { continue };
+            let mut body = EncodeBuffer::new();
+            <Postcard as Codec<ActorId>>::encode(&id, &mut body).unwrap();
+            session.reply(key, Reply::Value(body));
+        }
+        let mut pieces = VecDeque::new();
+        while session.transmit(Instant::now(), usize::MAX, &mut pieces) {}
+        for piece in pieces {
+            stream.write_all(&piece).await.unwrap();
+        }
+        if stream.read_buf(&mut input).await.unwrap_or(0) == 0 {
+            return;
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use distributed_actor::{Limits, Node, SystemError, transport::PeerConnection};
 
-use super::{Scene, settle};
+use super::{Line, Scene, settle};
 
 async fn accept(server: &Node, is_guest: bool) -> Result<(Node, PeerConnection), SystemError> {
     let (client, (near, far)) = (Node::builder().start().await?, tokio::io::duplex(4096));
@@ -44,7 +44,7 @@ async fn a_greedy_guest_leaves_references_for_the_others() {
     (limits.references_max, limits.connections_per_listener_max) = (100, 10);
     let scene = Scene::with(|builder| builder.limits(limits)).await;
     let mut kept = Vec::new();
-    for expected in [50, 5, 5] {
+    for expected in [50, 3, 3] {
         let ((guest, shop), mut carts) = (scene.guest().await, Vec::new());
         let refusal = loop {
             match shop.open().await {
@@ -55,4 +55,22 @@ async fn a_greedy_guest_leaves_references_for_the_others() {
         assert!(carts.len() == expected && refusal.contains("references_max"), "{}: {refusal}", carts.len());
         kept.push((guest, carts));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn guests_that_come_one_after_the_other_leave_references_for_the_others() {
+    let mut limits = Limits::default();
+    (limits.references_max, limits.connections_per_listener_max) = (100, 10);
+    let scene = Scene::with(|builder| builder.limits(limits)).await;
+    let mut kept = Vec::new();
+    for _ in 0..30 {
+        let guest = Node::builder().start().await.unwrap();
+        let line = Line::of_guest(&scene.server, &guest).await.unwrap();
+        while let Ok(cart) = line.shop.open().await {
+            kept.push(cart);
+        }
+        line.cut();
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    assert!(scene.guest().await.1.open().await.is_ok());
 }

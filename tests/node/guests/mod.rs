@@ -3,15 +3,16 @@
 mod identity;
 mod limits;
 mod model;
+mod rights;
 
 use std::time::Duration;
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorId, ActorRef, CallError, Context, Node, NodeBuilder, SpawnOptions, SystemError, Terminated, distributed_actor,
-    snapshot::SnapshotRequest,
+    ActorId, ActorRef, Bytes, CallError, Context, Node, NodeBuilder, SpawnOptions, SystemError, Terminated,
+    distributed_actor, snapshot::SnapshotRequest, transport::Accept,
 };
-use tokio::time::sleep;
+use tokio::{io::duplex, task::JoinHandle, time::sleep};
 
 /// Serves as the shop, as its carts, and as the callbacks of guests.
 #[derive(Default)]
@@ -54,6 +55,17 @@ impl Shelf {
     #[distributed]
     async fn bump_other(&self, other: ActorRef<Shelf>) -> (Result<u32, SystemError>,) {
         (other.bump().await.map_err(Into::into),)
+    }
+
+    /// Has the first of the other shelves call `other`.
+    #[distributed]
+    async fn pass_on(&self, other: ActorRef<Shelf>) -> bool {
+        through(&self.others[0], other).await.is_ok()
+    }
+
+    #[distributed]
+    fn keep_with(&mut self, _load: Bytes, other: ActorRef<Shelf>) {
+        self.others.push(other);
     }
 
     #[distributed]
@@ -105,6 +117,30 @@ impl Scene {
     fn visit(&self, guest: Node) -> (Node, ActorRef<Shelf>) {
         let shop = guest.service(self.server.address(), "shop").unwrap();
         (guest, shop)
+    }
+}
+
+/// A given connection, and the client's reference to the shop.
+struct Line {
+    shop: ActorRef<Shelf>,
+    copying: JoinHandle<()>,
+}
+
+impl Line {
+    async fn of_guest(server: &Node, client: &Node) -> Result<Self, SystemError> {
+        Self::open(server, client, Accept::as_guest).await
+    }
+
+    async fn open(server: &Node, client: &Node, prepare: fn(Accept) -> Accept) -> Result<Self, SystemError> {
+        let ((near, mut one), (mut other, far)) = (duplex(4096), duplex(4096));
+        let copying = tokio::spawn(async move { drop(tokio::io::copy_bidirectional(&mut one, &mut other).await) });
+        let (_, dialed) = tokio::try_join!(prepare(server.accept(far)), client.connect_over(near))?;
+        Ok(Self { shop: client.service(&dialed, "shop")?, copying })
+    }
+
+    /// Ends the connection without a goodbye.
+    fn cut(&self) {
+        self.copying.abort();
     }
 }
 

@@ -240,7 +240,7 @@ impl Role {
         }
         let id = LOOK_UP.ask_within(link, &Sought(name.clone(), Some(methods)), time).await?;
         // Released, so that an actor which loses the name can end.
-        drop(link.inner.hold_from(link.peer(), &id));
+        drop(link.hold(&link.check_found(id)?));
         Ok((id, Promise::Nothing))
     }
 }

@@ -6,7 +6,10 @@
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     mem,
-    sync::{Arc, Mutex, Weak},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use actor_core::{ActorId, NodeId};
@@ -22,6 +25,8 @@ pub(crate) struct HeldActor {
     table: Arc<HeldActors>,
     /// The number of references to the actor that each peer has sent.
     received: Mutex<HashMap<NodeId, u64>>,
+    /// `true` if the actor is that of a guest.
+    pub(crate) is_of_guest: AtomicBool,
 }
 
 #[derive(Default)]
@@ -53,7 +58,8 @@ impl HeldActors {
         if let Some(held) = table.actors.get(id).and_then(Weak::upgrade) {
             return (held, false);
         }
-        let held = Arc::new(HeldActor { id: *id, table: self.clone(), received: Mutex::default() });
+        let held =
+            Arc::new(HeldActor { id: *id, table: self.clone(), received: Mutex::default(), is_of_guest: false.into() });
         table.actors.insert(*id, Arc::downgrade(&held));
         (held, !mem::replace(&mut table.is_reporting, true))
     }
@@ -65,6 +71,15 @@ impl HeldActors {
         actors.retain(|held| held.is_from(peer));
         sort_by_key(&mut actors, |held| held.id);
         actors
+    }
+
+    /// Returns `true` if this node has references to actors of a node with this id that was no guest.
+    pub(crate) fn has_trusted_at(&self, node: NodeId) -> bool {
+        let table = lock(&self.table);
+        let actors: Vec<_> =
+            table.actors.iter().filter(|(id, _)| id.node() == node).map(|(_, held)| held.upgrade()).collect();
+        drop(table);
+        actors.iter().flatten().any(|held| !held.is_of_guest.load(Ordering::Relaxed) && held.is_from(node))
     }
 
     /// Returns the nodes on which the actors run.

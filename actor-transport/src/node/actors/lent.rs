@@ -1,7 +1,7 @@
 //! Actors that this node keeps alive for its peers, because it has sent them references.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     mem,
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
@@ -12,7 +12,10 @@ use actor_wire::{Instant, lock, now, sort_by};
 use tokio::sync::Notify;
 
 use super::held::{HeldActor, ReferenceCounts};
-use crate::node::{Link, Node, guests::Guest};
+use crate::{
+    Limits,
+    node::{Link, Node, guests::Guest},
+};
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
 /// with a cancelled call.
@@ -31,8 +34,8 @@ struct Loans {
     /// Number of loans to all peers.
     count: usize,
     is_checking: bool,
-    /// Peers whose connection was lost, and which may come back. A guest has to prove then that it is the same one.
-    awaited: HashMap<NodeId, Option<Arc<Guest>>>,
+    /// Peers whose connection was lost, and which may come back.
+    awaited: HashSet<NodeId>,
     closed: bool,
 }
 
@@ -56,6 +59,8 @@ pub(crate) enum KeepAlive<S: ActorSystem> {
     Held(Arc<HeldActor>),
     /// An actor of this guest.
     OfGuest(Arc<Guest>, #[allow(dead_code, reason = "it is there to be dropped")] Option<Arc<HeldActor>>),
+    /// Nothing. The loan is only a guest's right to the actor.
+    Nothing,
 }
 
 impl KeepAlive<Node> {
@@ -80,7 +85,7 @@ impl LentActors {
         let mut replaced = Vec::new();
         let mut all = lock(&self.loans);
         // The next guest with this id must not find a loan that came too late.
-        if all.closed || (is_guest && link.is_closed()) {
+        if all.closed || link.guest.as_ref().is_some_and(|guest| guest.has_left() || link.is_closed()) {
             return Ok(());
         }
         let Loans { peers, count, .. } = &mut *all;
@@ -90,8 +95,8 @@ impl LentActors {
             if let Some(loan) = loans.get_mut(&id) {
                 loan.references += 1;
                 loan.check_at = check_at;
-                // The id may belong to another guest by now.
-                if matches!(keep, KeepAlive::OfGuest(..)) {
+                // The actor may have been released, or its id may belong to another guest by now.
+                if is_guest {
                     replaced.push(mem::replace(&mut loan.keep, keep));
                 }
                 continue;
@@ -111,8 +116,8 @@ impl LentActors {
                 .into());
             }
             // A few guests could otherwise take all references.
-            let half = limits.references_max / 2;
-            if is_guest && *count >= half && loans.len() >= half.div_ceil(limits.connections_per_listener_max) {
+            let share = (limits.references_max / 4).div_ceil(limits.connections_per_listener_max);
+            if is_guest && *count >= limits.references_max / 2 && loans.len() >= share {
                 return Err(format!(
                     "other nodes hold references to {count} actors, and this guest has more than its share \
                      (see `Limits::references_max`)"
@@ -130,30 +135,41 @@ impl LentActors {
         Some(lock(&self.loans).peers.get(&peer)?.get(id)?.keep.clone())
     }
 
+    /// Returns `true` once each guest gets only its share of the references.
+    pub(crate) fn is_scarce(&self, limits: &Limits) -> bool {
+        lock(&self.loans).count >= limits.references_max / 2
+    }
+
     /// Returns `true` if the caller has to start the task that checks loans.
     pub(crate) fn begin_checking(&self) -> bool {
         let mut loans = lock(&self.loans);
         loans.count > 0 && !mem::replace(&mut loans.is_checking, true)
     }
 
-    /// Records that the peer has dropped references.
-    pub(crate) fn release(&self, peer: NodeId, released: ReferenceCounts) {
+    /// Records that the peer has dropped references. Returns the actors to which a guest keeps its right for the moment.
+    pub(crate) fn release(&self, link: &Link, released: ReferenceCounts) -> Vec<ActorId> {
         // Dropped without the lock, because these may be the actors' last references.
-        let mut gone = Vec::new();
+        let (mut gone, mut rights) = (Vec::new(), Vec::new());
         let mut all = lock(&self.loans);
-        let Some(loans) = all.peers.get_mut(&peer) else { return };
+        let Loans { peers, count, .. } = &mut *all;
+        let Some(loans) = peers.get_mut(&link.peer()) else { return rights };
         for (id, references) in released {
             let Some(loan) = loans.get_mut(&id) else { continue };
             loan.references = loan.references.saturating_sub(references);
-            if loan.references == 0 {
-                gone.extend(loans.remove(&id));
-            } else {
-                loan.check_at = Some(later(now(), CHECK_PAUSE));
+            loan.check_at = Some(later(now(), CHECK_PAUSE));
+            if loan.references == 0 && link.guest.is_some() {
+                let right =
+                    loan.keep.clone().into_guest().map_or(KeepAlive::Nothing, |of| KeepAlive::OfGuest(of, None));
+                gone.push(mem::replace(&mut loan.keep, right));
+                rights.push(id);
+            } else if loan.references == 0 {
+                gone.extend(loans.remove(&id).map(|loan| loan.keep));
+                *count -= 1;
             }
         }
-        all.count -= gone.len();
-        self.note_if_empty(all);
+        self.tidy(all, link.peer());
         drop(gone);
+        rights
     }
 
     /// Ends all loans to a peer that is gone. Returns the ids of their actors.
@@ -161,11 +177,17 @@ impl LentActors {
         let mut loans = lock(&self.loans);
         let gone = loans.peers.remove(&peer);
         loans.count -= gone.as_ref().map_or(0, HashMap::len);
-        self.note_if_empty(loans);
+        self.tidy(loans, peer);
         gone.unwrap_or_default().into_keys().collect()
     }
 
-    fn note_if_empty(&self, loans: MutexGuard<'_, Loans>) {
+    /// Frees the memory of loans to a peer that have ended, and lets the task end that checks them.
+    fn tidy(&self, mut loans: MutexGuard<'_, Loans>, peer: NodeId) {
+        match loans.peers.get_mut(&peer) {
+            Some(of_peer) if of_peer.is_empty() => drop(loans.peers.remove(&peer)),
+            Some(of_peer) if of_peer.len() < of_peer.capacity() / 8 => of_peer.shrink_to_fit(),
+            _ => {}
+        }
         let is_empty = loans.count == 0 && loans.is_checking;
         drop(loans);
         if is_empty {
@@ -224,23 +246,24 @@ impl LentActors {
             // Skip actors to which another reference was sent since the question.
             let Some(loan) = loans.get_mut(id).filter(|loan| loan.references == *references) else { continue };
             if *holds {
-                loan.check_at = None;
+                // A guest may have released an earlier loan of the same actor.
+                (loan.check_at, loan.references) = (None, loan.references.max(1));
             } else {
                 gone.extend(loans.remove(id));
             }
         }
         all.count -= gone.len();
-        self.note_if_empty(all);
+        self.tidy(all, peer);
         drop(gone);
     }
 
     /// Records that a lost peer may come back. Returns `false` if this is known already.
-    pub(crate) fn await_return(&self, peer: NodeId, guest: Option<Arc<Guest>>) -> bool {
-        lock(&self.loans).awaited.insert(peer, guest).is_none()
+    pub(crate) fn await_return(&self, peer: NodeId) -> bool {
+        lock(&self.loans).awaited.insert(peer)
     }
 
     pub(crate) fn awaits(&self, peer: NodeId) -> bool {
-        lock(&self.loans).awaited.contains_key(&peer)
+        lock(&self.loans).awaited.contains(&peer)
     }
 
     /// Records that a lost peer has come back, or never will.

@@ -37,8 +37,8 @@ impl Payload for Sought {
     }
 }
 
-/// An actor that was looked up, and what keeps it alive until there is a reference.
-type LookedUp = (ActorId, Option<Arc<HeldActor>>);
+/// An actor that was looked up. For one of a peer, also its link, and what keeps it alive until there is a reference.
+type LookedUp = (ActorId, Option<(Arc<Link>, Arc<HeldActor>)>);
 
 /// Looks up a name on the node at `address`. Also returns what keeps the actor alive until there is a reference.
 ///
@@ -77,7 +77,8 @@ async fn named_at(
         }
     };
     let id = LOOK_UP.ask_behind(&link, None, &Sought(name.to_owned(), Some(hashes_of(methods))), &call).await?;
-    Ok((id, Some(inner.hold_from(link.peer(), &id))))
+    let held = link.hold(&link.check_found(id)?);
+    Ok((id, Some((link, held))))
 }
 
 /// Answers a peer's look-up.

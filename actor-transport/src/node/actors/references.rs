@@ -3,7 +3,11 @@
 //! Both nodes count every reference that one of them sends. `lent.rs` has the actors that this node keeps alive
 //! for others, and `held.rs` those that others keep alive for this one.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use actor_core::{ActorId, EncodeBuffer, EntityNames, NameTable, NodeId, SystemError};
 use actor_wire::{now, runtime};
@@ -21,12 +25,13 @@ use crate::{
             operation::{Handler, Needs, Operation, Payload, Permission},
             passing::{Passed, is_noting, note, noting},
         },
+        guests::loans::confirm_release,
         streams::remote::{claim_stream, is_list, send_streams},
     },
 };
 
 /// Maximum number of actors in one message about references.
-const BATCH_MAX: usize = 1024;
+pub(crate) const BATCH_MAX: usize = 1024;
 /// Pause between attempts to reconnect to a lost peer. Dials have longer pauses of their own.
 const RETURN_PAUSE: Duration = Duration::from_millis(100);
 /// How long one such attempt waits for the connection.
@@ -47,7 +52,7 @@ static HOLD: Operation<Vec<ActorId>, ()> = Operation::new(Permission::new("distr
 // These two need no permission, because they concern references that this node has sent or received already.
 
 /// Reports which of the actors that the peer keeps alive for this node are still referenced.
-static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
+pub(crate) static HOLDS: Operation<Vec<ActorId>, Vec<bool>> =
     Operation::new(Permission::new("distributed_actor::Node::holds"), Needs::Nothing);
 /// Records that the peer has dropped references.
 pub(super) static RELEASE: Operation<ReferenceCounts, ()> =
@@ -64,7 +69,7 @@ impl Inner {
         Passed::Actor { id: *id, keep }
     }
 
-    fn check_loans(self: &Arc<Self>) {
+    pub(crate) fn check_loans(self: &Arc<Self>) {
         if self.lent.begin_checking() {
             self.clone().run_until_closed(check);
         }
@@ -104,9 +109,8 @@ impl Inner {
             return;
         }
         let (peer, was_attached) = (link.peer(), link.identity.get().is_some());
-        // A guest without a token could not prove who it is when it comes back.
-        if let Some(guest) = link.guest.as_ref().filter(|guest| has_ended || guest.token().is_none()) {
-            return guest.leave(self);
+        if let Some(guest) = &link.guest {
+            return guest.lost(self, has_ended);
         }
         if was_attached && self.peers.attached(peer).is_none() {
             self.peers.departed(peer, has_ended, self.limits.reconnect_time_max);
@@ -130,7 +134,7 @@ impl Inner {
             }
             return;
         }
-        if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer, link.guest.clone()) {
+        if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
             self.clone().run_until_closed(move |inner| async move {
                 let addresses = inner.peers.addresses(peer);
                 let _closures: Vec<_> = addresses.iter().filter_map(|at| inner.connector.closures.get(at)).collect();
@@ -189,7 +193,6 @@ impl Inner {
                 }
                 Err(SystemError::NodeReplaced { .. }) => return false,
                 // This node cannot dial the peer. Wait until the peer connects.
-                Err(_) if self.peers.attached_or_guest(peer).is_some() => return true,
                 Err(_) => {}
             }
             runtime::sleep(RETURN_PAUSE).await;
@@ -274,18 +277,23 @@ impl Link {
         let mut nodes = BTreeSet::new();
         nodes.extend(references.iter().filter_map(node_of));
         self.introduce(nodes);
-        self.inner.lent.lend(self, references.into_iter().filter_map(Passed::kept))?;
+        let loans = references.into_iter().filter_map(|passed| match passed {
+            Passed::Actor { id, keep: None } if self.guest.is_some() => Some((id, KeepAlive::Nothing)),
+            passed => passed.kept(),
+        });
+        self.inner.lent.lend(self, loans)?;
         self.inner.check_loans();
         Ok(())
     }
 
-    /// Tells the peer the addresses of nodes that a message refers to. Guests learn no addresses, and no node is told of them.
+    /// Tells the peer the addresses of nodes that a message refers to. Guests learn none.
     pub(crate) fn introduce(&self, nodes: impl IntoIterator<Item = NodeId>) {
         if self.guest.is_some() {
             return;
         }
         let introduce = |node: NodeId, addresses: &[Address]| {
-            if node != self.peer && node != self.inner.id && self.inner.guest(node).is_none() {
+            // The peer would try to reach a guest through this node.
+            if node != self.peer && node != self.inner.id && self.inner.guests.by_alias.get(&node).is_none() {
                 let usable = addresses.iter().filter(|address| !address.is_of_closure());
                 let addresses: Vec<_> = usable.map(Address::to_string).collect();
                 self.with(|session| session.introduce(node, &addresses));
@@ -312,12 +320,27 @@ impl Link {
         decoded
     }
 
+    /// Counts a reference that the peer has sent.
+    fn has_sent(&self, held: &HeldActor) {
+        if self.guest.is_some() && held.id().node() == self.peer {
+            held.is_of_guest.store(true, Ordering::Relaxed);
+        }
+        held.arrived_from(self.peer);
+    }
+
+    /// Holds an actor for a reference that the peer has sent as a plain id.
+    pub(crate) fn hold(&self, id: &ActorId) -> Arc<HeldActor> {
+        let held = self.inner.held_actor(id);
+        self.has_sent(&held);
+        held
+    }
+
     fn accept(&self, references: Vec<Passed>, body: &[u8]) {
         for passed in references {
             match passed {
-                Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => held.arrived_from(self.peer()),
+                Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => self.has_sent(&held),
                 Passed::Arriving(stream) => claim_stream(self, &stream, body),
-                Passed::Actor { .. } | Passed::Departing(_) => {}
+                Passed::Actor { .. } | Passed::Departing(_) | Passed::ForGuest => {}
             }
         }
     }
@@ -344,7 +367,12 @@ pub(super) fn operations() -> [Handler; 3] {
             reply.send(batch(&HOLDS, actors).map(|actors| actors.into_iter().map(holds).collect()));
         }),
         RELEASE.handler(|link, released, reply| {
-            reply.send(batch(&RELEASE, released).map(|released| link.inner.lent.release(link.peer(), released)));
+            let rights = batch(&RELEASE, released).map(|released| link.inner.lent.release(link, released));
+            reply.send(rights.map(|rights| {
+                if !rights.is_empty() {
+                    confirm_release(link, rights);
+                }
+            }));
         }),
     ]
 }

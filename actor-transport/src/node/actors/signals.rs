@@ -6,7 +6,7 @@ use actor_core::{ActorId, BoxFuture, Header, LinkSignal, SystemError};
 use actor_wire::{compat::is_unknown_operation, now_or_never};
 use tokio::sync::oneshot;
 
-use super::watch::WATCH;
+use super::watch::{LinkingActors, WATCH};
 use crate::node::{
     Inner, Link, Node,
     calls::operation::{Needs, Operation, Permission, Responder},
@@ -58,7 +58,12 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) {
                 let asking = STOP_AFTER_QUEUE.ask_behind(&link, Some(instance), &instance, &header);
                 inner.runtimes.run(Box::pin(async { drop(asking.await) }));
             }
-            Signal::Link(from, news) => LINK.tell(&link, &(instance, from, news)),
+            Signal::Link(from, news) => {
+                if link.guest.is_some() {
+                    link.state::<LinkingActors>().note(&from, &news);
+                }
+                LINK.tell(&link, &(instance, from, news));
+            }
         }
     }
 }

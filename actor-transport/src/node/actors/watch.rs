@@ -1,13 +1,14 @@
 //! Watches over nodes and over actors of other nodes, and serves the watches of peers.
 
 use std::{
+    collections::HashSet,
     future::pending,
-    sync::{Arc, Weak},
+    sync::{Arc, Mutex, Weak},
     task::{Wake, Waker},
 };
 
-use actor_core::{ActorId, BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
-use actor_wire::{compat::RECEIPT_INSTANCE, now_or_never};
+use actor_core::{ActorId, BoxFuture, LinkSignal, NetworkError, Never, NodeId, SystemError, Terminated};
+use actor_wire::{compat::RECEIPT_INSTANCE, lock, now_or_never};
 use tokio::sync::oneshot;
 
 use crate::{
@@ -34,7 +35,8 @@ impl Node {
     pub fn watch_node(&self, node: NodeId) -> impl Future<Output = NetworkError> + Send + use<> {
         let inner = self.inner.clone();
         // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
-        let handle = self.handle_for(&mut ActorId::new(node, NODE_INSTANCE));
+        // The program means a node that this one can dial, rather than a guest with the same id.
+        let handle = Self::towards(&inner, inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty()));
         let lost = (node != inner.id).then(|| handle.link_to(node)).map(|link| {
             link.map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
@@ -126,14 +128,27 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
+/// The actors of this node that have linked to those of a guest. It may watch each of them once, but not call it.
+#[derive(Default)]
+pub(super) struct LinkingActors(Mutex<HashSet<u64>>);
+
+impl LinkingActors {
+    pub(super) fn note(&self, from: &ActorId, news: &LinkSignal) {
+        match news {
+            LinkSignal::Unlink | LinkSignal::Ended(_) => lock(&self.0).remove(&from.instance()),
+            _ => lock(&self.0).insert(from.instance()),
+        };
+    }
+}
+
 /// Begins to watch an actor of this node for the peer.
 pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
     if instance == RECEIPT_INSTANCE {
         return give_receipt(link);
     }
+    let is_known = || link.may_reach(instance) || lock(&link.state::<LinkingActors>().0).remove(&instance);
     // A peer that may not watch does not learn whether the actor exists.
-    let actor =
-        link.inner.actors.open_to_peers(instance).filter(|_| link.may_reach(instance) && WATCH.check(link).is_ok());
+    let actor = link.inner.actors.open_to_peers(instance).filter(|_| is_known() && WATCH.check(link).is_ok());
     let how = match actor.map(|actor| Box::pin(actor.terminated())) {
         Some(end) => link.watches.serve(instance, end, &end_waker(link, instance)),
         None => Some(Terminated::NoSuchActor),

@@ -150,7 +150,7 @@ impl Encoded {
                     }));
                 }
                 Passed::Actor { keep, .. } => encoded.actors.extend(keep),
-                Passed::Arriving(_) => {}
+                Passed::Arriving(_) | Passed::ForGuest => {}
             }
         }
         encoded

@@ -53,6 +53,8 @@ pub(crate) enum Passed {
     Departing(Box<Departing>),
     /// A stream that this node has received.
     Arriving(Arc<Arriving>),
+    /// The first note of a message that is written for a guest.
+    ForGuest,
 }
 
 /// The items of a stream to another node.
@@ -244,6 +246,17 @@ fn end_list(into: &mut Option<Vec<Passed>>) {
 
 pub(crate) fn is_noting() -> bool {
     NOTING.get() != Noting::Off
+}
+
+/// Returns the notes with which a message for a guest begins.
+#[cold]
+pub(crate) fn for_guest() -> Vec<Passed> {
+    vec![Passed::ForGuest]
+}
+
+/// Returns `true` while a message for a guest is encoded.
+pub(crate) fn is_for_guest() -> bool {
+    NOTING.get() == Noting::Some && with_list(|noted| matches!(noted.first(), Some(Passed::ForGuest)))
 }
 
 pub(crate) fn note(passed: Passed) {

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::{
     any_value::{Encodable, Thrown},
     error_policy::opaque_text_of,
-    passing::{Passed, noting},
+    passing::{Passed, noting_into},
 };
 use crate::{
     node::Link,
@@ -124,7 +124,8 @@ impl NodeReply {
             return self.done();
         }
         let mut buffer = EncodeBuffer::new();
-        match noting(|| encode(&mut buffer)) {
+        let mut noted = self.link.first_notes();
+        match (noting_into(&mut noted, || encode(&mut buffer)), noted) {
             (Ok(()), None) => self.send(thrown, &mut buffer),
             (encoded, references) => self.pass_and_send(thrown, &mut buffer, encoded, references),
         }

@@ -25,7 +25,7 @@ use crate::{
     node::{
         Inner, Link, Node, NodeStage,
         actors::watch::serve_watch,
-        extension::{BeginCall, ExtensionMethod},
+        extension::{BeginCall, ExtensionMethod, FoundMethod},
         link::{reader_state::ReaderState, takeover},
         runtimes::block_in_place,
     },
@@ -244,15 +244,19 @@ fn find(
             let (info, types) = actor.method_and_types(method.hash).ok_or_else(unknown)?;
             (Runner::Actor(actor), info, types)
         }
-        Err(error) if instance != NODE_INSTANCE && !link.may_reach(instance) => return Err(error),
         Err(error) => {
-            let inner = &link.inner;
-            let found = inner.extensions.iter().find_map(|extension| extension.method(inner, instance, method));
-            let ExtensionMethod { info, types, begin } = found.ok_or(error)??;
+            let ExtensionMethod { info, types, begin } = of_extension(link, instance, method).ok_or(error)??;
             (Runner::Extension(begin), info, types)
         }
     };
     if *info.name() == *method.name { Ok((runner, info, types)) } else { Err(unknown()) }
+}
+
+/// Finds a method for an instance number that no actor has.
+#[cold]
+fn of_extension(link: &Link, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
+    let inner = (instance == NODE_INSTANCE || link.may_reach(instance)).then_some(&link.inner)?;
+    inner.extensions.iter().find_map(|extension| extension.method(inner, instance, method))
 }
 
 /// Begins a call that is admitted.

@@ -142,7 +142,15 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, is_guest: bool) -> Result<Arc
         return Err(Reject::ShuttingDown);
     }
     let accepted = if is_guest {
-        inner.peers.take_guest(inner, hello)?
+        // A node that is connected already uses that connection.
+        if inner.peers.attached(hello.node).is_some() {
+            return Err(Reject::Duplicate);
+        }
+        let accepted = inner.peers.take_guest(inner, hello)?;
+        // Releases were lost while the guest was away.
+        inner.lent.check_all(hello.node);
+        inner.check_loans();
+        accepted
     } else {
         // If two nodes dial each other at the same time, both choose the same connection (`docs/protocol.md`, section 3).
         inner.peers.take_connection(inner, hello, survives(hello.node, inner.id))?
@@ -217,7 +225,7 @@ async fn shake_hands(
             Ok(Some(Progress::Offered(hello))) => {
                 // The dialer may have lost the session that this node has with it.
                 let former = if is_guest {
-                    inner.guest(hello.node).and_then(|guest| guest.token())
+                    inner.token_of_guest(hello.node)
                 } else {
                     inner.peers.attached(hello.node).and_then(|link| link.token_of_peer())
                 };

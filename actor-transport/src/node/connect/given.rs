@@ -218,12 +218,12 @@ impl fmt::Debug for PeerConnection {
 
 impl IntoAddress for &PeerConnection {
     fn into_address(self) -> Result<Address, SystemError> {
-        format!("{SCHEME}://{}", self.node()).parse()
+        format!("{SCHEME}://{}", self.0.guest.as_ref().map_or(self.node(), |guest| guest.alias)).parse()
     }
 }
 
 impl Inner {
-    /// Returns the node whose session this address stands for. A user's transport may have the scheme instead.
+    /// Returns the node, or the alias of the guest, whose session this address stands for. A user's transport may have the scheme instead.
     pub(crate) fn peer_at(&self, address: &Address) -> Option<NodeId> {
         let is_of_session = address.scheme() == SCHEME && self.connector.transports.get(address).is_none();
         address.rest().parse().ok().filter(|_| is_of_session)

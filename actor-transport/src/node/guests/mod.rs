@@ -2,7 +2,8 @@
 //!
 //! A guest can claim any node id. So the node finds a guest's link only through its [`Guest`], and never by an id alone.
 
-pub(crate) mod references;
+pub(crate) mod loans;
+mod references;
 
 use std::sync::{
     Arc, Mutex,
@@ -10,7 +11,7 @@ use std::sync::{
 };
 
 use actor_core::{ActorId, NodeId};
-use actor_wire::lock;
+use actor_wire::{lock, split_mix};
 
 use super::{Inner, Link, Node};
 use crate::{
@@ -18,9 +19,19 @@ use crate::{
     weak_table::WeakTable,
 };
 
-/// A guest, over all its connections. Its links, its loans and the references to its actors keep this alive.
+/// The guests of a node.
+#[derive(Default)]
+pub(crate) struct Guests {
+    /// The latest guest with each id.
+    by_id: WeakTable<NodeId, Guest>,
+    pub(crate) by_alias: WeakTable<NodeId, Guest>,
+}
+
+/// A guest, over all its connections. Its links, the wait for its return and the references to its actors keep this alive.
 pub(crate) struct Guest {
     node: NodeId,
+    /// An id that this node has chosen, and that no other node or guest has.
+    pub(crate) alias: NodeId,
     /// The guest's token for its latest session, which it has to show when it comes back. Earlier releases have none.
     token: Mutex<Option<SessionToken>>,
     /// Set when the guest cannot come back. A later peer with its id is another guest.
@@ -34,7 +45,7 @@ impl Guest {
         *lock(&self.token)
     }
 
-    fn has_left(&self) -> bool {
+    pub(crate) fn has_left(&self) -> bool {
         self.has_left.load(Ordering::Acquire)
     }
 
@@ -81,24 +92,40 @@ impl Node {
 impl Inner {
     /// Returns the guest that has this id at present. It may be away for a moment.
     pub(crate) fn guest(&self, node: NodeId) -> Option<Arc<Guest>> {
-        self.guests.get(&node).filter(|guest| !guest.has_left())
+        self.guests.by_id.get(&node).filter(|guest| !guest.has_left())
     }
 
-    /// Returns the guest who has sent a hello. `is_known` is `true` if another node has, or has had, its id.
+    /// Returns the token that a guest with this id has to show. One that was dismissed keeps its id, too.
+    pub(crate) fn token_of_guest(&self, node: NodeId) -> Option<SessionToken> {
+        self.guests.by_id.get(&node)?.token()
+    }
+
+    /// Returns the guest who has sent a hello. `is_known` is `true` if the table of peers has another node with its id.
     pub(crate) fn admit_guest(&self, hello: &PeerHello, is_known: bool) -> Result<Arc<Guest>, Reject> {
-        let node = hello.node;
-        let guest = match self.guest(node) {
-            _ if is_known => return Err(Reject::Unauthorized("the guest has the id of another node".into())),
-            Some(guest) if hello.lost_token.is_some() && hello.lost_token == guest.token() => guest,
-            None if !self.lent.has(node) => self.guests.get_usable_or_add(
-                node,
-                |guest| !guest.has_left(),
-                || Guest { node, token: Mutex::default(), has_left: false.into(), passes: WeakTable::default() },
-            ),
+        let (node, former) = (hello.node, self.guest(hello.node));
+        // A client that does not listen leaves that table with its connection.
+        if is_known || (former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node))) {
+            return Err(Reject::Unauthorized("the guest has the id of a node that this one knows".into()));
+        }
+        let token = self.token_of_guest(node);
+        let guest = match former {
+            _ if token.is_some() && token != hello.lost_token => return Err(Reject::Duplicate),
+            Some(guest) if token.is_some() => guest,
+            None if !self.lent.has(node) => self.new_guest(node),
             _ => return Err(Reject::Duplicate),
         };
         *lock(&guest.token) = hello.connection.token;
         Ok(guest)
+    }
+
+    fn new_guest(&self, node: NodeId) -> Arc<Guest> {
+        // Derived from the node's random id, so that a simulated run can be repeated.
+        let alias = NodeId::from_bits(self.id.to_bits() ^ u128::from(split_mix(self.mint_call())) << 64 ^ 1);
+        let (token, has_left, passes) = Default::default();
+        let guest = Arc::new(Guest { node, alias, token, has_left, passes });
+        self.guests.by_id.insert(node, &guest);
+        self.guests.by_alias.insert(alias, &guest);
+        guest
     }
 
     /// Returns `false` if no guest has this id.

@@ -1,14 +1,19 @@
 //! The references that guests pass, and the references to their actors.
 //!
 //! Each remote reference has a handle of the node. If its actor belongs to a guest, that handle names the [`Guest`], and its
-//! calls go to no other peer with the same id.
+//! calls go to no other peer with the same id. Bytes have no handle, so there the guest's alias takes the place of its id.
+//! Only guests are sent the id itself, and the node knows from its loans what they mean by it.
 
 use std::sync::Arc;
 
 use actor_core::{ActorId, NodeId, SystemError};
 
 use super::Guest;
-use crate::node::{HandleRole, Inner, Link, Node, actors::lent::KeepAlive};
+use crate::node::{
+    HandleRole, Inner, Link, Node,
+    actors::lent::KeepAlive,
+    calls::passing::{Passed, is_for_guest},
+};
 
 /// Takes the place of an id that a guest has guessed. Actors are counted from one, and do not get that far.
 const NO_INSTANCE: u64 = u64::MAX - 1;
@@ -20,6 +25,7 @@ impl Node {
     }
 
     /// Returns the guest to which this handle leads, if it has this id.
+    #[inline]
     pub(crate) fn guest_at(&self, node: NodeId) -> Option<&Arc<Guest>> {
         match self.role.as_deref()? {
             HandleRole::CallsGuest(guest) if guest.node == node => Some(guest),
@@ -35,29 +41,47 @@ impl Node {
         }
     }
 
-    /// Returns the handle for a new reference. An id that a guest may not use is replaced by one that no actor has, so that
-    /// the reference is not even equal to one of the real actor.
+    /// Returns the id under which a reference to a guest's actor is encoded now, unless that is its own.
+    pub(crate) fn alias_of(&self, id: &ActorId) -> Option<ActorId> {
+        self.guest_at(id.node()).filter(|_| !is_for_guest()).map(|guest| ActorId::new(guest.alias, id.instance()))
+    }
+
+    /// Describes a reference that is being encoded, if its actor belongs to a guest.
+    pub(crate) fn passed_of_guest(&self, id: &ActorId) -> Option<Passed> {
+        let keep = KeepAlive::OfGuest(self.guest_at(id.node())?.clone(), self.inner.held.get(id));
+        Some(Passed::Actor { id: self.alias_of(id).unwrap_or(*id), keep: Some(keep) })
+    }
+
+    /// Returns the handle for a reference that is being decoded. An id that a guest may not use is replaced by one that no
+    /// actor has, so that the reference is not even equal to one of the real actor.
     pub(crate) fn handle_for(&self, id: &mut ActorId) -> Self {
-        let (inner, node) = (&self.inner, id.node());
-        let Some(HandleRole::Decodes { sender, guest }) = self.role.as_deref() else {
-            // The program has named the id. It means a node that this one can dial, rather than a guest with the same id.
-            let guest = inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty());
-            return if guest.is_some() { Self::towards(inner, guest) } else { self.clone() };
-        };
-        let owner = match guest {
-            Some(guest) => passed_by_guest(inner, guest, id).unwrap_or_else(|| {
+        let inner = &self.inner;
+        let owner = match self.role.as_deref() {
+            Some(HandleRole::ReadsGuest(guest)) => passed_by_guest(inner, guest, id).unwrap_or_else(|| {
                 *id = ActorId::new(inner.id, NO_INSTANCE);
                 None
             }),
-            None => inner.guest(node).and_then(|present| {
-                if *sender != inner.id {
-                    return inner.lent.get(*sender, id)?.into_guest();
+            _ => match inner.guests.by_alias.get(&id.node()) {
+                Some(guest) => {
+                    *id = ActorId::new(guest.node, id.instance());
+                    Some(guest)
                 }
-                // A copy on this node, or a stored reference whose actor's node may be long gone.
-                inner.held.get(id).is_some_and(|held| held.is_from(node)).then_some(present)
-            }),
+                None => return self.clone(),
+            },
         };
         Self::towards(inner, owner)
+    }
+}
+
+impl Link {
+    /// Checks the id with which the peer has answered a look-up. A guest can name only its own actors.
+    pub(crate) fn check_found(&self, id: ActorId) -> Result<ActorId, SystemError> {
+        let is_own = id.node() == self.peer() && self.inner.extensions.route(&id).is_none();
+        if is_own || self.guest.is_none() {
+            Ok(id)
+        } else {
+            Err(SystemError::UnknownActor { actor: id.to_string().into() })
+        }
     }
 }
 

@@ -34,7 +34,10 @@ use self::{
 use super::{
     Inner, Link,
     actors::watches::Watches,
-    calls::callee_versions::CalleeVersions,
+    calls::{
+        callee_versions::CalleeVersions,
+        passing::{Passed, for_guest},
+    },
     connect::{
         identity::PeerIdentity,
         terms::{MadeBy, Terms},
@@ -56,7 +59,7 @@ impl Link {
         guest: Option<Arc<Guest>>,
         session_order: SessionOrder,
     ) -> Arc<Self> {
-        let (inbound, context) = (inner.inbound.share(), inner.decode_context_for(peer, guest.clone()));
+        let (inbound, context) = (inner.inbound.share(), inner.decode_context_for(guest.clone()));
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
             peer,
@@ -324,6 +327,12 @@ impl Link {
     /// Returns `false` if the peer is a guest that was not given this actor of the node.
     pub(crate) fn may_reach(&self, instance: u64) -> bool {
         self.guest.as_ref().is_none_or(|guest| guest.may_reach(&self.inner, instance))
+    }
+
+    /// Returns the notes with which a message for the peer begins.
+    #[inline]
+    pub(crate) fn first_notes(&self) -> Option<Vec<Passed>> {
+        self.guest.as_ref().map(|_| for_guest())
     }
 
     /// Checks that the peer may call a method or constructor.

@@ -24,7 +24,7 @@ use crate::{
             encoded::EncodedItems,
             passing::{
                 Arriving, BATCH_TIME_MAX, Departing, Feed, ItemBatch, ItemSource, Passed, SentStream, is_noting, note,
-                note_departing, noting,
+                note_departing, noting_into,
             },
         },
         link::shared_session::SentBy,
@@ -234,7 +234,8 @@ impl ItemSender {
     /// Takes items that are ready, as many as there is room for.
     fn fill(&mut self, cx: &mut Context<'_>, room: ItemsRoom, now: Instant) -> Poll<()> {
         let Self { source, items, link, .. } = self;
-        let (filled, references) = noting(|| ItemBatch::fill(items, &mut **source, cx, room, now));
+        let mut references = link.first_notes();
+        let filled = noting_into(&mut references, || ItemBatch::fill(items, &mut **source, cx, room, now));
         let filled = filled.unwrap_or_else(|message| {
             let message = message.filter(|_| link.inner.settings.send_panic_text);
             items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));

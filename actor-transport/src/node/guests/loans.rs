@@ -1,0 +1,84 @@
+//! Ends the loans to guests, which are also their rights.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use actor_core::ActorId;
+use actor_wire::{lock, runtime::sleep};
+
+use super::Guest;
+use crate::{
+    node::{
+        Inner, Link,
+        actors::references::{BATCH_MAX, HOLDS},
+    },
+    protocol::Session,
+};
+
+/// Pause while a guest's messages are incomplete or unread.
+const UNREAD_PAUSE: Duration = Duration::from_millis(100);
+
+/// The actors that a guest has released, and may still reach. `None` while no task works on them.
+#[derive(Default)]
+struct Released(Mutex<Option<BTreeSet<ActorId>>>);
+
+impl Guest {
+    /// Handles the end of one of the guest's links. Its loans last a while, if it can prove who it is when it comes back.
+    pub(crate) fn lost(self: &Arc<Self>, inner: &Arc<Inner>, has_ended: bool) {
+        let token = self.token();
+        if has_ended || token.is_none() {
+            return self.leave(inner);
+        }
+        if self.link(inner).is_some_and(|link| !link.is_closed()) || !inner.lent.has(self.node) {
+            return;
+        }
+        // Absent guests have no limit on their number, so they must not keep references that others need.
+        let time = if inner.lent.is_scarce(&inner.limits) { Duration::ZERO } else { inner.limits.reconnect_time_max };
+        let guest = self.clone();
+        inner.clone().run_until_closed(move |inner| async move {
+            sleep(time).await;
+            // Each session has another token.
+            if guest.token() == token && !guest.has_left() {
+                inner.lent.forget(guest.node);
+            }
+        });
+    }
+}
+
+/// Ends a guest's rights to actors that it has released, once it has confirmed that.
+///
+/// A release may overtake a large message that needs the right. It may also concern a loan that the node has ended long ago,
+/// and meet a new one.
+pub(crate) fn confirm_release(link: &Arc<Link>, actors: Vec<ActorId>) {
+    let released = link.state::<Released>();
+    let mut waiting = lock(&released.0);
+    let has_task = waiting.is_some();
+    waiting.get_or_insert_default().extend(actors);
+    drop(waiting);
+    if !has_task {
+        let link = link.clone();
+        link.inner.clone().run_until_closed(|_| confirm(link, released));
+    }
+}
+
+async fn confirm(link: Arc<Link>, released: Arc<Released>) {
+    // The loans that are left when the link ends are checked when the guest is back.
+    while !link.is_closed() {
+        if link.session.peek(Session::has_unread_data) {
+            sleep(UNREAD_PAUSE).await;
+            continue;
+        }
+        let ids: Vec<_> = {
+            let mut waiting = lock(&released.0);
+            waiting.take_if(|waiting| waiting.is_empty());
+            let Some(waiting) = &mut *waiting else { return };
+            std::iter::from_fn(|| waiting.pop_first()).take(BATCH_MAX).collect()
+        };
+        if let Ok(holds) = HOLDS.ask(&link, &ids).await {
+            link.inner.lent.checked(link.peer(), &Vec::from_iter(ids.into_iter().map(|id| (id, 0))), &holds);
+        }
+    }
+}
