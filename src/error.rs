@@ -4,5 +4,5 @@ pub use actor_core::{
     SystemError, SystemFailure, Terminated, TextError,
 };
 pub use actor_transport::{EnvError, ErrorPolicy, LimitsError, TransportError};
-#[cfg(any(feature = "tls", feature = "quic", feature = "development-ca"))]
+#[cfg(all(any(feature = "tls", feature = "quic", feature = "development-ca"), not(target_family = "wasm")))]
 pub use transport_security::CertificateError;

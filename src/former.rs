@@ -17,11 +17,11 @@ pub use actor_transport::{
 };
 #[cfg(feature = "memory")]
 pub use transport_memory::MemoryTransport;
-#[cfg(feature = "quic")]
+#[cfg(all(feature = "quic", not(target_family = "wasm")))]
 pub use transport_quic::QuicTransport;
 #[cfg(all(feature = "tcp", not(target_family = "wasm")))]
 pub use transport_tcp::TcpTransport;
-#[cfg(feature = "tls")]
+#[cfg(all(feature = "tls", not(target_family = "wasm")))]
 pub use transport_tls::TlsTransport;
 #[cfg(all(feature = "unix", unix))]
 pub use transport_unix::UnixTransport;

@@ -502,7 +502,7 @@ actor_transport::__private::inventory::submit! {
     actor_transport::DefaultTransport(|| std::sync::Arc::new(transport::WebSocketTransport::new()))
 }
 
-#[cfg(feature = "nats")]
+#[cfg(all(feature = "nats", not(target_family = "wasm")))]
 actor_transport::__private::inventory::submit! {
     actor_transport::DefaultTransport(|| std::sync::Arc::new(transport::NatsTransport::new()))
 }

@@ -1,5 +1,5 @@
 pub use actor_transport::{Admission, PeerIdentity, PeerInfo, RefusedConnection, RefusedReason, operations_only_for};
-#[cfg(any(feature = "tls", feature = "quic", feature = "development-ca"))]
+#[cfg(all(any(feature = "tls", feature = "quic", feature = "development-ca"), not(target_family = "wasm")))]
 pub use transport_security::{CertificateError, Identity, PeerCertificate, Tls, Trust};
-#[cfg(feature = "development-ca")]
+#[cfg(all(feature = "development-ca", not(target_family = "wasm")))]
 pub use transport_security::{DevelopmentCa, IssuedCertificate};

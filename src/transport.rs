@@ -5,13 +5,13 @@ pub use actor_transport::{
 };
 #[cfg(feature = "memory")]
 pub use transport_memory::MemoryTransport;
-#[cfg(feature = "nats")]
+#[cfg(all(feature = "nats", not(target_family = "wasm")))]
 pub use transport_nats::NatsTransport;
-#[cfg(feature = "quic")]
+#[cfg(all(feature = "quic", not(target_family = "wasm")))]
 pub use transport_quic::QuicTransport;
 #[cfg(all(feature = "tcp", not(target_family = "wasm")))]
 pub use transport_tcp::TcpTransport;
-#[cfg(feature = "tls")]
+#[cfg(all(feature = "tls", not(target_family = "wasm")))]
 pub use transport_tls::TlsTransport;
 #[cfg(all(feature = "unix", unix))]
 pub use transport_unix::UnixTransport;

@@ -76,7 +76,7 @@ fn may_exceed_by_clock() -> bool {
 /// Returns the number of threads that run tasks of the current runtime.
 pub(crate) fn workers() -> usize {
     match Handle::try_current().map(|runtime| runtime::workers_of(&runtime)) {
-        Ok(workers @ 1..) => workers,
+        Ok(workers) if workers > 1 => workers,
         _ => 1,
     }
 }

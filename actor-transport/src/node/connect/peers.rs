@@ -239,7 +239,7 @@ impl Peers {
         // A guest has an entry only while it has a link.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
         let guest = inner.admit_guest(hello, table.peers.get(&hello.node).is_some_and(is_other))?;
-        let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&mut table.orders, hello.node));
+        let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
         let superseded = table.heard_of(hello.node).link.replace(link.clone());
         drop(table);
         writer::start(&link);
