@@ -88,6 +88,12 @@ impl Room {
     }
 
     #[distributed]
+    async fn slowly(&mut self) -> Option<ActorRef<Screen>> {
+        sleep(Duration::from_secs(2)).await;
+        self.0.clone()
+    }
+
+    #[distributed]
     async fn call_back(&self) -> bool {
         self.0.as_ref().unwrap().show().await.is_ok()
     }
@@ -101,7 +107,10 @@ async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
     let screen = anna.spawn(Screen);
     anna.entity::<Room>("a").join(screen.clone()).await.unwrap();
     ActorRef::kill(&room).await.unwrap();
+    sleep(Duration::from_secs(10)).await;
+    network.reset(&anna, &server);
     sleep(Duration::from_secs(1)).await;
+    anna.connect(server.address()).await.unwrap();
     assert_eq!(room.call_back().await, Ok(true));
 
     ActorRef::kill(&room).await.unwrap();
@@ -112,4 +121,20 @@ async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
     assert_eq!(fake.id(), screen.id());
     impostor.entity::<Room>("b").join(fake).await.unwrap();
     assert_eq!(room.call_back().await, Ok(false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has_none_of_the_programs_keys() {
+    let (network, open) = (Network::seeded(1), Entities::new(MemoryStore::new()).open_to_guests());
+    let server = network.node_with(|node| node.guests().entities::<Room>(open)).await;
+    let (guest, here, screen) = (network.node().await, server.entity::<Room>("a"), server.spawn(Screen));
+    assert_eq!(here.slowly().exactly_once().key("order").await, Ok(None));
+    here.join(screen.clone()).await.unwrap();
+    let reset = async {
+        sleep(Duration::from_secs(1)).await;
+        network.reset(&guest, &server);
+    };
+    let room = guest.entity::<Room>("a");
+    let (given, ()) = tokio::join!(room.slowly().exactly_once().key("order"), reset);
+    assert_eq!(given.unwrap().unwrap().show().await, Ok(()));
 }

@@ -355,7 +355,7 @@ impl<S: ActorSystem> RemoteMessage<S> {
     /// it fails there, it becomes a dead letter.
     fn send(self, system: &S, id: &S::ActorId, notes: Option<&OnceLock<Arc<RemoteNotes>>>) -> Result<(), S::Error> {
         let method = self.method;
-        let mut sending = self.cast(system.for_message(id), id);
+        let mut sending = self.cast(system.only_way_to(id).map_or_else(|| system.unguarded(), Clone::clone), id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
             if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)
                 && notes.is_some_and(|notes| !notes.get_or_init(Arc::default).has_refused.swap(true, Relaxed))

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, RareFields, after, compat, now};
 
-use crate::{CallScope, CodecError, OnceId, OnceReply, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, CodecError, OnceId, OnceKey, OnceReply, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -118,7 +118,10 @@ impl Header {
         let mut links = compat::decode_chain(chain, &mut rare)?;
         if is_guest {
             links.retain(|link| !compat::needs_trust(link));
-            // Otherwise the keys of guests would count as the program's own.
+            // Otherwise the keys of guests would be the program's own, and count for its limits.
+            if let Some(once) = rare.once.as_mut().filter(|once| once.has_key()) {
+                once.caller = OnceKey::scoped("guests", &once.caller.to_string()).to_bits();
+            }
             links.extend(rare.once.map(|_| compat::metadata_link(OnceId::OWNER, "guests")));
         }
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();

@@ -70,8 +70,8 @@ pub(super) enum LinkedActor<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> LinkedActor<S> {
-    pub(crate) fn new(local: Option<WeakAnyLocal<S>>, system: &S, id: &S::ActorId) -> Self {
-        local.map_or_else(|| Self::Elsewhere(CancelToken::new(), system.for_message(id)), Self::Here)
+    pub(crate) fn new(local: Option<WeakAnyLocal<S>>, system: &S) -> Self {
+        local.map_or_else(|| Self::Elsewhere(CancelToken::new(), system.clone()), Self::Here)
     }
 
     /// Stops waiting for the end of an actor on another node. Not to be called under a lock.

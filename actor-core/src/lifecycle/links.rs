@@ -59,7 +59,8 @@ impl<A: ?Sized + Callable> Context<A> {
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
-            me.0.add_link(other.id().clone(), LinkedActor::new(local, other.system(), other.id()), kind);
+            let system = other.system().only_way_to(other.id()).unwrap_or(&me.0.system);
+            me.0.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
         }
     }
 }
@@ -155,7 +156,7 @@ impl<S: ActorSystem> ActorCell<S> {
             LinkSignal::Unlink => return drop(self.listeners().take_back(&from, LinkKind::TO_CLIENT)),
             LinkSignal::Ended(reason) => return self.linked_has_ended(&from, &ActorEnd::from(reason)),
         };
-        let peer = LinkedActor::new(local, &self.system, &from);
+        let peer = LinkedActor::new(local, &self.system);
         match self.listeners().admit(from.clone(), peer.clone(), kind, self.system.settings().links_max) {
             Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
             Ok(Added::Known) => {}

@@ -246,10 +246,10 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         self.clone()
     }
 
-    /// Returns an [unguarded](Self::unguarded) handle for a message or a link through the reference that has this one.
+    /// Returns this handle of a reference if no other one leads to its actor. Such a handle is [unguarded](Self::unguarded).
     #[doc(hidden)]
-    fn for_message(&self, _id: &Self::ActorId) -> Self {
-        self.unguarded()
+    fn only_way_to(&self, _id: &Self::ActorId) -> Option<&Self> {
+        None
     }
 
     /// Returns the handle for a reference that is decoded. May replace an id that its sender must not use.

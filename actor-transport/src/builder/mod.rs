@@ -134,9 +134,10 @@ impl NodeBuilder {
     ///
     /// # Limits
     /// - A node that this one dials is never a guest, so two nodes cannot be each other's guests.
-    /// - This node reaches a guest by the references that it has passed, or by its connection, and never by an id.
+    /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) at its connection.
     /// - A weak reference holds no right. Nor does a reference in a stream's item that stays unread for a minute.
-    /// - For the limits on the results that `exactly_once` keeps, all guests together count as one user.
+    /// - While items of a guest's stream wait for their reader, the references that it drops still count for its limit.
+    /// - For `exactly_once`, all guests together count as one user, and share their keys. So let them use random keys.
     ///
     /// ```
     /// # use actor_transport::Node;

@@ -191,8 +191,8 @@ impl ActorSystem for Node {
         Self::without_guard(self.inner.clone())
     }
 
-    fn for_message(&self, id: &ActorId) -> Self {
-        if self.guest_at(id.node()).is_some() { self.clone() } else { self.unguarded() }
+    fn only_way_to(&self, id: &ActorId) -> Option<&Self> {
+        self.guest_at(id.node()).map(|_| self)
     }
 
     fn for_reference(&self, id: &mut ActorId) -> Self {

@@ -9,9 +9,10 @@ use std::time::Duration;
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, CallError, Context, Node, NodeBuilder, SpawnOptions, SystemError, Terminated,
+    ActorId, ActorRef, Bytes, CallError, Context, Node, NodeBuilder, SpawnOptions, Streaming, SystemError, Terminated,
     distributed_actor, snapshot::SnapshotRequest, transport::Accept,
 };
+use futures::{StreamExt, stream};
 use tokio::{io::duplex, task::JoinHandle, time::sleep};
 
 /// Serves as the shop, as its carts, and as the callbacks of guests.
@@ -71,6 +72,17 @@ impl Shelf {
     #[distributed]
     fn link(&self, #[ctx] ctx: &Context<Self>, other: ActorRef<Shelf>) {
         ctx.link(&other);
+    }
+
+    #[distributed]
+    fn link_to_last_only(&self, #[ctx] ctx: &Context<Self>) {
+        self.others.iter().for_each(|other| ctx.link(other));
+        self.others.iter().rev().skip(1).for_each(|other| ctx.unlink(other));
+    }
+
+    #[distributed]
+    fn sizes(&self) -> Streaming<usize> {
+        Streaming::new(stream::iter(self.others.clone()).map(|other| serde_json::to_string(&other).unwrap().len()))
     }
 
     #[distributed]

@@ -2,21 +2,25 @@
 
 use std::time::Duration;
 
+use actor_testkit::Network;
 use distributed_actor::{Bytes, Node};
 use tokio::time::sleep;
 
-use super::{Line, Scene, Shelf, settle};
+use super::{Line, Scene, Shelf, is_unknown, settle};
 
 #[tokio::test(start_paused = true)]
-async fn a_large_message_can_use_references_that_were_dropped_after_it_was_sent() {
+async fn large_messages_can_use_references_that_were_dropped_after_they_were_sent() {
     let scene = Scene::begin().await;
     let (guest, shop) = scene.guest().await;
     let (cart, other) = (shop.open().await.unwrap(), shop.open().await.unwrap());
     let [cart_here, other_here] = [&cart, &other].map(|actor| scene.server.resolve::<Shelf>(actor.id()).unwrap());
     scene.network.bandwidth(&guest, &scene.server, Some(2 << 20));
+    for _ in 0..40 {
+        cart.keep_with(Bytes::from(vec![1; 200_000]), cart.clone()).cast().await.unwrap();
+    }
     cart.keep_with(Bytes::from(vec![1; 3 << 20]), other).send().unwrap();
     drop(cart);
-    sleep(Duration::from_secs(10)).await;
+    sleep(Duration::from_secs(20)).await;
     assert_eq!(cart_here.last().await, Ok(other_here));
 }
 
@@ -56,12 +60,38 @@ async fn the_node_can_link_an_actor_to_that_of_a_guest() {
         let scene = Scene::begin().await;
         let (guest, shop) = scene.guest().await;
         let (screen, seat) = (guest.spawn(Shelf::default()), scene.server.spawn(Shelf::default()));
-        shop.keep(screen.clone()).await.unwrap();
-        seat.link(scene.shop.last().await.unwrap()).await.unwrap();
-        settle().await;
+        for other in [guest.spawn(Shelf::default()), screen.clone()] {
+            shop.keep(other).await.unwrap();
+            seat.keep(scene.shop.last().await.unwrap()).await.unwrap();
+        }
+        seat.link_to_last_only().await.unwrap();
+        sleep(Duration::from_secs(100)).await;
         assert_eq!((screen.bump().await, seat.bump().await), (Ok(1), Ok(1)));
         assert!(if guest_fails { &screen } else { &seat }.panic().await.is_err());
         settle().await;
         assert!(screen.bump().await.is_err() && seat.bump().await.is_err());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reference_that_a_stream_only_serializes_is_not_given() {
+    let scene = Scene::begin().await;
+    let ((guest, shop), secret) = (scene.guest().await, scene.server.spawn(Shelf::default()));
+    scene.shop.keep(secret.clone()).await.unwrap();
+    shop.sizes().await.unwrap().next().await.unwrap().unwrap();
+    assert!(is_unknown(guest.resolve::<Shelf>(secret.id()).unwrap().bump().await));
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_guests_a_link_leads_from_the_node_of_its_actor_and_not_from_that_of_its_reference() {
+    let network = Network::seeded(1);
+    let (home, other, far) = (network.node().await, network.node().await, network.node().await);
+    let target = far.spawn(Shelf::default());
+    home.connect(far.address()).await.unwrap();
+    let linking = home.spawn(Shelf::default());
+    linking.link(other.resolve(target.id()).unwrap()).await.unwrap();
+    settle().await;
+    assert!(linking.panic().await.is_err());
+    settle().await;
+    assert!(target.bump().await.is_err());
 }

@@ -85,7 +85,7 @@ impl LentActors {
         let mut replaced = Vec::new();
         let mut all = lock(&self.loans);
         // The next guest with this id must not find a loan that came too late.
-        if all.closed || link.guest.as_ref().is_some_and(|guest| guest.has_left() || link.is_closed()) {
+        if all.closed || link.guest.as_ref().is_some_and(|guest| guest.has_left()) {
             return Ok(());
         }
         let Loans { peers, count, .. } = &mut *all;

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, EntityNames, NameTable, NodeId, SystemError};
+use actor_core::{ActorId, EncodeBuffer, EntityNames, Header, NameTable, NodeId, SystemError};
 use actor_wire::{now, runtime};
 use bytes::Bytes;
 
@@ -22,12 +22,13 @@ use crate::{
     node::{
         Inner, Link, NodeStage,
         calls::{
-            operation::{Handler, Needs, Operation, Payload, Permission},
+            operation::{Handler, Needs, Operation, Payload, Permission, Responder},
             passing::{Passed, is_noting, note, noting},
         },
         guests::loans::confirm_release,
         streams::remote::{claim_stream, is_list, send_streams},
     },
+    protocol::Session,
 };
 
 /// Maximum number of actors in one message about references.
@@ -281,9 +282,12 @@ impl Link {
             Passed::Actor { id, keep: None } if self.guest.is_some() => Some((id, KeepAlive::Nothing)),
             passed => passed.kept(),
         });
-        self.inner.lent.lend(self, loans)?;
-        self.inner.check_loans();
-        Ok(())
+        let lent = self.inner.lent.lend(self, loans);
+        // The guest may come back for a result that was recorded. If it does not, these loans have to end, too.
+        if let Some(guest) = self.guest.as_ref().filter(|_| self.is_closed()) {
+            guest.lost(&self.inner, false);
+        }
+        lent.inspect(|()| self.inner.check_loans())
     }
 
     /// Tells the peer the addresses of nodes that a message refers to. Guests learn none.
@@ -362,9 +366,9 @@ fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
 pub(super) fn operations() -> [Handler; 3] {
     [
         HOLD.handler(|link, actors, reply| reply.send(batch(&HOLD, actors).and_then(|actors| link.lend_own(&actors)))),
-        HOLDS.handler(|link, actors, reply| {
-            let holds = |id| link.inner.held.get(&id).is_some_and(|held| held.is_from(link.peer()));
-            reply.send(batch(&HOLDS, actors).map(|actors| actors.into_iter().map(holds).collect()));
+        HOLDS.handler(|link, actors, reply| match batch(&HOLDS, actors) {
+            Ok(actors) => answer_holds(link, &actors, reply),
+            Err(error) => reply.send(Err(error)),
         }),
         RELEASE.handler(|link, released, reply| {
             let rights = batch(&RELEASE, released).map(|released| link.inner.lent.release(link, released));
@@ -375,6 +379,23 @@ pub(super) fn operations() -> [Handler; 3] {
             }));
         }),
     ]
+}
+
+/// Tells the peer which actors this node still refers to. Queued messages may need the others, so they leave first.
+fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
+    let holds = |id| link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer()));
+    let answer: Vec<_> = actors.iter().map(holds).collect();
+    if !answer.contains(&false) || !link.session.peek(Session::has_backlog) {
+        return reply.send(Ok(answer));
+    }
+    let link = link.clone();
+    reply.later(async move {
+        for instance in link.session.peek(Session::casts_behind) {
+            let header = Header::new(link.inner.settings.call_timeout);
+            HOLDS.ask_behind(&link, Some(instance), &Vec::new(), &header).await?;
+        }
+        Ok(answer)
+    });
 }
 
 fn batch<T, R: Payload>(operation: &Operation<Vec<T>, R>, actors: Vec<T>) -> Result<Vec<T>, SystemError>

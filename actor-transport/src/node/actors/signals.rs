@@ -59,8 +59,8 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) {
                 inner.runtimes.run(Box::pin(async { drop(asking.await) }));
             }
             Signal::Link(from, news) => {
-                if link.guest.is_some() {
-                    link.state::<LinkingActors>().note(&from, &news);
+                if link.guest.is_some() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
+                    link.state::<LinkingActors>().add(inner, &from);
                 }
                 LINK.tell(&link, &(instance, from, news));
             }

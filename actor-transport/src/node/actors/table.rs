@@ -133,6 +133,10 @@ impl Actors {
         weak.map_or_else(|| self.kept.by_name_number(instance), |weak| weak.upgrade())
     }
 
+    pub(crate) fn contains(&self, instance: u64) -> bool {
+        self.part(instance).actors.contains_key(&instance)
+    }
+
     /// Returns the actor, unless it is closed to other nodes.
     pub(crate) fn open_to_peers(&self, instance: u64) -> Option<AnyLocal<Node>> {
         self.get(instance).filter(|actor| !actor.is_local_only())

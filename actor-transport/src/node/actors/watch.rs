@@ -7,13 +7,13 @@ use std::{
     task::{Wake, Waker},
 };
 
-use actor_core::{ActorId, BoxFuture, LinkSignal, NetworkError, Never, NodeId, SystemError, Terminated};
+use actor_core::{ActorId, BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated};
 use actor_wire::{compat::RECEIPT_INSTANCE, lock, now_or_never};
 use tokio::sync::oneshot;
 
 use crate::{
     node::{
-        Link, Node,
+        Inner, Link, Node,
         calls::operation::{NODE_INSTANCE, Permission},
         forwarder::{forward_signal, promise::give_receipt},
     },
@@ -128,16 +128,20 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
-/// The actors of this node that have linked to those of a guest. It may watch each of them once, but not call it.
+/// The actors of this node that have linked to those of a guest. It may watch them, but not call them.
 #[derive(Default)]
 pub(super) struct LinkingActors(Mutex<HashSet<u64>>);
 
 impl LinkingActors {
-    pub(super) fn note(&self, from: &ActorId, news: &LinkSignal) {
-        match news {
-            LinkSignal::Unlink | LinkSignal::Ended(_) => lock(&self.0).remove(&from.instance()),
-            _ => lock(&self.0).insert(from.instance()),
-        };
+    /// Adds an actor. Those that have ended are removed before the set grows.
+    pub(super) fn add(&self, inner: &Inner, actor: &ActorId) {
+        let mut linking = lock(&self.0);
+        if linking.len() == linking.capacity() {
+            linking.retain(|instance| inner.actors.contains(*instance));
+            let left = linking.len();
+            linking.reserve(left);
+        }
+        linking.insert(actor.instance());
     }
 }
 
@@ -146,7 +150,7 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
     if instance == RECEIPT_INSTANCE {
         return give_receipt(link);
     }
-    let is_known = || link.may_reach(instance) || lock(&link.state::<LinkingActors>().0).remove(&instance);
+    let is_known = || link.may_reach(instance) || lock(&link.state::<LinkingActors>().0).contains(&instance);
     // A peer that may not watch does not learn whether the actor exists.
     let actor = link.inner.actors.open_to_peers(instance).filter(|_| is_known() && WATCH.check(link).is_ok());
     let how = match actor.map(|actor| Box::pin(actor.terminated())) {

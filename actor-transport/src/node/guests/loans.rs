@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, atomic::Ordering},
     time::Duration,
 };
 
@@ -26,13 +26,14 @@ const UNREAD_PAUSE: Duration = Duration::from_millis(100);
 struct Released(Mutex<Option<BTreeSet<ActorId>>>);
 
 impl Guest {
-    /// Handles the end of one of the guest's links. Its loans last a while, if it can prove who it is when it comes back.
+    /// Handles the end of one of the guest's links. Its loans and its alias last a while, if it can prove who it is when it comes back.
     pub(crate) fn lost(self: &Arc<Self>, inner: &Arc<Inner>, has_ended: bool) {
         let token = self.token();
         if has_ended || token.is_none() {
             return self.leave(inner);
         }
-        if self.link(inner).is_some_and(|link| !link.is_closed()) || !inner.lent.has(self.node) {
+        let is_needed = inner.lent.has(self.node) || self.is_alias_used.load(Ordering::Relaxed);
+        if !is_needed || self.link(inner).is_some_and(|link| !link.is_closed()) {
             return;
         }
         // Absent guests have no limit on their number, so they must not keep references that others need.

@@ -32,6 +32,8 @@ pub(crate) struct Guest {
     node: NodeId,
     /// An id that this node has chosen, and that no other node or guest has.
     pub(crate) alias: NodeId,
+    /// Set once the alias was written, perhaps to a store.
+    is_alias_used: AtomicBool,
     /// The guest's token for its latest session, which it has to show when it comes back. Earlier releases have none.
     token: Mutex<Option<SessionToken>>,
     /// Set when the guest cannot come back. A later peer with its id is another guest.
@@ -121,8 +123,8 @@ impl Inner {
     fn new_guest(&self, node: NodeId) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
         let alias = NodeId::from_bits(self.id.to_bits() ^ u128::from(split_mix(self.mint_call())) << 64 ^ 1);
-        let (token, has_left, passes) = Default::default();
-        let guest = Arc::new(Guest { node, alias, token, has_left, passes });
+        let (is_alias_used, token, has_left, passes) = Default::default();
+        let guest = Arc::new(Guest { node, alias, is_alias_used, token, has_left, passes });
         self.guests.by_id.insert(node, &guest);
         self.guests.by_alias.insert(alias, &guest);
         guest

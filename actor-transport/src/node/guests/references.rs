@@ -4,7 +4,7 @@
 //! calls go to no other peer with the same id. Bytes have no handle, so there the guest's alias takes the place of its id.
 //! Only guests are sent the id itself, and the node knows from its loans what they mean by it.
 
-use std::sync::Arc;
+use std::sync::{Arc, atomic::Ordering};
 
 use actor_core::{ActorId, NodeId, SystemError};
 
@@ -43,7 +43,9 @@ impl Node {
 
     /// Returns the id under which a reference to a guest's actor is encoded now, unless that is its own.
     pub(crate) fn alias_of(&self, id: &ActorId) -> Option<ActorId> {
-        self.guest_at(id.node()).filter(|_| !is_for_guest()).map(|guest| ActorId::new(guest.alias, id.instance()))
+        let guest = self.guest_at(id.node()).filter(|_| !is_for_guest())?;
+        guest.is_alias_used.store(true, Ordering::Relaxed);
+        Some(ActorId::new(guest.alias, id.instance()))
     }
 
     /// Describes a reference that is being encoded, if its actor belongs to a guest.

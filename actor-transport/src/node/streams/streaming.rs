@@ -26,7 +26,7 @@ use serde::{
 };
 
 use super::remote::{DecodeItems, Reading, Ticket, note_endless};
-use crate::node::calls::passing::{Departing, ItemBatch, ItemSource};
+use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest, noting};
 
 /// A stream that can be an argument or a result of a distributed method.
 ///
@@ -281,13 +281,19 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
 struct Encoding<T>(Items<T>, Arc<AtomicBool>);
 
 impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
+    /// Keeps references that the source serializes for itself apart from those in its items. A guest may use only the latter.
     #[cold]
-    fn poll_named(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
+    fn poll_slowly(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
         while batch.has_room() {
-            match ready!(self.0.poll_next(cx)) {
-                Some(Ok(item)) => batch.add(|out| Postcard::encode_named(&item, out).map_err(unencodable::<T>)),
+            let item = match ready!(noting(|| self.0.poll_next(cx)).0) {
+                Some(Ok(item)) => item,
                 end => return self.end(end.transpose().map(drop), batch),
-            }
+            };
+            batch.add(|out| {
+                let is_named = self.1.load(Ordering::Relaxed);
+                if is_named { Postcard::encode_named(&item, out) } else { Postcard::encoder::<T>().encode(&item, out) }
+                    .map_err(unencodable::<T>)
+            });
         }
         Poll::Ready(())
     }
@@ -302,8 +308,8 @@ impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T> {
     fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
-        if self.1.load(Ordering::Relaxed) {
-            return self.poll_named(cx, batch);
+        if self.1.load(Ordering::Relaxed) || is_for_guest() {
+            return self.poll_slowly(cx, batch);
         }
         let encoder = Postcard::encoder::<T>();
         while batch.has_room() {
