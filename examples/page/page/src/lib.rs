@@ -1,9 +1,8 @@
 //! The page of the chat. `index.html` creates a `Chat`, and passes it what the user types.
 
-use std::{future::pending, time::Duration};
-
 use api::{Room, Screen};
 use distributed_actor::{ActorRef, Node, distributed_actor};
+use gloo_timers::future::TimeoutFuture;
 use wasm_bindgen::prelude::*;
 use web_sys::Element;
 
@@ -50,7 +49,7 @@ async fn stay(node: Node, room: ActorRef<dyn Room>) {
             lost.await;
         }
         // tokio's timers do not work in a page.
-        node.within(Duration::from_millis(100), pending::<()>()).await;
+        TimeoutFuture::new(100).await;
     }
 }
 

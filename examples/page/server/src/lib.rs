@@ -19,7 +19,9 @@ pub fn build_page(arguments: &[&str], module: &str) -> Result<Router, Box<dyn Er
     }
     let module = built.join(TARGET).join(module);
     let folder = module.with_extension("web");
-    Bindgen::new().input_path(module).out_name("page").web(true)?.omit_default_module_path(false).generate(&folder)?;
+    let mut bindgen = Bindgen::new();
+    bindgen.input_path(module).out_name("page").web(true)?.omit_default_module_path(false);
+    bindgen.remove_name_section(!cfg!(debug_assertions)).generate(&folder)?;
     let file = |name: &str, kind| fs::read(folder.join(name)).map(|bytes| get(([(CONTENT_TYPE, kind)], bytes)));
     let routes = Router::new().route("/page.js", file("page.js", "text/javascript")?);
     Ok(routes.route("/page_bg.wasm", file("page_bg.wasm", "application/wasm")?))
