@@ -5,7 +5,7 @@
 //!
 //! Run the first command in one shell, and the second one in others, with other names. Then type, and press Enter.
 //!
-//! Each guest gives the room a reference to an actor of its own, which prints what others say. The guests do not
+//! Each client gives the room a reference to an actor of its own, which prints what others say. The clients do not
 //! listen: the room calls them over the connections that they have opened.
 //!
 //! Without arguments, the program plays all parts, and prints what Ada sees.
@@ -87,7 +87,7 @@ async fn join(address: &str, name: &str) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Starts a room and two guests, types what they say, and prints what Ada sees.
+/// Starts a room and two clients, types what they say, and prints what Ada sees.
 async fn play() -> Result<(), Box<dyn Error>> {
     let mut room = start(&["open", "tcp://127.0.0.1:0"])?;
     let address = output(&mut room)?.next_line().await?.ok_or("the room did not open")?;
@@ -96,8 +96,8 @@ async fn play() -> Result<(), Box<dyn Error>> {
     println!("{}", screen.next_line().await?.ok_or("Ada has left")?);
     let mut bob = start(&["join", &address, "Bob"])?;
     println!("{}", screen.next_line().await?.ok_or("Ada has left")?);
-    for (guest, text) in [(&mut ada, "Hello, Bob!\n"), (&mut bob, "Hello, Ada!\n")] {
-        guest.stdin.as_mut().ok_or("the input is piped")?.write_all(text.as_bytes()).await?;
+    for (client, text) in [(&mut ada, "Hello, Bob!\n"), (&mut bob, "Hello, Ada!\n")] {
+        client.stdin.as_mut().ok_or("the input is piped")?.write_all(text.as_bytes()).await?;
         println!("{}", screen.next_line().await?.ok_or("Ada has left")?);
     }
     Ok(())

@@ -12,8 +12,8 @@ struct Member {
 #[distributed_actor]
 impl Member {
     #[distributed]
-    fn greet(&self, guest: String) -> String {
-        format!("{} greets {guest}", self.name)
+    fn greet(&self, visitor: String) -> String {
+        format!("{} greets {visitor}", self.name)
     }
 }
 
@@ -46,7 +46,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let room = house.spawn(Room::default());
     house.register("room", &room)?;
 
-    let mut guests = Vec::new();
+    let mut visitors = Vec::new();
     for name in ["Anna", "Bert", "Cleo"] {
         let node = Node::builder().name(name).listen("tcp://127.0.0.1:0").start().await?;
         let room: ActorRef<Room> = node.lookup(house.address(), "room").await?;
@@ -55,7 +55,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             // The other member lives on a node that this one has never talked to: its address came with the reference.
             println!("{}", other.greet(name.into()).await?);
         }
-        guests.push((node, me));
+        visitors.push((node, me));
     }
 
     println!("{} members were there", room.close().await?);

@@ -258,7 +258,8 @@
 //! program. That reference outlives restarts of the server. Further references usually arrive as arguments and results. So
 //! do [streams](Streaming), for data that is large or arrives over time.
 //!
-//! Plain TCP is for one machine. Between machines, use certificates: see [`security`].
+//! Plain TCP is for one machine. Between machines, use certificates: see [`security`]. A node trusts its peers with all its
+//! actors, so accept strangers as [guests](NodeBuilder::guests). A client can also be a web page in Rust: see [`Pages`].
 //!
 //! # Testing
 //!
@@ -360,7 +361,7 @@
 //! | `tls` | addresses `tls://host:port`: [`TlsTransport`], [`security`] |
 //! | `quic` | addresses `quic://host:port`: [`QuicTransport`], [`security`] |
 //! | `websocket` | addresses `ws://host:port/path`, with `tls` also `wss://`: [`WebSocketTransport`] |
-//! | `pages` | [`Pages`]: serves nodes in web pages from a server of axum. A page itself needs no feature |
+//! | `pages` | [`Pages`]: a service for axum that accepts nodes in web pages. The page itself needs no feature |
 //! | `nats` | addresses `nats://server:port/subject`: [`NatsTransport`](transport::NatsTransport) |
 //! | `cluster` | [`NodeBuilder::join`], [`cluster::Registry`] |
 //! | `entities` | [`NodeBuilder::entities`], [`entities`]: actors that are addressed by key and outlive every process |

@@ -216,6 +216,9 @@ pub enum SystemError {
     ///
     /// The actor is already running a call that led to this one, and cannot run both: it is not reentrant, or one of
     /// the two methods takes `&mut self`.
+    ///
+    /// Suppose that A calls B and gives up, and B goes on to call C on yet another node. If C then calls A, that may still fail
+    /// in this way, although A no longer waits.
     #[error("deadlock: the call would wait for itself ({})", .chain.join(" -> "))]
     Deadlock {
         /// The chain of calls, from the first to this one, each as `method of actor`.
@@ -253,6 +256,9 @@ pub enum SystemError {
         why: Box<str>,
     },
     /// The node that the reference points to has restarted, and its actors are gone. Not executed.
+    ///
+    /// A client also assumes this if a load balancer leads it to the same wrong node 8 times in a row. Calls then fail until a
+    /// `lookup` reaches the wanted node again.
     #[error(
         "node {old} has been replaced by {new} at its address (look the name up again, or use `node.service`, whose \
          references outlive restarts); its actors are gone"

@@ -1,7 +1,7 @@
 //! What two nodes have to agree on: ids, errors, exit reasons, the descriptions of methods, and the encoding of values.
 //!
-//! This crate runs no actor and has no I/O. Applications depend on the facade crate, `distributed-actor`, which
-//! re-exports what they need.
+//! This crate runs no actor and has no I/O. It also has the tasks and timers that the other crates use. Applications depend on
+//! the facade crate, `distributed-actor`, which re-exports what they need.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
