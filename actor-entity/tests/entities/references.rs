@@ -110,6 +110,21 @@ async fn all_work(node: &Node, accounts: Accounts, count: usize, length: usize) 
     }
 }
 
+/// A simulated network would introduce all nodes to each other.
+#[tokio::test(start_paused = true)]
+async fn a_client_that_knows_one_member_reaches_the_entities_of_the_others() {
+    let store = MemoryStore::new();
+    let member = |address| Node::builder().listen(address).join(["mem://known"]).entities::<Account>(store.clone());
+    let (known, other) = (member("mem://known").start().await.unwrap(), member("mem://other").start().await.unwrap());
+    known.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await.unwrap();
+    let client = Node::builder().start().await.unwrap();
+    client.connect(known.address()).await.unwrap();
+    for number in 0..32 {
+        assert_eq!(client.entity::<Account>(key(number, 1)).deposit(1).await, Ok(1));
+    }
+    assert!(client.peers().iter().any(|peer| peer.id == other.id() && peer.connected));
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_reference_in_a_state_works_after_an_unload_and_on_another_node() {
     let (network, store) = (Network::seeded(1), MemoryStore::new());

@@ -54,6 +54,8 @@ pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<
     let (link, id) = (link.clone(), with_current_kind(&link.inner, id));
     reply.later(async move {
         let (found, _entity) = find_entity(&link, &id).await?;
+        // A client may know only this member of the cluster.
+        link.introduce([found.node()]);
         link.lend_own([&found]).map(|()| found)
     });
 }
