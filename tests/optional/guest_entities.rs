@@ -56,7 +56,7 @@ async fn a_guest_calls_and_watches_only_open_entities_and_operates_none() {
 
     let is_refused = |error: SystemError| matches!(error, SystemError::Unauthorized { .. });
     assert!(is_refused(vault.gold().await.unwrap_err().into()));
-    assert!(is_refused(vault.gold().live().await.unwrap_err().into()));
+    assert!(is_refused(vault.gold().live().await.unwrap_err()));
     assert!(is_refused(guest.export_entity::<Board>("a").await.unwrap_err()));
     assert!(is_refused(guest.delete_entity::<Board>("a").await.unwrap_err()));
     assert!(is_refused(ActorRef::kill(&board).await.unwrap_err()));

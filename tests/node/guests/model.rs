@@ -7,13 +7,16 @@ use distributed_actor::{ActorId, ActorRef};
 
 use super::{Scene, Shelf, is_unknown, settle, through};
 
+/// The number of a guest, and its reference.
+type Holder = (usize, ActorRef<Shelf>);
+
 #[tokio::test(start_paused = true)]
 async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
     for seed in actor_testkit::seeds(10) {
         let scene = Scene::begin().await;
         let guests = [scene.guest().await, scene.guest().await, scene.guest().await];
         // The server keeps all carts alive. The model says which guest holds each of them.
-        let mut carts: Vec<(ActorRef<Shelf>, Option<(usize, ActorRef<Shelf>)>)> = Vec::new();
+        let mut carts: Vec<(ActorRef<Shelf>, Option<Holder>)> = Vec::new();
         for step in 0..60 {
             let random = split_mix(seed.wrapping_mul(1000).wrapping_add(step)) as usize;
             let (number, place) = (random % 3, (random >> 8) % carts.len().max(1));
