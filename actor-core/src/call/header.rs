@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, RareFields, after, compat, now};
 
-use crate::{CallScope, CodecError, OnceId, OnceKey, OnceReply, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, CodecError, OnceId, OnceReply, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -119,8 +119,9 @@ impl Header {
         if is_guest {
             links.retain(|link| !compat::needs_trust(link));
             // Otherwise the keys of guests would be the program's own, and count for its limits.
+            #[cfg(feature = "keys")]
             if let Some(once) = rare.once.as_mut().filter(|once| once.has_key()) {
-                once.caller = OnceKey::scoped("guests", &once.caller.to_string()).to_bits();
+                once.caller = crate::OnceKey::scoped("guests", &once.caller.to_string()).to_bits();
             }
             links.extend(rare.once.map(|_| compat::metadata_link(OnceId::OWNER, "guests")));
         }
