@@ -16,6 +16,7 @@ use actor_wire::{
     Instant, OnDrop, lock, now,
     runtime::{self, Handle, Id},
 };
+pub(crate) use runtime::workers;
 
 use crate::ActorSystem;
 
@@ -71,14 +72,6 @@ fn may_exceed_by_clock() -> bool {
     let may = now.saturating_duration_since(began) < OVERTIME_MAX;
     BEGAN.set(may.then_some(began));
     may
-}
-
-/// Returns the number of threads that run tasks of the current runtime.
-pub(crate) fn workers() -> usize {
-    match Handle::try_current().map(|runtime| runtime::workers_of(&runtime)) {
-        Ok(workers) if workers > 1 => workers,
-        _ => 1,
-    }
 }
 
 /// The tasks that have yielded on one thread.

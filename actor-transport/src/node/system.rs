@@ -7,9 +7,9 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EntityNames,
-    Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard, RemoteCall, Reply,
-    ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
+    ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EncodeBuffer,
+    EntityNames, Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard,
+    RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
 };
 use actor_wire::Instant;
 
@@ -78,7 +78,8 @@ impl ActorSystem for Node {
 
     #[inline]
     fn make_invocation_encoder_for(&self, target: &ActorId, _: &'static MethodInfo) -> NodeEncoder {
-        NodeEncoder { references: self.guest_at(target.node()).map(|_| for_guest()), ..NodeEncoder::default() }
+        let references = self.guest_at(target.node()).map(|_| for_guest());
+        NodeEncoder { references, body: EncodeBuffer::default(), failed: None }
     }
 
     fn remote_call<R: Reply<Postcard>>(

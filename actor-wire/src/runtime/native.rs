@@ -46,6 +46,15 @@ pub fn workers_of(runtime: &Handle) -> usize {
     if runtime.runtime_flavor() == RuntimeFlavor::MultiThread { runtime.metrics().num_workers() } else { 0 }
 }
 
+/// Returns the number of threads that run tasks of the current runtime.
+#[must_use]
+pub fn workers() -> usize {
+    match Handle::try_current() {
+        Ok(runtime) if runtime.runtime_flavor() != RuntimeFlavor::CurrentThread => runtime.metrics().num_workers(),
+        _ => 1,
+    }
+}
+
 /// Returns a number that other processes cannot predict.
 #[must_use]
 pub fn random() -> u64 {

@@ -48,6 +48,12 @@ pub fn workers_of(_: &Handle) -> usize {
     0
 }
 
+/// Returns the number of threads that run tasks.
+#[must_use]
+pub fn workers() -> usize {
+    1
+}
+
 /// Returns a number that others cannot predict. The keys of `RandomState` are the same in each page.
 #[must_use]
 pub fn random() -> u64 {
