@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use actor_core::{ActorSystem, As, MethodInfo, OnceId, OnceKey, RemoteCall};
 use actor_testkit::Network;
 use distributed_actor::{
     ActorId, ActorRef, CallError, Context, MemoryStore, SystemError, distributed_actor, entities::Entities,
@@ -137,4 +138,20 @@ async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has
     let room = guest.entity::<Room>("a");
     let (given, ()) = tokio::join!(room.slowly().exactly_once().key("order"), reset);
     assert_eq!(given.unwrap().unwrap().show().await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_that_chooses_the_ids_of_its_calls_neither_blocks_nor_erases_a_key_of_the_program() {
+    let (network, open) = (Network::seeded(1), Entities::new(MemoryStore::new()).open_to_guests());
+    let server = network.node_with(|node| node.guests().entities::<Board>(open)).await;
+    let (guest, here) = (network.node().await, server.entity::<Board>("a"));
+    let (board, method) =
+        (guest.entity::<Board>("a"), MethodInfo::find("optional::guest_entities::Board::bump").unwrap());
+    for (number, oldest, count) in [(1, 1, 2), (u64::MAX, u64::MAX - 1, 3), (7, u64::MAX, 4)] {
+        let mut call = RemoteCall::new(Duration::from_secs(5));
+        call.once = Some(OnceId { caller: OnceKey::scoped("", "order").to_bits(), number, oldest });
+        guest.remote_call::<As<(), false>>(board.id(), method, guest.make_invocation_encoder(), call).await.unwrap();
+        assert_eq!(here.bump().exactly_once().key("order").await, Ok(()));
+        assert_eq!(here.count().await, Ok((count, 0)));
+    }
 }

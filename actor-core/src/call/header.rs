@@ -118,10 +118,11 @@ impl Header {
         let mut links = compat::decode_chain(chain, &mut rare)?;
         if is_guest {
             links.retain(|link| !compat::needs_trust(link));
-            // Otherwise the keys of guests would be the program's own, and count for its limits.
+            // A guest could choose the id of another's key. Keys are hashes of two parts, so these three never equal one.
             #[cfg(feature = "keys")]
-            if let Some(once) = rare.once.as_mut().filter(|once| once.has_key()) {
-                once.caller = crate::OnceKey::scoped("guests", &once.caller.to_string()).to_bits();
+            if let Some(once) = &mut rare.once {
+                let parts: [&[u8]; 3] = [b"guests", &[once.has_key().into()], &once.caller.to_be_bytes()];
+                once.caller = crate::durable::fingerprint::stable_hash(&parts);
             }
             links.extend(rare.once.map(|_| compat::metadata_link(OnceId::OWNER, "guests")));
         }
