@@ -49,6 +49,11 @@ impl Shelf {
     }
 
     #[distributed]
+    fn kept(&self) -> usize {
+        self.others.len()
+    }
+
+    #[distributed]
     fn last(&self) -> ActorRef<Shelf> {
         self.others.last().unwrap().clone()
     }

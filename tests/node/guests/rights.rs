@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{Bytes, Node};
+use distributed_actor::{ActorRef, Bytes, Node};
 use tokio::time::sleep;
 
 use super::{Line, Scene, Shelf, is_unknown, settle};
@@ -15,9 +15,7 @@ async fn large_messages_can_use_references_that_were_dropped_after_they_were_sen
     let (cart, other) = (shop.open().await.unwrap(), shop.open().await.unwrap());
     let [cart_here, other_here] = [&cart, &other].map(|actor| scene.server.resolve::<Shelf>(actor.id()).unwrap());
     scene.network.bandwidth(&guest, &scene.server, Some(2 << 20));
-    for _ in 0..40 {
-        cart.keep_with(Bytes::from(vec![1; 200_000]), cart.clone()).cast().await.unwrap();
-    }
+    queue_messages(&cart).await;
     cart.keep_with(Bytes::from(vec![1; 3 << 20]), other).send().unwrap();
     drop(cart);
     sleep(Duration::from_secs(20)).await;
@@ -94,4 +92,56 @@ async fn without_guests_a_link_leads_from_the_node_of_its_actor_and_not_from_tha
     assert!(linking.panic().await.is_err());
     settle().await;
     assert!(target.bump().await.is_err());
+}
+
+/// Queues messages for some seconds on a line of 2 MiB a second.
+async fn queue_messages(cart: &ActorRef<Shelf>) {
+    for _ in 0..40 {
+        cart.keep_with(Bytes::from(vec![1; 200_000]), cart.clone()).cast().await.unwrap();
+    }
+}
+
+/// Returns a guest with its shop and a cart, on a slow line. The shop gives the returned actor of the server to each caller.
+async fn guest_on_slow_line(scene: &Scene) -> (Node, [ActorRef<Shelf>; 3]) {
+    let ((guest, shop), seat_here) = (scene.guest().await, scene.server.spawn(Shelf::default()));
+    scene.shop.keep(seat_here.clone()).await.unwrap();
+    let cart = shop.open().await.unwrap();
+    scene.network.bandwidth(&guest, &scene.server, Some(2 << 20));
+    scene.network.latency(Duration::from_millis(100));
+    (guest, [shop, cart, seat_here])
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reference_that_is_given_and_dropped_again_during_an_upload_holds_for_its_messages() {
+    let scene = Scene::begin().await;
+    let (_guest, [shop, cart, seat_here]) = guest_on_slow_line(&scene).await;
+    drop(shop.last().await.unwrap());
+    // The server's question about the seat is on its way.
+    sleep(Duration::from_millis(150)).await;
+    cart.keep_with(Bytes::from(vec![1; 2 << 20]), shop.clone()).cast().await.unwrap();
+    let seat = shop.last().await.unwrap();
+    for _ in 0..20 {
+        seat.keep_with(Bytes::from(vec![1; 200_000]), shop.clone()).cast().await.unwrap();
+    }
+    drop(seat);
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(seat_here.kept().await, Ok(20));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reference_that_is_given_and_dropped_again_during_an_upload_leaves_no_right() {
+    let scene = Scene::begin().await;
+    let (guest, [shop, cart, seat_here]) = guest_on_slow_line(&scene).await;
+    let (seat, first, other) = (shop.last().await.unwrap(), shop.open().await.unwrap(), shop.open().await.unwrap());
+    drop(first);
+    // While the server asks about the first, the next releases wait, and the seat is given again.
+    sleep(Duration::from_millis(50)).await;
+    drop((seat, other));
+    sleep(Duration::from_millis(50)).await;
+    let again = shop.last().await.unwrap();
+    queue_messages(&cart).await;
+    settle().await;
+    drop(again);
+    sleep(Duration::from_secs(30)).await;
+    assert!(is_unknown(guest.resolve::<Shelf>(seat_here.id()).unwrap().bump().await));
 }

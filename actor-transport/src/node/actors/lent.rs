@@ -21,6 +21,9 @@ use crate::{
 /// with a cancelled call.
 pub(crate) const CHECK_PAUSE: Duration = Duration::from_secs(60);
 
+/// Actors, each with the version of its loan.
+pub(crate) type LoanVersions = Vec<(ActorId, u64)>;
+
 #[derive(Default)]
 pub(crate) struct LentActors {
     loans: Mutex<Loans>,
@@ -33,6 +36,8 @@ struct Loans {
     peers: BTreeMap<NodeId, HashMap<ActorId, Loan>>,
     /// Number of loans to all peers.
     count: usize,
+    /// The latest version of any loan.
+    version: u64,
     is_checking: bool,
     /// Peers whose connection was lost, and which may come back.
     awaited: HashSet<NodeId>,
@@ -44,6 +49,8 @@ struct Loan {
     keep: KeepAlive<Node>,
     /// References that were sent to the peer, and that it has not released.
     references: u64,
+    /// Changes with each reference that is sent or released, because a peer's answer may take long and then be out of date.
+    version: u64,
     /// When to ask the peer whether it has them. `None` once it has confirmed.
     check_at: Option<Instant>,
 }
@@ -88,13 +95,14 @@ impl LentActors {
         if all.closed || link.guest.as_ref().is_some_and(|guest| guest.has_left()) {
             return Ok(());
         }
-        let Loans { peers, count, .. } = &mut *all;
+        all.version += 1;
+        let Loans { ref mut peers, ref mut count, version, .. } = *all;
         let loans = peers.entry(peer).or_default();
         for (id, keep) in references {
             let check_at = Some(later(now(), CHECK_PAUSE));
             if let Some(loan) = loans.get_mut(&id) {
                 loan.references += 1;
-                loan.check_at = check_at;
+                (loan.check_at, loan.version) = (check_at, version);
                 // The actor may have been released, or its id may belong to another guest by now.
                 if is_guest {
                     replaced.push(mem::replace(&mut loan.keep, keep));
@@ -124,7 +132,7 @@ impl LentActors {
                 )
                 .into());
             }
-            loans.insert(id, Loan { keep, references: 1, check_at });
+            loans.insert(id, Loan { keep, references: 1, version, check_at });
             *count += 1;
         }
         Ok(())
@@ -147,21 +155,22 @@ impl LentActors {
     }
 
     /// Records that the peer has dropped references. Returns the actors to which a guest keeps its right for the moment.
-    pub(crate) fn release(&self, link: &Link, released: ReferenceCounts) -> Vec<ActorId> {
+    pub(crate) fn release(&self, link: &Link, released: ReferenceCounts) -> LoanVersions {
         // Dropped without the lock, because these may be the actors' last references.
         let (mut gone, mut rights) = (Vec::new(), Vec::new());
         let mut all = lock(&self.loans);
-        let Loans { peers, count, .. } = &mut *all;
+        all.version += 1;
+        let Loans { ref mut peers, ref mut count, version, .. } = *all;
         let Some(loans) = peers.get_mut(&link.peer()) else { return rights };
         for (id, references) in released {
             let Some(loan) = loans.get_mut(&id) else { continue };
             loan.references = loan.references.saturating_sub(references);
-            loan.check_at = Some(later(now(), CHECK_PAUSE));
+            (loan.check_at, loan.version) = (Some(later(now(), CHECK_PAUSE)), version);
             if loan.references == 0 && link.guest.is_some() {
                 let right =
                     loan.keep.clone().into_guest().map_or(KeepAlive::Nothing, |of| KeepAlive::OfGuest(of, None));
                 gone.push(mem::replace(&mut loan.keep, right));
-                rights.push(id);
+                rights.push((id, version));
             } else if loan.references == 0 {
                 gone.extend(loans.remove(&id).map(|loan| loan.keep));
                 *count -= 1;
@@ -223,28 +232,26 @@ impl LentActors {
         }
     }
 
-    /// Returns the actors to ask each peer about, with their numbers of references. Returns `None` if nothing is left
-    /// to check.
-    pub(crate) fn due(&self) -> Option<Vec<(NodeId, ReferenceCounts)>> {
+    /// Returns the actors to ask each peer about. Returns `None` if nothing is left to check.
+    pub(crate) fn due(&self) -> Option<Vec<(NodeId, LoanVersions)>> {
         let (mut all, now) = (lock(&self.loans), now());
         all.is_checking = all.peers.values().flat_map(HashMap::values).any(|loan| loan.check_at.is_some());
         let due = all.peers.iter().filter_map(|(peer, loans)| {
             let due = loans.iter().filter(|(_, loan)| loan.check_at.is_some_and(|at| at <= now));
-            let mut due: Vec<_> = due.map(|(id, loan)| (*id, loan.references)).collect();
+            let mut due: Vec<_> = due.map(|(id, loan)| (*id, loan.version)).collect();
             sort_by(&mut due, Ord::cmp);
             (!due.is_empty()).then_some((*peer, due))
         });
         all.is_checking.then(|| due.collect())
     }
 
-    /// Records which of these actors the peer still has references to.
+    /// Records which of these actors the peer still has references to. Skips loans that have changed since the question.
     pub(crate) fn checked(&self, peer: NodeId, asked: &[(ActorId, u64)], holds: &[bool]) {
         let mut gone = Vec::new();
         let mut all = lock(&self.loans);
         let Some(loans) = all.peers.get_mut(&peer) else { return };
-        for ((id, references), holds) in asked.iter().zip(holds) {
-            // Skip actors to which another reference was sent since the question.
-            let Some(loan) = loans.get_mut(id).filter(|loan| loan.references == *references) else { continue };
+        for ((id, version), holds) in asked.iter().zip(holds) {
+            let Some(loan) = loans.get_mut(id).filter(|loan| loan.version == *version) else { continue };
             if *holds {
                 // A guest may have released an earlier loan of the same actor.
                 (loan.check_at, loan.references) = (None, loan.references.max(1));

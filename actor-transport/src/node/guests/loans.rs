@@ -1,7 +1,7 @@
 //! Ends the loans to guests, which are also their rights.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     sync::{Arc, Mutex, atomic::Ordering},
     time::Duration,
 };
@@ -13,7 +13,10 @@ use super::Guest;
 use crate::{
     node::{
         Inner, Link,
-        actors::references::{BATCH_MAX, HOLDS},
+        actors::{
+            lent::LoanVersions,
+            references::{BATCH_MAX, HOLDS},
+        },
     },
     protocol::Session,
 };
@@ -21,9 +24,9 @@ use crate::{
 /// Pause while a guest's messages are incomplete or unread.
 const UNREAD_PAUSE: Duration = Duration::from_millis(100);
 
-/// The actors that a guest has released, and may still reach. `None` while no task works on them.
+/// The actors that a guest has released and may still reach, with the versions of their loans. `None` while no task works on them.
 #[derive(Default)]
-struct Released(Mutex<Option<BTreeSet<ActorId>>>);
+struct Released(Mutex<Option<BTreeMap<ActorId, u64>>>);
 
 impl Guest {
     /// Handles the end of one of the guest's links. Its loans and its alias last a while, if it can prove who it is when it comes back.
@@ -53,7 +56,7 @@ impl Guest {
 ///
 /// A release may overtake a large message that needs the right. It may also concern a loan that the node has ended long ago,
 /// and meet a new one.
-pub(crate) fn confirm_release(link: &Arc<Link>, actors: Vec<ActorId>) {
+pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
     let released = link.state::<Released>();
     let mut waiting = lock(&released.0);
     let has_task = waiting.is_some();
@@ -72,14 +75,14 @@ async fn confirm(link: Arc<Link>, released: Arc<Released>) {
             sleep(UNREAD_PAUSE).await;
             continue;
         }
-        let ids: Vec<_> = {
+        let asked: LoanVersions = {
             let mut waiting = lock(&released.0);
             waiting.take_if(|waiting| waiting.is_empty());
             let Some(waiting) = &mut *waiting else { return };
             std::iter::from_fn(|| waiting.pop_first()).take(BATCH_MAX).collect()
         };
-        if let Ok(holds) = HOLDS.ask(&link, &ids).await {
-            link.inner.lent.checked(link.peer(), &Vec::from_iter(ids.into_iter().map(|id| (id, 0))), &holds);
+        if let Ok(holds) = HOLDS.ask(&link, &asked.iter().map(|(id, _)| *id).collect()).await {
+            link.inner.lent.checked(link.peer(), &asked, &holds);
         }
     }
 }
