@@ -13,7 +13,7 @@ use distributed_actor::{
 };
 use futures::FutureExt;
 use tokio::{
-    io::{AsyncWriteExt, duplex, join, simplex, split},
+    io::{AsyncWriteExt, duplex, join, split},
     net::TcpStream,
     time::{Instant, sleep},
 };
@@ -56,7 +56,7 @@ async fn works(client: &Node, peer: &PeerConnection) -> bool {
 #[tokio::test]
 async fn any_stream_is_a_connection_whatever_the_other_end_has() {
     let [server, client] = nodes().await;
-    let ((near_in, far_out), (far_in, near_out)) = (simplex(64), simplex(64));
+    let ((near_in, far_out), (far_in, near_out)) = (duplex(64), duplex(64));
     tokio::spawn(server.accept(join(far_in, far_out)));
     assert!(works(&client, &client.connect_over(join(near_in, near_out)).await.unwrap()).await);
 
