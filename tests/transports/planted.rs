@@ -44,6 +44,7 @@ enum Bug {
     CloseHangs,
     DropDoesNothing,
     EndsDisagree,
+    AcceptHangs,
     AcceptLosesWaker,
     AcceptAwaitsAfterwards,
     ListenerStays,
@@ -125,6 +126,9 @@ impl Listener for Accepting {
 
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
         let (bug, incoming) = (self.bug, self.incoming.as_mut().unwrap());
+        if bug == Bug::AcceptHangs {
+            return pending().await;
+        }
         let next = poll_fn(|cx| incoming.poll_next_unpin(&mut context(cx, bug == Bug::AcceptLosesWaker)));
         let connection = next.await.unwrap();
         if bug == Bug::AcceptAwaitsAfterwards {
@@ -322,7 +326,8 @@ fn a_test_with_nodes_that_hangs_is_explained_by_the_failure_of_the_transport() {
         return assert!(printed.contains("test result: ok. 1 passed"), "{printed}");
     }
     let test = cases::calls::a_call_returns_what_the_method_returns;
-    let failure = failure(Bug::AcceptLosesWaker, BRIEF, "a call", test).unwrap();
-    assert!(failure.starts_with("`Listener::accept` returned `Pending`, and did not wake"), "{failure}");
+    // A lost waker would not do: the client may connect before the server's first `accept`, and then none is needed.
+    let failure = failure(Bug::AcceptHangs, BRIEF, "a call", test).unwrap();
+    assert!(failure.starts_with("`Listener::accept` did not return within"), "{failure}");
     assert!(failure.contains("`streams::an_address_can_be_listened_on_and_connected_to`"), "{failure}");
 }
