@@ -30,7 +30,8 @@ type $connection = $route & {
   failedAt: number;
   // The handshakes that have run out of time in a row although requests worked.
   timeouts: number;
-  // When something has last shown that the gateway is out of reach.
+  // When the gateway has last answered, and when something has last shown that it is out of reach.
+  reachedAt: number;
   lostAt: number;
   // When a request was last found stuck.
   stuckAt: number;
@@ -91,6 +92,7 @@ const newConnection: (urls: string[], options: ClientOptions) => $connection = (
   ...{ urls, options, clock: options.clock ?? realClock },
   ...{ at: 0, attempts: new Map(), hasReached: false, waiting: [], usedAt: 0, failures: 0, failedAt: 0, timeouts: 0, lostAt: 0, retired: new Map(), lost: [] },
   phase: { name: "idle" },
+  reachedAt: -Infinity,
   loggedOutAt: -Infinity,
   stuckAt: -Infinity,
   usesSocket: (options.socket ?? !options.fetch) && host.WebSocket !== undefined,
@@ -123,7 +125,7 @@ const begin: (connection: $connection, request: $request, signal: AbortSignal | 
 };
 
 const setOnline: (connection: $connection, isOnline: boolean) => void = (connection, isOnline) => {
-  if (!isOnline) connection.lostAt = connection.clock.now();
+  connection[isOnline ? "reachedAt" : "lostAt"] = connection.clock.now();
   if (connection.isOnline === isOnline) return;
   if (connection.isOnline === false) {
     dialSoon(connection);
@@ -282,16 +284,24 @@ const dial: (connection: $connection) => $socket = (connection) => {
 // Gives a handshake up if it was refused or takes too long. If requests work, the link may only be slow. Then every
 // fourth handshake gets more time, or every eighth while requests wait for the socket.
 const hasFailed: (connection: $connection, dial: $socket, due: $due) => boolean = (connection, dial, due) => {
-  const isSlow = connection.isOnline && (connection.timeouts + 1) % (isStuck(connection, due) ? 8 : 4) === 0;
+  const isSlow = connection.isOnline && (connection.timeouts + 1) % (wasStuck(connection, due) ? 8 : 4) === 0;
   const isPending = dial.state === "dialing";
   if (isPending && !due(dial.dialedAt + (isSlow ? SLOW_DIAL_MS : DIAL_MS))) return false;
   dial.close();
   turnFrom(connection, dial.at);
-  if (isPending && !connection.isOnline) connection.lostAt = connection.clock.now();
+  if (isPending && (!connection.isOnline || (isSlow && isUnanswered(connection)))) setOnline(connection, false);
   connection.timeouts = isPending && connection.isOnline ? connection.timeouts + 1 : 0;
   connection.failures++;
   connection.failedAt = dial.dialedAt - Math.random() * 200;
   return true;
+};
+
+// Returns `true` if there are subscriptions, and nothing has been answered since the last handshake that has failed began.
+// They would never fail by themselves, because they begin again for each handshake. Only a long handshake outlasts the
+// calls that may hold all connections.
+const isUnanswered: (connection: $connection) => boolean = ({ attempts, reachedAt, failedAt }) => {
+  const subscriptions = Array.from(attempts.keys()).filter(({ request }) => request.safety === "resumes");
+  return reachedAt < failedAt && subscriptions.length > 0 && subscriptions.every(({ stage }) => stage !== "answered");
 };
 
 // In Firefox, a handshake needs one of the six connections, which all tabs share and subscriptions never give back. So

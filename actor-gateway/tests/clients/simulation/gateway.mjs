@@ -11,7 +11,7 @@ export class Gateway {
   namesUsers = true;
   sockets = new Set();
   streams = new Set();
-  /** The lines of each entity, as `{ text, user }`. */
+  /** The lines of each entity, as `{ text, user, hasOverslept }`. */
   #lines = new Map();
   #results = new Map();
 
@@ -23,8 +23,8 @@ export class Gateway {
     return this.#lines.get(key) ?? this.#lines.set(key, []).get(key);
   }
 
-  say(key, text, user) {
-    const count = this.lines(key).push({ text, user });
+  say(key, text, user, hasOverslept) {
+    const count = this.lines(key).push({ text, user, hasOverslept });
     this.streams.forEach((stream) => stream.key === key && stream.update());
     return count;
   }
@@ -40,7 +40,7 @@ export class Gateway {
   }
 
   /** Serves a request, and returns the function that cancels it. */
-  serve({ path, body, headers, cookie, socket }, { head, part, end }) {
+  serve({ path, body, headers, cookie, socket, hasOverslept }, { head, part, end }) {
     const answer = (status, value, fields) => (head(status, fields), part(JSON.stringify(value)), end(), () => {});
     const refuse = (status, code, fields = {}) => answer(status, { code, message: code, outcome: "not-executed" }, fields);
     const user = this.admit(headers.authorization?.slice("Bearer ".length) ?? cookie);
@@ -56,7 +56,7 @@ export class Gateway {
       // An entity remembers a number for two hours, and a key for a day.
       const [now, hours] = [this.world.now + this.world.missed, headers["idempotency-oldest"] ? 2 : 24];
       const isNew = method === "say" && !(this.#results.get(id)?.until > now);
-      if (isNew) this.#results.set(id, { count: this.say(key, JSON.parse(body).text, user), until: now + hours * 3_600_000 });
+      if (isNew) this.#results.set(id, { count: this.say(key, JSON.parse(body).text, user, hasOverslept), until: now + hours * 3_600_000 });
       return this.world.after(this.methodMs, () => answer(200, this.#results.get(id)?.count ?? user, fields));
     }
     if ([...this.streams].filter((stream) => stream.user === user).length >= this.streamsPerUserMax) return refuse(429, "too-many-streams");

@@ -335,6 +335,37 @@ const withSocket = {
     await page.recovers(watched);
   },
 
+  async an_outage_that_begins_while_the_page_falls_back_is_reported_and_ends_in_time(world, page) {
+    const watched = page.watch(8);
+    // The eighth handshake gets 10 s, so an outage that ends during it is left out.
+    for (const time of [4000, 7000, 10_000, 13_000, 16_000, 19_000, 35_000, 50_000, 150_000]) {
+      await world.run(1000);
+      world.connections = "hang";
+      // Neither the end of a socket's life nor the reset of a handshake is a sign of an outage.
+      world.gateway.sockets.forEach((socket) => socket.beginClosing(false));
+      await world.run(400);
+      world.cut();
+      await world.run(time);
+      if (time >= 35_000) same(page.online.at(-1), false);
+      world.connections = "work";
+      await page.recovers(watched);
+    }
+  },
+
+  async slow_calls_that_hold_all_connections_are_no_outage(world, page) {
+    world.handshakes = "hang";
+    page.watch(1);
+    await world.run(5000);
+    const reports = page.online.length;
+    world.gateway.methodMs = 9000;
+    for (let round = 0; round < 20; round++) {
+      const calls = Array.from({ length: 6 }, () => page.say("slow", page.api.team));
+      ok(await world.run(20_000, () => calls.every(({ result }) => result)));
+      await world.run(round * 300);
+    }
+    same(page.online.length, reports);
+  },
+
   async handshakes_that_always_hang_do_not_hold_up_live_values(world, page) {
     world.handshakes = "hang";
     const watched = page.watch(3);
@@ -452,6 +483,8 @@ async function survives(seed) {
   Object.assign(world, { latency: pick(1, 20, 100), isFirefox: seed % 2 === 1 });
   const page = new Page(world, { socket, retryMs: pick(30_000, Infinity), token: hasToken ? () => world.cookie : undefined });
   const [watched, followed, calls] = [page.watch(socket ? pick(1, 8) : 2), page.read(page.api.teams("log").follow()), []];
+  let retryAt = 0;
+  const limit = () => ((retryAt = world.now + 1000), 429);
   const say = () => {
     const key = pick("log", "log", "log", "team");
     calls.push(Object.assign(page.say(`${calls.length}`, key === "team" && socket ? page.api.team : page.api.teams(key)), { key, user: world.cookie }));
@@ -468,7 +501,7 @@ async function survives(seed) {
     () => world.sleep(pick(1000, 600_000, 3 * HOUR_MS), random() < 0.5),
     () => (world.connections = pick("hang", "refuse", "work")),
     () => (world.handshakes = pick("refuse", "work")),
-    () => (gateway.admit = pick(admit, () => 429, () => 503)),
+    () => (gateway.admit = pick(admit, limit, () => 503)),
     () => gateway.expire(world.cookie),
     () => gateway.sockets.forEach((one) => one.beginClosing(false)),
     () => logIn(true),
@@ -481,6 +514,8 @@ async function survives(seed) {
     }
     Object.assign(world, { connections: "work", handshakes: "work" });
     gateway.admit = admit;
+    // The time for a recovery counts from the end of the last `Retry-After`.
+    await world.run(Math.max(0, retryAt - world.now));
     const began = world.now;
     await page.recovers(watched, world.cookie);
     // Without a socket, the call of an ordinary actor cannot tell silence from a slow method, and waits for up to 35 s.
@@ -500,10 +535,12 @@ async function survives(seed) {
     await world.run(RECOVERY_MS);
   }
   for (const key of ["log", "team"]) {
-    const ran = gateway.lines(key).map(({ text, user }) => ({ ...calls[text], ranAs: user }));
-    ran.forEach(({ text, user, ranAs, error }, at) => {
+    const ran = gateway.lines(key).map(({ text, user, hasOverslept }) => ({ ...calls[text], ranAs: user, hasOverslept }));
+    ran.forEach(({ text, user, ranAs, error, hasOverslept }, at) => {
       same(ranAs, user, `call ${text} ran as another user`);
       ok(error?.outcome !== "not-executed", `call ${text} ran against its report`);
+      // `client.md` states this limit: the client cannot take back a copy that the browser holds during a sleep.
+      if (key === "log" && hasOverslept && ran[at - 1]?.text === text) return;
       ok(ran.slice(0, at).every((other) => other.text !== text), `call ${text} ran twice`);
       ok(key === "team" || at === 0 || +ran[at - 1].text < +text, `call ${text} ran late`);
     });

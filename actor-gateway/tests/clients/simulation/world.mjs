@@ -69,9 +69,13 @@ export class World {
     return false;
   }
 
-  /** Time passes, and no timer runs. On most systems, the page's clock stands still. */
+  /**
+   * Time passes, and no timer runs. On most systems, the page's clock stands still. A request has overslept if it waits
+   * for a connection throughout a sleep in which an entity forgets its calls.
+   */
   sleep(time, standsStill = false) {
     this.silence();
+    if (time > 2 * 3_600_000) this.#requests.slice(6).forEach((request) => (request.hasOverslept = true));
     this[standsStill ? "missed" : "now"] += time;
   }
 
@@ -160,7 +164,8 @@ export class World {
         const part = (text) => pipe.down(text.length, () => put(new TextEncoder().encode(text)));
         const end = () => pipe.down(0, () => (release(), put(undefined)));
         const path = new URL(url, "http://a").pathname;
-        pipe.up(() => (pipe.onGone = this.gateway.serve({ path, body, headers, cookie: request.cookie }, { head, part, end })));
+        const { cookie, hasOverslept } = request;
+        pipe.up(() => (pipe.onGone = this.gateway.serve({ path, body, headers, cookie, hasOverslept }, { head, part, end })));
       };
       signal.addEventListener("abort", fail);
       if (this.#requests.push(request) <= 6) request.begin();
