@@ -170,6 +170,9 @@ class Release:
         gates = {path: needs for _, path, _, needs in own}
         visible = {definition for _, path, definition, _ in exported if path not in self.hidden}
         for crate, path, definition, needs in exported:
+            if definition[-1] == "macro" and definition in self.items:
+                # A macro is exported from the root, but exists only with the features of its module.
+                needs = needs | self.needs(*self.items[definition])
             if path not in self.hidden:
                 yield Line(crate, self.condition(needs), [f"use {path} as _;"])
             if public.get(definition[:-1]) != path or definition not in visible or definition not in self.items:
