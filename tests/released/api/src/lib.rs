@@ -14,6 +14,10 @@ mod by_hand_v0_1_3 {
     include!("by_hand/v0_1_3.in");
 }
 
+mod by_hand_v0_1_4 {
+    include!("by_hand/v0_1_4.in");
+}
+
 mod v0_1_0_actor_cluster {
     include!("v0_1_0/actor_cluster.in");
 }
@@ -196,4 +200,28 @@ mod v0_1_3_actor_transport {
 
 mod v0_1_3_distributed_actor {
     include!("v0_1_3/distributed_actor.in");
+}
+
+mod v0_1_4_actor_core {
+    include!("v0_1_4/actor_core.in");
+}
+
+mod v0_1_4_actor_entity {
+    include!("v0_1_4/actor_entity.in");
+}
+
+mod v0_1_4_actor_transport {
+    include!("v0_1_4/actor_transport.in");
+}
+
+mod v0_1_4_actor_wire {
+    include!("v0_1_4/actor_wire.in");
+}
+
+mod v0_1_4_distributed_actor {
+    include!("v0_1_4/distributed_actor.in");
+}
+
+mod v0_1_4_transport_websocket {
+    include!("v0_1_4/transport_websocket.in");
 }
