@@ -13,6 +13,7 @@ import json
 import re
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 PROGRAM = Path("tests/released").resolve()
@@ -22,14 +23,17 @@ def name(release: Path) -> str:
     return "released-" + release.name.replace(".", "-")
 
 
-def manifest(release: Path, releases: list[Path]) -> str:
-    """Returns the manifest of the program for one release. It has a feature for this release, and for each earlier one."""
+def manifest(release: Path) -> str:
+    """Returns the manifest of the program for one release. It enables the features of this release and of the earlier ones."""
     today = (PROGRAM / "Cargo.toml").read_text()
     dependencies = today.split("[dependencies]\n")[1].split("\n\n")[0]
     dependencies = dependencies.replace("actor-core.workspace = true", f'actor-core.path = "{release}/actor-core"')
     dependencies = dependencies.replace("distributed-actor = { workspace = true", f'distributed-actor = {{ path = "{release}"')
-    versions = [one.name for one in releases]
-    features = "".join(f'"{version}" = []\n' for version in versions)
+    needs = tomllib.loads(today)["features"]
+    versions = [line.split()[0] for line in (PROGRAM / "releases.txt").read_text().splitlines()]
+    enabled = versions[: versions.index(release.name) + 1]
+    # A later version may need features that this release lacks, and cargo refuses those even if they are not enabled.
+    features = "".join(f'"{one}" = {json.dumps(needs.get(one, []) if one in enabled else [])}\n' for one in versions)
     return f"""[package]
 name = "{name(release)}"
 edition.workspace = true
@@ -44,7 +48,7 @@ name = "{name(release)}"
 path = "{PROGRAM}/src/main.rs"
 
 [features]
-default = {json.dumps(versions[: releases.index(release) + 1])}
+default = {json.dumps(enabled)}
 {features}
 [dependencies]
 {dependencies}
@@ -70,7 +74,7 @@ def main() -> None:
         (workspace / folder).symlink_to(Path(folder).resolve())
     for release in releases:
         (workspace / name(release)).mkdir(exist_ok=True)
-        (workspace / name(release) / "Cargo.toml").write_text(manifest(release, releases))
+        (workspace / name(release) / "Cargo.toml").write_text(manifest(release))
     members = "".join(f'"{name(release)}", ' for release in releases)
     root = Path("Cargo.toml").read_text().replace("\nmembers = [", f"\nmembers = [{members}", 1)
     # Only simulations need optimized crates.

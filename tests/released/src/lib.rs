@@ -6,6 +6,10 @@
 #![allow(missing_docs, reason = "the names say what is checked")]
 
 pub mod cluster;
+#[cfg(feature = "0.1.4")]
+pub mod guests;
+#[cfg(feature = "0.1.4")]
+pub mod handover;
 #[cfg(feature = "0.1.2")]
 pub mod ledgers;
 pub mod placement;

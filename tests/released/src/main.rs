@@ -8,6 +8,8 @@ use released::rooms;
 #[cfg(feature = "0.1.3")]
 use released::services;
 use released::{cluster, placement, shop, store, stored, wire};
+#[cfg(feature = "0.1.4")]
+use released::{guests, handover};
 use tokio::io::{AsyncBufReadExt, BufReader, stdin};
 
 #[tokio::main]
@@ -91,6 +93,27 @@ async fn main() -> Result<(), Box<dyn Error>> {
         }
         #[cfg(feature = "0.1.3")]
         ["send-samples", address] => services::samples::send(address).await,
+        #[cfg(feature = "0.1.4")]
+        ["write-guests", store] => {
+            let address = store.to_owned();
+            tokio::task::spawn_blocking(move || guests::stored::write_ahead(&address)).await?;
+        }
+        #[cfg(feature = "0.1.4")]
+        ["serve-guests"] => {
+            let (node, addresses) = guests::serve().await;
+            serve_until_input_ends(&node, &addresses).await?;
+        }
+        #[cfg(feature = "0.1.4")]
+        ["visit-guests", listener, lines, site] => guests::visitor::visit(listener, lines, site).await,
+        #[cfg(feature = "0.1.4")]
+        ["serve-numbers", address, file] => {
+            let node = handover::serve(address, file).await;
+            serve_until_input_ends(&node, node.address().as_str()).await?;
+        }
+        #[cfg(feature = "0.1.4")]
+        ["send-numbers", first, second] => {
+            handover::send([first, second], BufReader::new(stdin()).lines().next_line()).await;
+        }
         ["placement"] => print!("{}", placement::table().await),
         _ => return Err(format!("unknown role {arguments:?}").into()),
     }

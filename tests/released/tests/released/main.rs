@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
 mod gateway;
+mod guests;
 mod own_store;
 mod own_transport;
 mod program;

@@ -25,6 +25,10 @@ impl Release {
         Self::all().filter(|release| release.has_services())
     }
 
+    pub(crate) fn with_guests() -> impl Iterator<Item = Self> {
+        Self::all().filter(|release| release.has_guests())
+    }
+
     pub(crate) fn version(self) -> &'static str {
         self.0
     }
@@ -42,6 +46,11 @@ impl Release {
     /// Returns `true` if the program of this release has the modules `services` and `results`.
     pub(crate) fn has_services(self) -> bool {
         self.has_ledgers() && self.0 != "0.1.2"
+    }
+
+    /// Returns `true` if the program of this release has the modules `guests` and `handover`.
+    pub(crate) fn has_guests(self) -> bool {
+        self.has_services() && self.0 != "0.1.3"
     }
 
     /// Returns this release and today's build, in both orders.

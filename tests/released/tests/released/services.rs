@@ -1,6 +1,6 @@
 //! Services, credentials and packed values, between a node of a release and one of today.
 
-use std::collections::HashMap;
+use std::{collections::HashMap, fs};
 
 use actor_testkit::{
     RawPeer,
@@ -51,6 +51,35 @@ async fn a_service_with_a_credential_reaches_a_server_of_each_release() {
         let mut server = Build::Released(release).start(&["serve", "tcp://127.0.0.1:0", "plain"]);
         visitor::visit_peer(&server.read_line().await).await;
         server.finish().await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs the released program: see .ci/servers"]
+async fn old_and_new_clients_keep_their_messages_in_order_through_an_upgrade_and_back() {
+    for [other, own] in Release::with_guests().flat_map(Release::pairs) {
+        let folder = tempfile::tempdir().unwrap();
+        let file = format!("{}/numbers", folder.path().display());
+        let [first, second] = ["first", "second"].map(|name| format!("unix://{}/{name}", folder.path().display()));
+        let serve = async |build: Build, address: &str| {
+            let mut server = build.start(&["serve-numbers", address, &file]);
+            server.read_line().await;
+            server
+        };
+        let mut server = serve(other, &first).await;
+        let sender = own.start(&["send-numbers", &first, &second]);
+        server.read_line().await;
+        for (build, address) in [(own, &second), (other, &first)] {
+            let next = serve(build, address).await;
+            server.finish().await;
+            server = next;
+            server.read_line().await;
+        }
+        sender.finish().await;
+        server.finish().await;
+        for (expected, line) in fs::read_to_string(&file).unwrap().lines().enumerate() {
+            assert_eq!(line, expected.to_string(), "sent by {own:?}");
+        }
     }
 }
 

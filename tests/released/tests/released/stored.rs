@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, fs, io::Write as _, path::Path};
 
 use distributed_actor::FileStore;
-use released::{ledgers, results, rooms, store, stored};
+use released::{guests, ledgers, results, rooms, store, stored};
 use serde_json::{Value, json};
 use tokio::process::Command;
 
@@ -119,6 +119,9 @@ async fn write(release: Release, address: &str) {
     if release.has_services() {
         Build::Released(release).start(&["write-results", address]).finish().await;
     }
+    if release.has_guests() {
+        Build::Released(release).start(&["write-guests", address]).finish().await;
+    }
 }
 
 async fn read(release: Release, address: &str) {
@@ -131,7 +134,10 @@ async fn read(release: Release, address: &str) {
         ledgers::read(store.clone()).await;
     }
     if release.has_services() {
-        results::read(store).await;
+        results::read(store.clone()).await;
+    }
+    if release.has_guests() {
+        guests::stored::read(store).await;
     }
 }
 
