@@ -49,7 +49,7 @@ impl What {
     /// Returns `true` if a message of this length is sent in chunks. Errors never are, even if they are longer than a
     /// short chunk.
     pub(crate) fn is_cut(&self, total: u64, chunk: u32) -> bool {
-        total > chunk.into() && !matches!(self, Self::Error { .. } | Self::ItemsEnd { .. })
+        total > u64::from(chunk) && !matches!(self, Self::Error { .. } | Self::ItemsEnd { .. })
     }
 
     /// Returns `true` if the next lane has its turn after this message, however short it is. Otherwise one stream of

@@ -322,7 +322,7 @@ impl<S: ActorSystem> HostCore<S> {
 /// Unloads idle entities. Ends when none is loaded.
 async fn check_regularly<S: ActorSystem>(host: Weak<HostCore<S>>, idle: Duration) {
     loop {
-        sleep(idle / UNUSED_CHECKS.into()).await;
+        sleep(idle / u32::from(UNUSED_CHECKS)).await;
         let Some(host) = host.upgrade() else { return };
         drop(std::mem::take(&mut *lock(&host.failed)));
         let entities = {

@@ -44,7 +44,7 @@ fn add_former_kinds(
     path: Option<&'static str>,
 ) {
     let mut formers = Vec::from_iter(former.map(|kind| Former { kind, gets_copies: true }));
-    let path = path.filter(|path| former != Some(path) && kind != *path);
+    let path = path.filter(|path| former != Some(*path) && kind != *path);
     formers.extend(path.map(|kind| Former { kind, gets_copies: false }));
     settings.former_kinds = formers.iter().map(|former| former.kind).collect();
     if !formers.is_empty() {

@@ -79,7 +79,7 @@ fn identity(chain: &Pem, key: &Pem, provider: &CryptoProvider) -> Result<SingleC
     let signer = provider.key_provider.load_private_key(der).map_err(|error| unusable(&error))?;
     let identity = CertifiedKey::new(chain.certificates("client certificate")?, signer);
     // Other errors are left to the server, which may accept a certificate that rustls cannot parse (X.509 version 1).
-    if identity.keys_match() == Err(InconsistentKeys::KeyMismatch.into()) {
+    if identity.keys_match() == Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) {
         return Err(unusable(&"it does not belong to the client certificate"));
     }
     Ok(identity.into())

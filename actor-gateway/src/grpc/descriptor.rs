@@ -68,7 +68,7 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
 /// Returns the name of a method's message that ends with `Request`, `Response` or `Error`.
 pub(crate) fn message_name(service: &str, rpc: &str, end: &str) -> String {
     let name = format!("{rpc}{end}");
-    if service.rsplit('.').next() == Some(&name) { name + "_" } else { name }
+    if service.rsplit('.').next() == Some(name.as_str()) { name + "_" } else { name }
 }
 
 #[derive(Default)]
@@ -189,7 +189,7 @@ impl FileBuilder {
                 let module = named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1));
                 let module = module.filter(|_| self.paths.get(&name).is_some_and(|paths| paths.len() > 1));
                 let key = format!("{} {name} {:?}", named.path, members.collect::<Vec<_>>());
-                (key, module.map(pascal).unwrap_or_default() + &name)
+                (key, module.map(pascal).unwrap_or_default() + name.as_str())
             }
             Node::Unit => (String::new(), "Nothing".into()),
             _ => (format!("{ty:p} {at}"), context.into()),

@@ -35,7 +35,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
     for Listed { name: actor, is_keyed, is_entity, endpoint } in listed {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
-        let id = unused(&(pascal(last_word) + &pascal(method)), |id| ids.contains(id));
+        let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
         let mut operation = operation(endpoint, !settings.statuses.is_empty(), takes_key, &mut components);
         (operation["operationId"], operation["tags"]) = (json!(id), json!([actor]));

@@ -72,7 +72,7 @@ impl Session {
             after = Some(instance);
             let Some(pending) = self.calls.waiting(key) else { continue };
             let (place, length) = (pending.place, pending.length());
-            let is_held = is_paused && (pending.is_cast || length > self.agreed.chunk_length_max.into());
+            let is_held = is_paused && (pending.is_cast || length > u64::from(self.agreed.chunk_length_max));
             if let Some(place) = place
                 && !is_held
                 && self.take_room(key)

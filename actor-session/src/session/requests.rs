@@ -64,7 +64,7 @@ impl Session {
                 } else if let Some(place) = self.paused.push(pending.behind, key, whole_length) {
                     pending.place = Some(place);
                 } else if self.take_room(key) {
-                    self.passing_requests.begin(length > self.agreed.chunk_length_max.into());
+                    self.passing_requests.begin(length > u64::from(self.agreed.chunk_length_max));
                     self.begin(now, key);
                 } else {
                     return false;

@@ -38,7 +38,7 @@ pub async fn entries_are_written_with_their_change_or_not_at_all(store: Arc<dyn 
         .map(|(id, epoch)| change(id, epoch, "new", vec![Edit::Clear, put("b", "new")]));
     assert_eq!(entries.save_with(changes.into()).await.unwrap(), [Saved::Fenced, Saved::Written, Saved::Fenced]);
     assert_eq!(read_all(entries, &fenced, latest).await, [("a".into(), "old".into())]);
-    assert_eq!(read_all(entries, &unknown, create(&*store, &unknown, None).await).await, []);
+    assert_eq!(read_all(entries, &unknown, create(&*store, &unknown, None).await).await, EntryPage::new());
 
     let edits = vec![Edit::Clear, put(vec![1; Edit::KEY_LENGTH_MAX + 1], "")];
     let is_refused = entries.save_with(vec![change(&owned, epoch, "refused", edits)]).await.is_err();

@@ -45,5 +45,5 @@ fn more_precisely(refusal: Refusal, text: &str) -> Refusal {
 
 /// Returns `true` if the peer has closed the connection normally.
 pub(crate) fn is_end(error: &ConnectionError) -> bool {
-    matches!(error, ConnectionError::ApplicationClosed(close) if close.error_code == 0_u8.into())
+    matches!(error, ConnectionError::ApplicationClosed(close) if close.error_code.into_inner() == 0)
 }

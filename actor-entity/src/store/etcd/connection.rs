@@ -58,7 +58,7 @@ impl EtcdConnection {
         tls.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         let stream = TlsConnector::from(Arc::new(tls)).connect(server_name(endpoint.host())?, stream).await;
         let stream = stream.map_err(|error| Failure::Broken(format!("the TLS handshake has failed: {error}")))?;
-        if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
+        if stream.get_ref().1.alpn_protocol() != Some(b"h2".as_slice()) {
             return Self::for_json(stream).await;
         }
         let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;

@@ -231,9 +231,9 @@ impl Serialize for Tree {
             Self::Some(content) => serializer.serialize_some(content),
             Self::Bool(value) => serializer.serialize_bool(*value),
             // Only the widest types read 128 bits.
-            Self::Unsigned(number) if *number <= u64::MAX.into() => serializer.serialize_u64(*number as u64),
+            Self::Unsigned(number) if *number <= u128::from(u64::MAX) => serializer.serialize_u64(*number as u64),
             Self::Unsigned(number) => serializer.serialize_u128(*number),
-            Self::Signed(number) if *number >= i64::MIN.into() => serializer.serialize_i64(*number as i64),
+            Self::Signed(number) if *number >= i128::from(i64::MIN) => serializer.serialize_i64(*number as i64),
             Self::Signed(number) => serializer.serialize_i128(*number),
             Self::Float(number) => serializer.serialize_f64(*number),
             Self::Text(text) => serializer.serialize_str(text),

@@ -157,7 +157,7 @@ impl<'a> MessageWriter<'a> {
             Node::F64 => self.out.extend(self.input.array::<8>()?),
             Node::Enum(named) => encode_varint(self.choice(named)?.number().cast_signed() as u64, self.out),
             Node::Integer(integer, format) => match (self.input.integer(*integer)?, format) {
-                (value, Format::Signed) if value > i64::MAX.into() => {
+                (value, Format::Signed) if value > i128::from(i64::MAX) => {
                     return Err(Invalid::new(format!("{value} does not fit into `int64`")));
                 }
                 (value, Format::Fixed32) => self.out.extend((value as u32).to_le_bytes()),

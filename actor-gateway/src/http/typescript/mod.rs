@@ -40,7 +40,8 @@ pub(crate) fn client(listed: &[Listed]) -> String {
     for methods in actors(listed) {
         let Listed { name, is_keyed, .. } = &methods[0];
         let members: String = methods.iter().map(|method| member(method, &mut components)).collect();
-        api += &format!("  {}{}: {{\n{members}  }};\n", property(name), if *is_keyed { "(key: string)" } else { "" });
+        let key = if *is_keyed { "(key: string)" } else { "" };
+        api += format!("  {}{key}: {{\n{members}  }};\n", property(name)).as_str();
     }
     let types = components.named.iter().filter(|(_, schema)| !schema.is_null());
     let types: String = types.map(|(name, schema)| format!("export type {name} = {};\n\n", type_of(schema))).collect();

@@ -31,7 +31,7 @@ impl EntityTypes {
     /// Returns the kind that version 0.1.0 gives `A`, unless a type that was added earlier has it. That version hosts
     /// only one instance of a generic type, so its states go to the first one.
     pub(crate) fn former_kind<A: DistributedActor>(&self) -> Option<&'static str> {
-        former_kind_of::<A>().filter(|kind| self.0.iter().all(|earlier| earlier.former_kind != Some(kind)))
+        former_kind_of::<A>().filter(|kind| self.0.iter().all(|earlier| earlier.former_kind != Some(*kind)))
     }
 
     /// Creates the hosts.
@@ -50,7 +50,7 @@ impl EntityTypes {
                 ));
             }
             let is_taken = |name: &&str| {
-                hosts.iter().any(|hosted| hosted.host.kind() == *name || hosted.former_kind == Some(name))
+                hosts.iter().any(|hosted| hosted.host.kind() == *name || hosted.former_kind == Some(*name))
             };
             if let Some(kind) = [kind].into_iter().chain(former_kind).find(is_taken) {
                 let why = "two types have this name; give one another by `#[distributed_actor(name = \"..\")]`";

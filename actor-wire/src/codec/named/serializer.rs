@@ -92,7 +92,7 @@ impl Writer {
     #[inline]
     fn varint(&mut self, tag: u8, mut value: u128) -> Written {
         self.put(tag)?;
-        while value > u64::MAX.into() {
+        while value > u128::from(u64::MAX) {
             self.bytes.push(value as u8 | 0x80);
             value >>= 7;
         }

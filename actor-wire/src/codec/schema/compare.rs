@@ -283,7 +283,7 @@ impl Comparison<'_> {
             Shape::Opaque(other) => name != "Never" && **other != *"Never",
             Shape::Tuple(_) => !schema.has_note(at, &Note::Named) || name.is_empty() || name.starts_with('('),
             _ if schema.has_note(at, &Note::Named) && !name.contains('<') => false,
-            Shape::Struct(ty, _) | Shape::Enum(ty, _) | Shape::Newtype(ty, _) => name.split('<').next() == Some(ty),
+            Shape::Struct(ty, _) | Shape::Enum(ty, _) | Shape::Newtype(ty, _) => name.split('<').next() == Some(&**ty),
             Shape::Option(_) => name.starts_with("Option<"),
             Shape::List(_) | Shape::Map(..) => name.contains('<') && !name.starts_with("Option<"),
             _ => false,
