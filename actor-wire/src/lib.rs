@@ -13,6 +13,8 @@ mod lock;
 mod log;
 mod panics;
 mod pauses;
+#[cfg(rival_impls)]
+mod rival_impls;
 #[doc(hidden)]
 pub mod runtime;
 mod sort;
