@@ -45,9 +45,9 @@ pub async fn send(addresses: [&str; 2], end: impl Future) {
     let node = Node::builder().call_timeout(PATIENCE).start().await.unwrap();
     let scribe: ActorRef<Scribe> = node.service(addresses, "scribe").unwrap();
     let mut end = pin!(end);
-    let mut number = 0;
+    let mut number: u32 = 0;
     while timeout(SENDING_TIME, &mut end).await.is_err() {
-        if number % QUEUED_MAX == 0 {
+        if number.is_multiple_of(QUEUED_MAX) {
             scribe.append(number).await.unwrap();
         } else {
             scribe.append(number).cast().await.unwrap();
