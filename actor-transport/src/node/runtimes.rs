@@ -90,20 +90,22 @@ impl Runtimes {
     pub(crate) async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
         // The caller's runtime is preferred, because the node's may have ended.
         if Handle::try_current().is_ok() {
-            return runtime::timeout(time, work).await.ok();
+            return before(pin!(runtime::sleep_until_or_end(later(now(), time).into())), work).await;
         }
         before(self.sleep_until(later(now(), time)), work).await
     }
 
     /// Waits until `deadline` on the clock of the node's runtime, even if the program does not drive that runtime.
+    ///
+    /// The end of the runtime ends the wait, too.
     pub(crate) fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
         let is_on_runtime = is_current(&self.actors);
         // A task runs only while its runtime does, so the runtime's timer is enough for it.
         if is_on_runtime && runtime::try_id().is_some() {
-            return Box::pin(runtime::sleep_until(deadline.into()));
+            return Box::pin(runtime::sleep_until_or_end(deadline.into()));
         }
         let _runtime = (!is_on_runtime).then(|| self.actors.enter());
-        let (sleep, stalls) = (runtime::sleep_until(deadline.into()), self.stalls.clone());
+        let (sleep, stalls) = (runtime::sleep_until_or_end(deadline.into()), self.stalls.clone());
         Box::pin(async move {
             before(pin!(stalls.backstop(deadline)), sleep).await;
         })

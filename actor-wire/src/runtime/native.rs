@@ -2,8 +2,11 @@
 
 pub use std::time::Instant;
 use std::{
+    future::poll_fn,
     hash::{BuildHasher, RandomState},
-    task::Context,
+    panic::{AssertUnwindSafe, catch_unwind},
+    pin::pin,
+    task::{Context, Poll},
     time::SystemTime,
 };
 
@@ -31,6 +34,27 @@ impl PanicWatch {
 #[must_use]
 pub fn now() -> Instant {
     tokio::time::Instant::now().into_std()
+}
+
+/// Waits until `deadline`, or until the current runtime has ended. For futures that may outlive that runtime.
+///
+/// A runtime that ends lets all its timers elapse, and a `Sleep` panics if it is polled after that.
+pub fn sleep_until_or_end(deadline: tokio::time::Instant) -> impl Future<Output = ()> + Send {
+    let sleep = sleep_until(deadline);
+    async move {
+        let mut sleep = pin!(sleep);
+        // Registers the timer, which elapses at once if the runtime has ended already.
+        sleep.as_mut().reset(deadline);
+        poll_fn(|cx| {
+            if sleep.is_elapsed() {
+                // A loop of such waits has to yield, too.
+                return coop::poll_proceed(cx).map(|budget| budget.made_progress());
+            }
+            // Another thread may end the runtime at this very moment.
+            catch_unwind(AssertUnwindSafe(|| sleep.as_mut().poll(cx))).unwrap_or(Poll::Ready(()))
+        })
+        .await;
+    }
 }
 
 /// Returns the system's time.

@@ -108,6 +108,7 @@ pub(super) async fn forward(
     let Withdraw(forwarder, entry) = &Withdraw(locator.forwarder(), Entry::begin(inner, locator, request)?);
     let (header, mut expiry) = (&entry.request.header, None);
     poll_fn(|cx| {
+        let mut may_extend = header.deadline.is_none();
         loop {
             let mut state = lock(&entry.state);
             state.waker.clone_from(cx.waker());
@@ -127,8 +128,10 @@ pub(super) async fn forward(
                 return Poll::Pending;
             }
             let extension =
-                header.deadline.is_none().then(|| forwarder.queue().extension(inner, &**locator, header.timeout));
-            match extension.flatten() {
+                if may_extend { forwarder.queue().extension(inner, &**locator, header.timeout) } else { None };
+            // Once in each poll, because the timers of a runtime that has ended complete at once.
+            may_extend = false;
+            match extension {
                 Some(end) => expiry = Some(inner.runtimes.sleep_until(end)),
                 None => entry.expire(forwarder, &mut state),
             }

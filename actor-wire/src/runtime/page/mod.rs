@@ -10,7 +10,12 @@ use std::time::{Duration, SystemTime};
 use wasm_bindgen::prelude::*;
 pub use web_time::Instant;
 
-pub use self::{coop::yield_now, panics::*, tasks::*, timers::*};
+pub use self::{
+    coop::yield_now,
+    panics::*,
+    tasks::*,
+    timers::{sleep_until as sleep_until_or_end, *},
+};
 
 // These exist in windows and in workers.
 #[wasm_bindgen]
