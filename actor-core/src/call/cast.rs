@@ -24,7 +24,7 @@ use super::{
 use crate::{
     ActorSystem, BoxFuture, Call, Callable, DeadLetter, FailureOf, Method, MethodInfo, Outcome, RemoteCall,
     SystemError, Target,
-    call::{CallOptions, has_budget, record, refused},
+    call::{CallOptions, CallStage, begun_already, has_budget, record, refused},
     cell::{ActorCell, Job, Refused, Ticket},
     system::{RemoteNotes, instance::info_of, local_method::not_encoded, method::types_of, report},
 };
@@ -75,12 +75,15 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// calls.
     ///
     /// The returned future waits for room in the actor's mailbox. Inside a method of an actor it never waits: see
-    /// [`Cast`].
+    /// [`Cast`]. It fails with [`SystemError::Cancelled`] if this call [was polled](Self#after-the-first-poll).
     ///
     #[doc = include_str!("../examples/cast.md")]
     #[inline]
     pub fn cast(self) -> Cast<'a, M, A> {
-        let Self { target, args, options, .. } = self;
+        let Self { target, args, options, stage, .. } = self;
+        if !matches!(stage, CallStage::New) {
+            return Cast { target, args: None, options, stage: over(Err(begun_already(info_of!(M, A)).into())) };
+        }
         Cast { target, args, options, stage: None }
     }
 
@@ -97,13 +100,17 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     ///
     /// A message to another node is refused if too much waits for the connection.
     ///
+    /// [`SystemError::Cancelled`] if this call [was polled](Self#after-the-first-poll).
+    ///
     /// The first refusal of an actor logs a warning. A local actor with an
     /// [`unbounded_mailbox`](crate::SpawnOptions::unbounded_mailbox) refuses nothing.
     ///
     #[doc = include_str!("../examples/send.md")]
     #[inline]
     pub fn send(self) -> Result<(), FailureOf<A>> {
-        let Self { target, args: Some(args), mut options, .. } = self else { return Ok(()) };
+        let Self { target, args: Some(args), mut options, stage: CallStage::New, .. } = self else {
+            return Err(begun_already(info_of!(M, A)).into());
+        };
         send::<M, A>(target, args, &mut options)
     }
 }

@@ -70,6 +70,11 @@ use crate::{
 ///
 /// Await it for the result, or send it one way with [`cast`](Self::cast) or [`send`](Self::send).
 ///
+/// # After the first poll
+/// A call that was polled, as by `timeout(.., &mut call)`, has begun. Await it again to get its result. Options that are set
+/// from then on have no effect. It cannot be sent a second time: `send`, `cast` and all other uses give it up, and fail with
+/// [`SystemError::Cancelled`]. Its method may have run then.
+///
 /// # Cancel safety
 /// A call that is dropped before its method begins does not run. If it is dropped later, a `complete` method runs to
 /// its end, and a `cancellable` one ends at its next await. Without either word, only a remote method ends early.
@@ -83,7 +88,7 @@ pub struct Call<'a, M: Method<A>, A: ?Sized + Callable> {
     /// processor cannot forward such stores to wider loads.
     pub(crate) args: Option<M::Args>,
     pub(crate) options: CallOptions,
-    stage: CallStage,
+    pub(crate) stage: CallStage,
     /// Set while the call waits. Boxed, because most calls never wait, and calls are moved.
     reply: Option<Awaited<'a, A::System>>,
 }
@@ -99,7 +104,9 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     where
         A: 'static,
     {
-        let Self { target, args, options, .. } = self;
+        let Self { target, args, options, stage: CallStage::New, .. } = self else {
+            return Box::pin(std::future::ready(Err(CallError::System(begun_already(info_of!(M, A)).into()))));
+        };
         let target = target.clone();
         Box::pin(async move {
             let call = Call::<M, A> { target: &target, args, options, stage: CallStage::New, reply: None };
@@ -128,7 +135,7 @@ impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for Call<'_, M, A> {
 
 /// How far a call is.
 #[derive(Clone, Copy, PartialEq)]
-enum CallStage {
+pub(crate) enum CallStage {
     /// It was not polled yet.
     New,
     Begun,
@@ -207,6 +214,18 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
 #[cold]
 fn failed<A: ?Sized + Callable>(target: &Target<A>, method: &'static MethodInfo, error: SystemError) -> FailureOf<A> {
     counted(target.callee(), method, error.into())
+}
+
+/// Returns the error for a call that is to be sent in another way after its first poll.
+#[cold]
+pub(crate) fn begun_already(method: &MethodInfo) -> SystemError {
+    // The error itself does not name the mistake, and the result of `send` is often ignored.
+    tracing::warn!(
+        target: "distributed_actor",
+        "a call of `{}` was polled already, so it is given up instead of being sent again; await it for its result",
+        method.name()
+    );
+    SystemError::Cancelled
 }
 
 /// Returns the error for a call of a method under `#[local]` whose target is not always local.

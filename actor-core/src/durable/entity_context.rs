@@ -22,6 +22,7 @@ use crate::{
     ActorRef, ActorSystem, Arguments, Call, Callable, Context, DeclaredOf, DecodeContext, DistributedActor,
     EntityNames, ExitReason, IdOf, Method, MethodInfo, MethodTypes, Presence, ReminderTime, SystemError, Target,
     WeakLocal,
+    call::CallStage,
     call::local_only::check_encodable,
     system::instance::info_of,
     system::{TargetPlace, method::types_of},
@@ -328,7 +329,9 @@ fn post_of<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(
     let why =
         "only entities and what `ctx.service(name)` returns can receive a post: other actors end with their process";
     let to = address_of(call.target).ok_or_else(|| unencodable(info_of!(M, B), &why))?;
-    let args = call.args.as_ref().ok_or_else(|| unencodable(info_of!(M, B), &"the call has begun already"))?;
+    let Call { args: Some(args), stage: CallStage::New, .. } = call else {
+        return Err(unencodable(info_of!(M, B), &"the call has begun already"));
+    };
     let call = stored(call.target.system(), info_of!(M, B), types_of::<B, M>(), &|encoder| args.record(encoder))?;
     Ok(Post { to, call, reply: None, at: None, arguments_type: TypeId::of::<M::Args>() })
 }

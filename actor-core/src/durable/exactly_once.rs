@@ -10,7 +10,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use actor_wire::now;
+use actor_wire::{now, now_or_never};
 use bytes::Bytes;
 
 use super::arguments;
@@ -21,7 +21,7 @@ use crate::{
     InvocationDecoder, Method, MethodInfo, NameTable, Never, OnceId, OnceKey, OnceReply, Outcome, Pauses, Repeat,
     Reply, RequirementOf, SpawnSystem, SystemError, SystemFailure, Target, calendar_time,
     call::{
-        self, CallOptions,
+        self, CallOptions, CallStage,
         any_call::{AnyCall, MethodFacts, TypedCall},
         enqueue::EnqueueMode,
         header::Header,
@@ -186,7 +186,9 @@ async fn repeat<M: Method<A>, A: ?Sized + Callable>(
     by: Option<Repeat>,
     copy: Copying<M, A>,
 ) -> CallResult<M, A> {
-    let Call { target, args, options, .. } = call;
+    let Call { target, args, options, stage: CallStage::New, .. } = call else {
+        return Err(CallError::System(call::begun_already(info_of!(M, A)).into()));
+    };
     let (view, callee) = target.view_and_callee();
     let mut repeated = Repeated { call: TypedCall::<M, A>::new(view, args), target, copy };
     let ended = repeat_untyped(&mut repeated, TypedCall::<M, A>::FACTS, callee, options, by).await;
@@ -297,7 +299,9 @@ async fn repeat_untyped<S: ActorSystem>(
             of_store = Some((actor.clone(), why.clone()));
         }
         let is_harmless = !may_have_run || system.stores_results(id);
-        let is_late = now() + pauses.peek() >= deadline;
+        // The timers of a runtime that has ended complete at once, so there would be no pauses.
+        let is_late =
+            now() + pauses.peek() >= deadline || now_or_never(system.sleep_until(deadline).as_mut()).is_some();
         let is_out_of_time = (is_late && is_transient(&error)) || matches!(known, Some(SystemError::Deadline { .. }));
         if is_out_of_time && let Some((actor, why)) = of_store.take() {
             let outcome = if may_have_run { Outcome::Unknown } else { Outcome::NotExecuted };

@@ -6,6 +6,7 @@ use super::exactly_once::copied;
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Call, CallError, CallResult, CallScope, Callable, Context, DistributedActor,
     FailureOf, IdOf, Method, MethodInfo, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
+    call::{CallStage, begun_already},
     call::{
         frame::{Frame, within},
         local_only::check_encodable,
@@ -75,7 +76,10 @@ impl<M: Method<A>, A: Callable<System: LiveSystem> + ?Sized + 'static> Call<'_, 
     /// # }
     /// ```
     pub fn live(self) -> Subscribing<M, A> {
-        let Self { target, mut args, options, .. } = self;
+        let Self { target, mut args, options, stage: CallStage::New, .. } = self else {
+            let error = begun_already(info_of!(M, A));
+            return Box::pin(async { Err(error.into()) });
+        };
         match Query::<M, A>::new(Unopened { target, args: &mut args, open: &|| options.open(target.system()) }, None) {
             Ok(query) => A::System::live(query),
             Err(error) => Box::pin(async { Err(error.into()) }),

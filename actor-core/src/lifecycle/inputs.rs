@@ -23,6 +23,7 @@ use crate::{
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
+    call::{CallStage, begun_already},
     cell::{CellCore, Job, Refused},
     system::instance::info_of,
 };
@@ -177,7 +178,10 @@ impl<S: ActorSystem> Input<S> {
     ) -> Option<Arc<Latch>> {
         self.queue(Some(info_of!(M, A)), |actor| {
             let me = ActorRef::<A>::of_local(Local(actor.0.clone(), None));
-            let Call { target, args, options, .. } = call(&me);
+            let Call { target, args, options, stage: CallStage::New, .. } = call(&me) else {
+                self.core.dead_letter(Some(info_of!(M, A)), begun_already(info_of!(M, A)));
+                return None;
+            };
             assert!(target.id() == me.id(), "an input has to call its own actor");
             Some((Job::invoke::<M, A>(None, args?, Receiver::OneWay, None), options))
         })
