@@ -46,6 +46,8 @@ pub(crate) enum Purpose {
     Hook,
     /// What a store has found to be due: a reminder, or work without any of the actor's code.
     Wake,
+    /// Runs none of the actor's code, but needs the state of a stored actor.
+    Load,
     /// Only marks a place in the mailbox.
     Mark,
 }

@@ -6,6 +6,7 @@
 use std::{
     any::Any,
     future::poll_fn,
+    iter::from_fn,
     sync::{
         Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
@@ -64,13 +65,9 @@ impl<A: DistributedActor> Local<A> {
     /// Waits until the calls that wait for a stored actor now have run, failed or followed it to another node. Does not
     /// load its state, and does not count as a call.
     pub async fn drained(&self) {
-        let cell = &self.0;
-        let is_vacant =
-            Stored::<A>::of(cell).is_some_and(|stored| *stored.phase() == Phase::Unloaded && cell.mailbox.is_empty());
-        if is_vacant || !cell.is_busy() {
-            return;
+        if self.0.is_busy() {
+            let _ = self.in_turn(Purpose::Mark, || ()).await;
         }
-        let _ = self.when_loaded(|| ()).await;
     }
 
     /// Calls `run` when the calls that wait for a stored actor now have run. Loads its state if necessary.
@@ -78,13 +75,17 @@ impl<A: DistributedActor> Local<A> {
     /// # Errors
     /// If the state cannot be loaded.
     pub async fn when_loaded(&self, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
+        self.in_turn(Purpose::Load, run).await
+    }
+
+    async fn in_turn(&self, purpose: Purpose, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
         let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
         let reply_to = cell.clone();
         let work = move |_: &mut A, _: &Context<A>| {
             run();
             reply_to.fill(Ok(()));
         };
-        self.0.notify(self.job(work, cell.clone()).meant_as(Purpose::Mark));
+        self.0.notify(self.job(work, cell.clone()).meant_as(purpose));
         Ok(poll_fn(|cx| cell.poll(cx.waker())).await?)
     }
 }
@@ -124,7 +125,7 @@ impl<A: DistributedActor> Stored<A> {
         match (job.method(), job.purpose()) {
             (Some(method), _) if method.is_exclusive() => self.presence.is_doubted(),
             (Some(_), _) | (None, Purpose::Input) => !self.presence.is_fresh(),
-            (None, Purpose::Work | Purpose::Hook | Purpose::Wake | Purpose::Mark) => false,
+            (None, Purpose::Work | Purpose::Hook | Purpose::Wake | Purpose::Load | Purpose::Mark) => false,
         }
     }
 
@@ -175,14 +176,23 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
 
     fn state_is_needed(&self, cell: &ActorCell<A::System>) {
         let Some(cell) = cell.me.upgrade() else { return };
-        {
-            let mut phase = self.phase();
-            if *phase != Phase::Unloaded || cell.mailbox.is_empty() {
-                return;
-            }
+        let mut phase = self.phase();
+        if *phase != Phase::Unloaded {
+            return;
+        }
+        // A mark with no job ahead of it is reached. Loading the state for it would run the actor's hooks once more.
+        let reached: Vec<_> = from_fn(|| cell.mailbox.displace_if(|job| job.purpose() == Purpose::Mark)).collect();
+        let has_work = !cell.mailbox.is_empty();
+        if has_work {
             *phase = Phase::Loading;
         }
-        cell.run_task(Box::pin(load(Loading::<A> { cell: cell.clone(), has_state: None })));
+        drop(phase);
+        for mark in reached {
+            cell.refuse(mark, cell.stopped());
+        }
+        if has_work {
+            cell.run_task(Box::pin(load(Loading::<A> { cell: cell.clone(), has_state: None })));
+        }
     }
 
     fn prepare(
@@ -190,7 +200,8 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         cell: &Arc<ActorCell<A::System>>,
         mut state: Box<CellState<A::System>>,
     ) -> Result<Box<CellState<A::System>>, PendingMethod<A::System>> {
-        let is_call = |job: &Envelope<A::System>| !matches!(job.purpose(), Purpose::Wake | Purpose::Mark);
+        let is_call =
+            |job: &Envelope<A::System>| !matches!(job.purpose(), Purpose::Wake | Purpose::Load | Purpose::Mark);
         if A::HAS_ON_START
             && TypedActor::<A>::open(&mut *state.actor).1.is_unstarted
             && state.first.as_ref().is_some_and(is_call)
@@ -222,7 +233,7 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         cell.mailbox.stop(Stop::AfterCurrent);
         if !self.presence.is_here() {
             // Jobs that wait for their condition follow the actor, too.
-            let aside: Vec<_> = std::iter::from_fn(|| cell.mailbox.take_aside(|_| true)).collect();
+            let aside: Vec<_> = from_fn(|| cell.mailbox.take_aside(|_| true)).collect();
             aside.into_iter().rev().for_each(|job| cell.mailbox.put_first(job));
         }
         // Before the next state can be loaded.
@@ -264,7 +275,7 @@ fn saves_after<A: DistributedActor>(
     mail: Envelope<A::System>,
 ) -> Envelope<A::System> {
     let purpose = mail.purpose();
-    if purpose == Purpose::Mark {
+    if matches!(purpose, Purpose::Load | Purpose::Mark) {
         return mail;
     }
     // A stored actor has each message in a job.
@@ -291,7 +302,7 @@ fn refuse_all<S: ActorSystem>(cell: &ActorCell<S>, error: &SystemError) {
 /// Sends the waiting jobs after an actor that has moved.
 fn pass_all_on<S: ActorSystem>(cell: &ActorCell<S>, moved: &SystemError) {
     // Collected first, because they come back if the actor does.
-    let jobs: Vec<_> = std::iter::from_fn(|| cell.mailbox.displace()).collect();
+    let jobs: Vec<_> = from_fn(|| cell.mailbox.displace()).collect();
     for job in jobs {
         pass_on(cell, job, moved);
     }
