@@ -69,7 +69,7 @@ pub enum Terminated {
     Panicked,
     /// It failed for this reason: for example, it could not start, or it called `ctx.fail(error)`.
     Failed(Box<ExitReason>),
-    /// Its node was lost. Whether the actor still runs there is unknown.
+    /// Its node was lost, could not be reached, or has refused to stop it. Whether the actor still runs there is unknown.
     NodeLost(NetworkError),
     /// There is no such actor: it ended long ago, or never existed.
     NoSuchActor,

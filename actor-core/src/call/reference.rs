@@ -3,6 +3,7 @@
 use std::{
     cmp::Ordering,
     fmt,
+    future::poll_fn,
     hash::{Hash, Hasher},
     marker::PhantomData,
     ops::Deref,
@@ -139,7 +140,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// A supervisor may restart a stopped actor. The actor has then not ended, but continues with a new state. To end
     /// such an actor, ask its supervisor.
     ///
-    /// Another node may refuse the request without an answer. The result then waits until the actor ends for another reason.
+    /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::NodeLost`], with the
+    /// text of [`Unauthorized`](crate::SystemError::Unauthorized).
     ///
     #[doc = include_str!("../examples/stop.md")]
     pub fn stop(&self) -> Termination {
@@ -152,8 +154,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             None => {
                 // Watch first: a watch sent after the stop could arrive when the actor is already forgotten.
                 let ended = watched(target);
-                target.system().remote_stop(target.id());
-                ended
+                ended.unless_refused(target.system().request_stop(target.id()))
             }
         }
     }
@@ -389,6 +390,18 @@ impl<A: ?Sized + Callable> fmt::Debug for WeakRef<A> {
 #[doc = include_str!("../examples/terminated.md")]
 pub struct Termination {
     ended: Ended<BoxFuture<'static, Terminated>>,
+}
+
+impl Termination {
+    /// Returns a future that also completes with `refusal`, because the actor may then never end.
+    pub(crate) fn unless_refused(mut self, refusal: Option<BoxFuture<'static, Terminated>>) -> Self {
+        let Some(mut refusal) = refusal else { return self };
+        let either = poll_fn(move |cx| match Pin::new(&mut self).poll(cx) {
+            Poll::Pending => refusal.as_mut().poll(cx),
+            ended => ended,
+        });
+        Self { ended: Ended::Waiting(Box::pin(either)) }
+    }
 }
 
 impl Future for Termination {

@@ -31,7 +31,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// result to wait until the actor has ended.
     ///
     /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
-    /// have ended. An actor on a node of a version before 0.1.2 goes on running.
+    /// have ended.
+    ///
+    /// Another node may refuse the request, with the same result as for [`stop`](Self::stop). A node of a version before 0.1.2
+    /// always does.
     ///
     /// This is an associated function, so that it hides no method of the actor.
     ///
@@ -39,10 +42,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     pub fn stop_after_queue(this: &Self) -> Termination {
         // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
         let ended = this.terminated();
-        match Self::local(this) {
-            Some(local) => local.erase().stop_after_queue(),
-            None => this.system().remote_stop_after_queue(this.id()),
-        }
+        let Some(local) = Self::local(this) else {
+            return ended.unless_refused(this.system().request_stop_after_queue(this.id()));
+        };
+        local.erase().stop_after_queue();
         ended
     }
 }

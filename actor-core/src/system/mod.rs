@@ -153,6 +153,20 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Asks a remote actor to stop after the calls and messages that were sent to it before. The default does nothing.
     fn remote_stop_after_queue(&self, target: &Self::ActorId) {}
 
+    /// Does what [`remote_stop`](Self::remote_stop) does. The result, if any, completes only if the request is refused.
+    #[doc(hidden)]
+    fn request_stop(&self, target: &Self::ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        self.remote_stop(target);
+        None
+    }
+
+    /// Does what [`remote_stop_after_queue`](Self::remote_stop_after_queue) does, with the result of `request_stop`.
+    #[doc(hidden)]
+    fn request_stop_after_queue(&self, target: &Self::ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        self.remote_stop_after_queue(target);
+        None
+    }
+
     /// Passes a request to [kill](crate::ActorRef::kill) a remote actor to [`AnyLocal::kill`] there, and returns its result.
     ///
     /// Send the request even if the future is never polled. The default fails with
@@ -205,12 +219,12 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     }
 
     /// Waits until the deadline. The default uses the clock of the current tokio runtime, and waits forever if there is
-    /// none.
+    /// none. If that runtime has ended, it waits no longer.
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
         if runtime::Handle::try_current().is_err() {
             return Box::pin(std::future::pending());
         }
-        Box::pin(runtime::sleep_until(deadline.into()))
+        Box::pin(runtime::sleep_until_or_end(deadline.into()))
     }
 
     /// Returns a new number for a call that makes further calls. It must be unique across all nodes.

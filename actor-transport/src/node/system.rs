@@ -126,6 +126,14 @@ impl ActorSystem for Node {
         signal(self, target, Signal::StopAfterQueue);
     }
 
+    fn request_stop(&self, target: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        signal(self, target, Signal::Stop)
+    }
+
+    fn request_stop_after_queue(&self, target: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        signal(self, target, Signal::StopAfterQueue)
+    }
+
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
         kill(self, target)
     }

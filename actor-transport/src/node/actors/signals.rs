@@ -1,15 +1,15 @@
 //! Stops and kills actors of other nodes, and links actors across nodes.
 
-use std::sync::Arc;
+use std::{future::pending, sync::Arc};
 
-use actor_core::{ActorId, BoxFuture, Header, LinkSignal, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, LinkSignal, Outcome, SystemError, Terminated};
 use actor_wire::{compat::is_unknown_operation, now_or_never};
 use tokio::sync::oneshot;
 
-use super::watch::{LinkingActors, WATCH};
+use super::watch::{LinkingActors, WATCH, not_reached};
 use crate::node::{
     Inner, Link, Node,
-    calls::operation::{Needs, Operation, Permission, Responder},
+    calls::operation::{NODE_INSTANCE, Needs, Operation, Permission, Responder},
     extension::Killing,
     forwarder::forward_signal,
 };
@@ -36,36 +36,74 @@ pub(crate) enum Signal {
     Link(ActorId, LinkSignal),
 }
 
-/// Sends a signal to an actor, wherever it runs. A signal that cannot be delivered is lost.
-pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) {
+/// Completes if a peer refuses to stop an actor, and never otherwise.
+type Refusal = BoxFuture<'static, Terminated>;
+
+/// Sends a signal to an actor, wherever it runs, even if the result is dropped. A signal that cannot be delivered is lost.
+pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refusal> {
     let (inner, instance) = (&node.inner, target.instance());
     if let Some(route) = inner.extensions.route(target) {
-        let Some(Ok(locator)) = route.signals_through(target) else { return };
+        let locator = route.signals_through(target)?.ok()?;
         let sending = forward_signal(inner, locator, move |node, actor| signal(node, &actor, sent.clone()));
-        begin(inner, Box::pin(async { drop(sending.await) }));
-    } else if target.node() == inner.id {
-        match (inner.local(target), sent) {
-            (Ok(actor), Signal::Stop) => actor.stop(),
-            (Ok(actor), Signal::StopAfterQueue) => actor.stop_after_queue(),
-            (Ok(actor), Signal::Link(from, news)) => actor.link_signal(from, news),
-            (Err(_), _) => {}
-        }
-    } else if let Ok(link) = node.link_to(target.node()) {
+        let (tell, told) = oneshot::channel();
+        begin(inner, Box::pin(async { drop(tell.send(sending.await)) }));
+        return Some(Box::pin(async {
+            match told.await {
+                Ok(Ok(Some(refusal))) => refusal.await,
+                _ => pending().await,
+            }
+        }));
+    }
+    if target.node() == inner.id {
+        let actor = inner.local(target).ok()?;
         match sent {
-            Signal::Stop => STOP.tell(&link, &instance),
-            Signal::StopAfterQueue => {
-                let header = Header::new(inner.settings.call_timeout_max);
-                let asking = STOP_AFTER_QUEUE.ask_behind(&link, Some(instance), &instance, &header);
-                inner.runtimes.run(Box::pin(async { drop(asking.await) }));
+            Signal::Stop => actor.stop(),
+            Signal::StopAfterQueue => actor.stop_after_queue(),
+            Signal::Link(from, news) => actor.link_signal(from, news),
+        }
+        return None;
+    }
+    let link = node.link_to(target.node()).ok()?;
+    match sent {
+        Signal::Stop => Some(send_stop(link, instance)),
+        Signal::StopAfterQueue => Some(send_stop_after_queue(&link, instance)),
+        Signal::Link(from, news) => {
+            if link.guest.is_some() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
+                link.state::<LinkingActors>().add(inner, &from);
             }
-            Signal::Link(from, news) => {
-                if link.guest.is_some() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
-                    link.state::<LinkingActors>().add(inner, &from);
-                }
-                LINK.tell(&link, &(instance, from, news));
-            }
+            LINK.tell(&link, &(instance, from, news));
+            None
         }
     }
+}
+
+/// Sends the request one way, so that it needs no free slot for a call, and a shutdown delivers it.
+///
+/// Such a message has no answer. So a caller that waits also asks to stop no actor, which needs the same permission.
+fn send_stop(link: Arc<Link>, instance: u64) -> Refusal {
+    STOP.tell(&link, &instance);
+    Box::pin(async move {
+        match STOP.ask_within(&link, &NODE_INSTANCE, link.inner.settings.call_timeout_max).await {
+            Err(error @ SystemError::Unauthorized { .. }) => not_reached(link.peer(), &error),
+            _ => pending().await,
+        }
+    })
+}
+
+fn send_stop_after_queue(link: &Arc<Link>, instance: u64) -> Refusal {
+    let header = Header::new(link.inner.settings.call_timeout_max);
+    let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &header);
+    let (tell, told) = oneshot::channel();
+    link.inner.runtimes.run(Box::pin(async { drop(tell.send(asking.await)) }));
+    let peer = link.peer();
+    Box::pin(async move {
+        match told.await {
+            // A node that shuts down stops the actor anyway.
+            Ok(Err(SystemError::ShuttingDown)) => pending().await,
+            Ok(Err(error)) if error.outcome() == Outcome::NotExecuted => not_reached(peer, &error),
+            _ => pending().await,
+        }
+    })
 }
 
 /// Runs a task. Its first poll comes now, so that a request which it makes stays ahead of later ones.
