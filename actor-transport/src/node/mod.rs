@@ -56,6 +56,7 @@ use self::{
 use crate::{
     Address, Limits,
     protocol::{SessionToken, message_buffer::KeepsBuffers},
+    transport::Receiver,
 };
 
 /// A node, which runs local actors and calls actors on other nodes.
@@ -171,8 +172,11 @@ pub(crate) struct Link {
     /// The context for references in the peer's calls. Their arguments count towards the node's memory.
     context_of_arguments: DecodeContext,
     pub(crate) session: SharedSession,
-    /// Notified when the link is attached or closed, and when its writer has ended.
+    /// The receiving half of the connection. It is not the reader's own, so that the link's end can drop it at once.
+    receiver: Mutex<Option<Box<dyn Receiver>>>,
+    /// Notified when the link is attached or closed, and when its connection is dropped.
     changed: Notify,
+    /// `true` once both halves of the connection are dropped.
     ended: AtomicBool,
     /// `true` once the session is closed. Can be read without the session's lock.
     closed: AtomicBool,

@@ -76,7 +76,8 @@ impl Inner {
     /// Each stage has time of its own, so that a slow call takes none from the stages after it.
     async fn shut_down_in_stages(self: &Arc<Self>) {
         if self.stage() == NodeStage::Closed {
-            return drop(self.parting.lock().await);
+            let _parting = self.parting.lock().await;
+            return self.drop_connections().await;
         }
         let mut actors = Drain::new(Node::without_guard(self.clone()));
         // Before anything stops, so that no other node starts something new with this one.
@@ -94,6 +95,7 @@ impl Inner {
         drop((ending, actors));
         leaving::part(&relayed, deadline).await;
         leaving::part(&direct, deadline).await;
+        self.drop_connections().await;
         let _ = ended.await;
         leaving::await_reports(self).await;
     }
@@ -197,6 +199,10 @@ impl Inner {
             // Relayed links go first, because they need the others.
             sort_by_key(&mut links, |link| !link.is_relayed());
             links.iter().for_each(|link| link.say_goodbye(Goodbye::Done));
+            self.connector.listening.free_addresses(&links);
+        } else {
+            // A shutdown may still be saying goodbye.
+            self.connector.listening.free_addresses(&[]);
         }
     }
 

@@ -169,6 +169,12 @@ pub trait Listener: Send + 'static {
     fn opens_files(&self) -> bool {
         false
     }
+
+    /// Returns what frees the address, if the listener's connections keep it in use. The node calls that when it has closed.
+    #[doc(hidden)]
+    fn address_release(&self) -> Option<Box<dyn FnOnce() + Send>> {
+        None
+    }
 }
 
 /// A connection that carries bytes in order, in both directions.

@@ -50,6 +50,9 @@ pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>, standing: 
     if listener.opens_files() {
         warn_of_few_files();
     }
+    if let Some(release) = listener.address_release() {
+        inner.connector.listening.add_release(release);
+    }
     inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener, standing)));
 }
 

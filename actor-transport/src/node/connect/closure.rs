@@ -18,8 +18,6 @@ use crate::{
 
 /// Pause between checks whether the connection of a closure without services is still needed.
 const LINGER_TIME: Duration = Duration::from_secs(1);
-/// Pause between checks whether the former connection was dropped.
-const READER_POLL: Duration = Duration::from_millis(1);
 
 type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
 
@@ -122,9 +120,6 @@ impl Closure {
         // The closure may open a device that the former connection still holds.
         if let Some(former) = self.link().filter(|link| link.is_closed()) {
             former.abort();
-            while former.has_reader() {
-                sleep(READER_POLL).await;
-            }
         }
         let (make, (sender, made)) = (self.dial.make.clone(), oneshot::channel());
         let task = inner.runtimes.run(Box::pin(async move {

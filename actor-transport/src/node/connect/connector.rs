@@ -16,7 +16,10 @@ use super::{
     tokens::Tokens,
     transports::Transports,
 };
-use crate::{Address, TransportError, protocol::Secret, transport::Connection, weak_table::WeakTable};
+use crate::{
+    Address, TransportError, node::link::closing::ClosingLinks, protocol::Secret, transport::Connection,
+    weak_table::WeakTable,
+};
 
 /// The builder sets the fields that are options.
 #[derive(Default)]
@@ -43,6 +46,7 @@ pub(crate) struct Connector {
     /// Limits the lines about incoming connections.
     pub(super) lines: LogLimit,
     pub(crate) listening: Listening,
+    pub(crate) closing: ClosingLinks,
 }
 
 impl Connector {

@@ -195,16 +195,23 @@ impl PeerConnection {
         self.0.peer()
     }
 
-    /// Waits until the session has ended, and returns the reason.
+    /// Waits until the session has ended and the node has dropped the connection, and returns the reason.
+    ///
+    /// The program can then open the same device again. If the connection takes no more bytes, the node tries to send its
+    /// last ones for up to `Limits::write_stall_max`.
     pub async fn closed(&self) -> NetworkError {
         let Ok(lost) = self.0.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
-        match lost.await {
+        let lost = lost.await;
+        self.0.gone().await;
+        match lost {
             Ok(Terminated::NodeLost(lost)) => lost,
             _ => NetworkError::new(self.node(), "this node has ended"),
         }
     }
 
     /// Ends the session, and closes the connection. Calls in flight are lost. A guest is [dismissed](Node::dismiss).
+    ///
+    /// Await [`closed`](Self::closed) to know that the connection is dropped.
     pub fn close(&self) {
         self.0.dismiss();
     }

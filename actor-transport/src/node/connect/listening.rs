@@ -4,7 +4,7 @@ use std::{
     future::poll_fn,
     mem,
     sync::{Arc, Mutex, Weak},
-    task::Poll,
+    task::{Context, Poll, Waker},
 };
 
 use actor_core::BoxFuture;
@@ -13,13 +13,17 @@ use actor_wire::{
     runtime::{AbortHandle, try_id},
 };
 
-use crate::node::runtimes::Runtimes;
+use crate::node::{Link, runtimes::Runtimes};
 
 /// The future that owns a listener. Aborting its task would free the address only some time later.
 type Accepting = Mutex<Option<BoxFuture<'static, ()>>>;
 
 #[derive(Default)]
-pub(crate) struct Listening(Mutex<Vec<(AbortHandle, Weak<Accepting>)>>);
+pub(crate) struct Listening {
+    tasks: Mutex<Vec<(AbortHandle, Weak<Accepting>)>>,
+    /// These free the addresses that connections keep in use.
+    releases: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
+}
 
 impl Listening {
     pub(super) fn start(&self, runtimes: &Runtimes, accepting: BoxFuture<'static, ()>) {
@@ -28,12 +32,16 @@ impl Listening {
         let task = runtimes.serve(Box::pin(poll_fn(move |cx| {
             lock(&accepting).as_mut().map_or(Poll::Ready(()), |accepting| accepting.as_mut().poll(cx))
         })));
-        lock(&self.0).push((task.abort_handle(), weak));
+        lock(&self.tasks).push((task.abort_handle(), weak));
+    }
+
+    pub(super) fn add_release(&self, release: Box<dyn FnOnce() + Send>) {
+        lock(&self.releases).push(release);
     }
 
     /// Drops the listeners, so that another node can listen on their addresses at once.
     pub(crate) fn stop(&self, runtimes: &Runtimes) {
-        let tasks = mem::take(&mut *lock(&self.0));
+        let tasks = mem::take(&mut *lock(&self.tasks));
         for (task, accepting) in tasks {
             // The hook for refused connections may close the node on that task, which then holds the lock.
             let accepting = accepting.upgrade().filter(|_| try_id() != Some(task.id()));
@@ -42,6 +50,23 @@ impl Listening {
             if let Some(accepting) = accepting {
                 runtimes.drop_on_io(accepting);
             }
+        }
+    }
+
+    /// Frees the addresses that connections keep in use, and so ends these. `links` have just said goodbye.
+    pub(crate) fn free_addresses(&self, links: &[Arc<Link>]) {
+        // Kept locked, so that no other caller returns before the addresses are free.
+        let mut releases = lock(&self.releases);
+        if releases.is_empty() {
+            return;
+        }
+        for link in links {
+            // A task that was sending at that moment may have missed the goodbye.
+            link.session.poll_flush(&mut Context::from_waker(Waker::noop()));
+            link.session.writer.notify_one();
+        }
+        for release in releases.drain(..) {
+            release();
         }
     }
 }

@@ -1,6 +1,10 @@
 //! The end of a link: goodbyes, failures, and what depends on the peer.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, Weak, atomic::Ordering},
+    time::Duration,
+};
 
 use actor_core::{OneLine, SystemError, Terminated};
 use actor_session::Session;
@@ -8,9 +12,12 @@ use actor_wire::lock;
 
 use super::shared_session::{Outbox, SentBy};
 use crate::{
-    node::Link,
+    node::{Inner, Link},
     protocol::{CloseReason, Goodbye},
 };
+
+/// Time that a shutdown gives the links which are closed already to send their last bytes.
+const LAST_BYTES_TIME: Duration = Duration::from_millis(100);
 
 impl Link {
     /// Ends the link for the given reason.
@@ -82,6 +89,7 @@ impl Link {
             self.closed.store(true, Ordering::Release);
             lost_casts
         });
+        self.inner.connector.closing.add(self);
         lost_casts.iter().for_each(|letter| self.inner.dead_letter(letter));
         let running = std::mem::take(&mut *lock(&self.running));
         for token in running.into_tokens() {
@@ -100,30 +108,70 @@ impl Link {
         }
     }
 
-    /// Records that the writer has ended.
+    /// Drops both halves of the connection, because the writer has ended.
     pub(crate) fn writer_ended(&self) {
         let mut outbox = self.session.outbox();
         *outbox = Outbox::default();
-        // Under the lock, so that no sender is set afterwards.
+        let mut receiver = lock(&self.receiver);
+        *receiver = None;
+        // Under the locks, so that no half is set afterwards.
         self.ended.store(true, Ordering::Release);
+        drop(receiver);
         drop(outbox);
+        self.inner.connector.closing.remove(self);
         self.changed.notify_waiters();
     }
 
+    /// Waits until both halves of the connection are dropped.
     pub(crate) async fn gone(&self) {
         self.until(|link| link.ended.load(Ordering::Acquire)).await;
     }
 
-    /// Returns `true` until the task has ended that holds the receiving half of the connection.
-    pub(crate) fn has_reader(&self) -> bool {
-        lock(&self.reader).as_ref().is_some_and(|reader| !reader.is_finished())
-    }
-
-    /// Cuts the connection, even if there is data left to send.
+    /// Drops the connection of a closed link at once, even if there is data left to send.
     pub(crate) fn abort(&self) {
         if let Some(writer) = lock(&self.writer).take() {
             writer.abort();
         }
         self.writer_ended();
+    }
+}
+
+/// The links that are closed, and still have their connections, by their addresses in memory.
+#[derive(Default)]
+pub(crate) struct ClosingLinks(Mutex<HashMap<usize, Weak<Link>>>);
+
+impl ClosingLinks {
+    fn add(&self, link: &Link) {
+        let mut links = lock(&self.0);
+        if link.identity.get().is_some() && !link.ended.load(Ordering::Acquire) {
+            links.insert(link.this.as_ptr().addr(), link.this.clone());
+        }
+    }
+
+    fn remove(&self, link: &Link) {
+        lock(&self.0).remove(&link.this.as_ptr().addr());
+    }
+
+    fn all(&self) -> Vec<Arc<Link>> {
+        lock(&self.0).values().filter_map(Weak::upgrade).collect()
+    }
+}
+
+impl Inner {
+    /// Drops the connections that a closed node still has, and frees its addresses.
+    pub(crate) async fn drop_connections(&self) {
+        let links = self.connector.closing.all();
+        let all_gone = async {
+            for link in &links {
+                link.gone().await;
+            }
+        };
+        if !links.is_empty() {
+            self.runtimes.within(LAST_BYTES_TIME, all_gone).await;
+        }
+        for link in &links {
+            link.abort();
+        }
+        self.connector.listening.free_addresses(&[]);
     }
 }

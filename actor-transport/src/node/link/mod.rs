@@ -48,7 +48,7 @@ use super::{
 use crate::{
     Proof,
     protocol::{Agreed, InboundKey, Session, SessionToken, message_buffer::KeepsBuffers},
-    transport::{Sender, connection::Carries},
+    transport::{Receiver, Sender, connection::Carries},
     waiting::wait_for,
 };
 
@@ -73,6 +73,7 @@ impl Link {
             context_of_arguments: context.clone().with_memory(inbound.clone()),
             context,
             session: SharedSession::new(Session::new(inner.limits.clone()), inbound, inner.outbound.share()),
+            receiver: Mutex::default(),
             changed: Notify::new(),
             ended: AtomicBool::new(false),
             closed: AtomicBool::new(false),
@@ -249,6 +250,14 @@ impl Link {
         }
         drop(outbox);
         self.session.writer.notify_one();
+    }
+
+    /// Sets the receiving half of the connection, unless the link has ended during the handshake.
+    fn set_receiver(&self, receiver: Box<dyn Receiver>) {
+        let mut place = lock(&self.receiver);
+        if !self.ended.load(Ordering::Acquire) {
+            *place = Some(receiver);
+        }
     }
 
     /// Waits until the link is attached or closed.

@@ -30,7 +30,8 @@ use crate::{
 const TURN_TIME_MAX: Duration = Duration::from_micros(200);
 
 pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
-    spawn(ReaderState::new(link, receiver, rest, carries), false);
+    link.set_receiver(receiver);
+    spawn(ReaderState::new(link, rest, carries), false);
 }
 
 /// Goes on reading in a new task, because a method blocks the thread of the old one.

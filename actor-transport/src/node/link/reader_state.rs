@@ -5,6 +5,7 @@ use std::{
     task::{Context, Poll},
 };
 
+use actor_wire::lock;
 use bytes::BytesMut;
 
 use super::{
@@ -17,7 +18,7 @@ use crate::{
         calls::serving::{Budget, Serving},
     },
     protocol::ByteStreamId,
-    transport::{Receiver, TransportError, connection::Carries},
+    transport::{TransportError, connection::Carries},
 };
 
 pub(crate) struct ReaderState {
@@ -32,12 +33,12 @@ pub(crate) struct ReaderState {
 
 impl ReaderState {
     /// `rest` is what has arrived behind the handshake.
-    pub(crate) fn new(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) -> Box<Self> {
+    pub(crate) fn new(link: &Arc<Link>, rest: BytesMut, carries: Carries) -> Box<Self> {
         let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
         let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
         Box::new(Self {
             guard: LinkGuard::new(link, LinkTask::Reader),
-            inputs: Inputs { receiver, main: incoming(rest), bulk, turn: 0 },
+            inputs: Inputs { link: link.clone(), main: incoming(rest), bulk, turn: 0 },
             stream: None,
             serving: Serving::new(link.clone()),
             budget: Budget::new(),
@@ -53,7 +54,8 @@ impl ReaderState {
 
 /// The streams of a connection.
 pub(crate) struct Inputs {
-    receiver: Box<dyn Receiver>,
+    /// Has the receiving half, which is dropped with these inputs at the latest.
+    link: Arc<Link>,
     pub(crate) main: Incoming,
     /// The streams for large messages.
     pub(crate) bulk: Vec<Incoming>,
@@ -78,14 +80,17 @@ impl Inputs {
     }
 
     pub(crate) fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<(ByteStreamId, Result<usize, TransportError>)> {
+        let mut receiver = lock(&self.link.receiver);
+        // Without it, the link is closed, and this task is aborted.
+        let Some(receiver) = receiver.as_mut() else { return Poll::Pending };
         for _ in 0..=self.bulk.len() {
             let stream = self.turn.checked_sub(1);
             self.turn = if self.turn == self.bulk.len() { 0 } else { self.turn + 1 };
             let polled = match stream {
-                None if self.main.open => self.receiver.poll_receive(cx, &mut self.main.bytes),
+                None if self.main.open => receiver.poll_receive(cx, &mut self.main.bytes),
                 None => Poll::Pending,
                 Some(number) => match self.bulk.get_mut(number).filter(|bulk| bulk.open && !bulk.waits) {
-                    Some(bulk) => self.receiver.poll_receive_bulk(cx, number, &mut bulk.bytes),
+                    Some(bulk) => receiver.poll_receive_bulk(cx, number, &mut bulk.bytes),
                     None => Poll::Pending,
                 },
             };
@@ -94,5 +99,11 @@ impl Inputs {
             }
         }
         Poll::Pending
+    }
+}
+
+impl Drop for Inputs {
+    fn drop(&mut self) {
+        *lock(&self.link.receiver) = None;
     }
 }

@@ -83,8 +83,10 @@ async fn write(guard: LinkGuard, number: u32) {
         if is_due || is_timer {
             message_buffer::free_unused(began);
         }
+        let mut has_timed_out = false;
         if is_due && let Err(why) = link.session.handle_timeout(began) {
             link.end(&why);
+            has_timed_out = true;
         }
         // Checked before the flush, so that the flush includes everything up to the goodbye. If another task was
         // sending when the goodbye was added, it may have missed it.
@@ -108,6 +110,10 @@ async fn write(guard: LinkGuard, number: u32) {
                 link.end(&CloseReason::TransportError(error.to_string().into()));
                 break false;
             }
+        }
+        // The peer has had its time, so the connection is not kept for it.
+        if has_timed_out {
+            break false;
         }
         if is_closed && stalled.is_none() {
             break true;
