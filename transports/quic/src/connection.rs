@@ -13,28 +13,39 @@ use crate::{
     config::BULK_STREAMS,
     error::transport_error,
     halves::{QuicReceiver, QuicSender},
+    port::PortUse,
 };
 
 const CARRIES: Carries = Carries { bulk_streams: BULK_STREAMS as usize, ..Carries::INTACT };
 
 /// Returns a connection whose handshake has not started yet.
-pub(crate) fn accepted(incoming: Incoming, config: Arc<ServerConfig>) -> Box<dyn Connection> {
+pub(crate) fn accepted(incoming: Incoming, config: Arc<ServerConfig>, port: PortUse) -> Box<dyn Connection> {
     let remote = incoming.remote_address().ip().to_string();
     let handshake = Box::pin(async move {
         let connection = incoming.accept_with(config).map_err(transport_error)?.await.map_err(transport_error)?;
         // The stream arrives with its first bytes. The dialer sends first.
         let streams = connection.accept_bi().await.map_err(transport_error)?;
-        Ok((halves(&connection, streams), proven(&connection)))
+        Ok((halves(&connection, streams, Some(port)), proven(&connection)))
     });
     CARRIES.accepted(remote, handshake)
 }
 
 pub(crate) fn established(connection: &quinn::Connection, streams: (SendStream, RecvStream)) -> Box<dyn Connection> {
-    CARRIES.established(connection.remote_address().ip().to_string(), halves(connection, streams), proven(connection))
+    CARRIES.established(
+        connection.remote_address().ip().to_string(),
+        halves(connection, streams, None),
+        proven(connection),
+    )
 }
 
-fn halves(connection: &quinn::Connection, (sender, receiver): (SendStream, RecvStream)) -> Halves {
-    (Box::new(QuicReceiver::new(receiver, connection.clone())), Box::new(QuicSender::new(sender, connection.clone())))
+fn halves(
+    connection: &quinn::Connection,
+    (sender, receiver): (SendStream, RecvStream),
+    port: Option<PortUse>,
+) -> Halves {
+    let receiver = QuicReceiver::new(receiver, connection.clone());
+    let sender = QuicSender::new(sender, connection.clone(), port);
+    (Box::new(receiver), Box::new(sender))
 }
 
 fn proven(connection: &quinn::Connection) -> Proven {

@@ -9,7 +9,7 @@ use transport_security::{refusal_of_alert, rustls::AlertDescription};
 /// QUIC error codes that stand for TLS alerts (RFC 9001, section 4.8).
 const ALERTS: std::ops::RangeInclusive<u64> = 0x100..=0x1ff;
 
-/// Part of quinn's error text when the socket has failed. A socket fails only when the peer's port is closed.
+/// Part of quinn's error text when the task of an endpoint was dropped, as it is when the peer's port is closed.
 const ENDPOINT_LOST: &str = "endpoint driver";
 
 pub(crate) fn transport_error(error: ConnectionError) -> TransportError {
@@ -26,6 +26,10 @@ pub(crate) fn transport_error(error: ConnectionError) -> TransportError {
 
 pub(crate) fn port_closed() -> TransportError {
     TransportError::Io(io::Error::new(io::ErrorKind::ConnectionRefused, "the peer's port is closed"))
+}
+
+pub(crate) fn is_port_closed(error: &TransportError) -> bool {
+    matches!(error, TransportError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
 fn refusal(code: u64) -> Option<Refusal> {

@@ -12,7 +12,10 @@ use bytes::{Bytes, BytesMut};
 use quinn::{ConnectionError, ReadError, RecvStream, SendStream, WriteError};
 use tokio::{runtime::Handle, time::timeout};
 
-use crate::error::{is_end, transport_error};
+use crate::{
+    error::{is_end, is_port_closed, transport_error},
+    port::PortUse,
+};
 
 /// Largest number of bytes taken from a stream at once.
 const READ_LENGTH: usize = 64 * 1024;
@@ -71,18 +74,22 @@ impl<S: Send> Late<S> {
 pub(crate) struct QuicReceiver {
     stream: RecvStream,
     bulk: Late<RecvStream>,
+    /// `true` once the main stream has ended or failed.
+    has_ended: bool,
 }
 
 impl QuicReceiver {
     pub(crate) fn new(stream: RecvStream, connection: quinn::Connection) -> Self {
         let bulk = Late::new(connection, |connection| async move { connection.accept_uni().await });
-        Self { stream, bulk }
+        Self { stream, bulk, has_ended: false }
     }
 }
 
 impl Receiver for QuicReceiver {
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-        receive(&mut self.stream, cx, into)
+        let result = ready!(receive(&mut self.stream, cx, into));
+        self.has_ended = !matches!(result, Ok(1..));
+        Poll::Ready(result)
     }
 
     fn poll_receive_bulk(
@@ -91,9 +98,14 @@ impl Receiver for QuicReceiver {
         stream: usize,
         into: &mut BytesMut,
     ) -> Poll<Result<usize, TransportError>> {
-        match ready!(self.bulk.poll_opened(cx, stream)) {
+        let polled = match ready!(self.bulk.poll_opened(cx, stream)) {
             Ok(stream) => receive(stream, cx, into),
             Err(error) => received(Err(ReadError::ConnectionLost(error)), into),
+        };
+        match polled {
+            // A goodbye may wait on the main stream, which reports the closed port afterwards.
+            Poll::Ready(Err(error)) if is_port_closed(&error) && !self.has_ended => Poll::Pending,
+            polled => polled,
         }
     }
 }
@@ -121,15 +133,17 @@ pub(crate) struct QuicSender {
     bulk: Late<SendStream>,
     /// Kept because quinn closes a connection and discards unsent data when its last handle is dropped.
     connection: quinn::Connection,
+    /// The listener's port, if the connection was accepted.
+    port: Option<PortUse>,
     runtime: Handle,
 }
 
 impl QuicSender {
-    pub(crate) fn new(stream: SendStream, connection: quinn::Connection) -> Self {
+    pub(crate) fn new(stream: SendStream, connection: quinn::Connection, port: Option<PortUse>) -> Self {
         // The main stream takes precedence over large messages.
         let _ = stream.set_priority(1);
         let bulk = Late::new(connection.clone(), |connection| async move { connection.open_uni().await });
-        Self { stream, bulk, connection, runtime: Handle::current() }
+        Self { stream, bulk, connection, port, runtime: Handle::current() }
     }
 
     /// Ends all streams after the data that was already written to them.
@@ -191,6 +205,7 @@ impl Drop for QuicSender {
         self.finish();
         let (connection, delivered) = (self.connection.clone(), self.stream.stopped());
         let bulk: Vec<_> = self.bulk.streams.iter().map(SendStream::stopped).collect();
+        let port = self.port.take();
         self.runtime.spawn(async move {
             let all = async {
                 let _ = delivered.await;
@@ -200,6 +215,7 @@ impl Drop for QuicSender {
             };
             let _ = timeout(LINGER_TIME, all).await;
             connection.close(0_u8.into(), &[]);
+            drop(port);
         });
     }
 }

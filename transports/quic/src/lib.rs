@@ -18,6 +18,7 @@ mod config;
 mod connection;
 mod error;
 mod halves;
+mod port;
 #[cfg(any(target_os = "linux", target_os = "android"))]
 mod socket;
 mod transport;

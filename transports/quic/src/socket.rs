@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    future::Future,
+    future::{Future, poll_fn},
     io::{self, IoSliceMut},
     net::SocketAddr,
     pin::Pin,
@@ -11,10 +11,11 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     task::{Context, Poll, Waker, ready},
+    time::Instant,
 };
 
 use quinn::{
-    AsyncUdpSocket, UdpPoller,
+    AsyncTimer, AsyncUdpSocket, Runtime, TokioRuntime, UdpPoller,
     udp::{RecvMeta, Transmit, UdpSocketState},
 };
 use tokio::{
@@ -27,12 +28,14 @@ type ErrorReady = Pin<Box<dyn Future<Output = io::Result<Ready>> + Send>>;
 /// A UDP socket for one peer.
 ///
 /// It is connected, so that the operating system reports when the peer's port is closed. quinn's own socket ignores
-/// these reports. This one returns them as errors, which ends the connection.
+/// these reports. This one reads what has arrived before, such as a goodbye, and then has [`UntilRefused`] end the connection.
 pub(crate) struct ConnectedSocket {
     io: Arc<UdpSocket>,
     state: UdpSocketState,
     /// `true` once the operating system has reported that the peer's port is closed.
     is_refused: AtomicBool,
+    /// `true` once all that has arrived before that report was read.
+    is_exhausted: AtomicBool,
     receiving: Mutex<Receiving>,
 }
 
@@ -54,7 +57,7 @@ impl ConnectedSocket {
         let state = UdpSocketState::new((&socket).into())?;
         let io = Arc::new(UdpSocket::from_std(socket)?);
         let receiving = Mutex::new(Receiving { error: error_ready(&io), waker: None });
-        Ok(Self { io, state, is_refused: AtomicBool::new(false), receiving })
+        Ok(Self { io, state, is_refused: AtomicBool::new(false), is_exhausted: AtomicBool::new(false), receiving })
     }
 
     /// Returns `true` if the peer's port is known to be closed.
@@ -127,7 +130,13 @@ impl AsyncUdpSocket for ConnectedSocket {
     ) -> Poll<io::Result<usize>> {
         loop {
             if self.poll_refused(cx).is_ready() {
-                return Poll::Ready(Err(io::ErrorKind::ConnectionRefused.into()));
+                // The runtime may not know yet that there are packets, so the socket is asked directly.
+                match self.state.recv((&*self.io).into(), buffers, meta) {
+                    Ok(received) => return Poll::Ready(Ok(received)),
+                    Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => continue,
+                    Err(_) => self.is_exhausted.store(true, Ordering::Release),
+                }
+                return Poll::Pending;
             }
             ready!(self.io.poll_recv_ready(cx))?;
             match self.io.try_io(Interest::READABLE, || self.state.recv((&*self.io).into(), buffers, meta)) {
@@ -167,5 +176,40 @@ struct Writable(Arc<ConnectedSocket>);
 impl UdpPoller for Writable {
     fn poll_writable(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         self.0.io.poll_send_ready(cx)
+    }
+}
+
+/// The runtime of a socket's endpoint. It drops the endpoint's task when the peer's port is closed, which ends the connection.
+///
+/// An error of the socket would do that, too. But quinn logs that as an error, and a peer's port closes at each shutdown.
+#[derive(Debug)]
+pub(crate) struct UntilRefused(Mutex<Option<Arc<ConnectedSocket>>>);
+
+impl UntilRefused {
+    pub(crate) fn new(socket: Arc<ConnectedSocket>) -> Self {
+        Self(Mutex::new(Some(socket)))
+    }
+}
+
+impl Runtime for UntilRefused {
+    fn spawn(&self, mut future: Pin<Box<dyn Future<Output = ()> + Send>>) {
+        // The first task is the endpoint's.
+        let Some(socket) = actor_wire::lock(&self.0).take() else { return TokioRuntime.spawn(future) };
+        TokioRuntime.spawn(Box::pin(poll_fn(move |cx| {
+            let polled = future.as_mut().poll(cx);
+            if socket.is_exhausted.load(Ordering::Acquire) { Poll::Ready(()) } else { polled }
+        })));
+    }
+
+    fn new_timer(&self, at: Instant) -> Pin<Box<dyn AsyncTimer>> {
+        TokioRuntime.new_timer(at)
+    }
+
+    fn wrap_udp_socket(&self, socket: std::net::UdpSocket) -> io::Result<Arc<dyn AsyncUdpSocket>> {
+        TokioRuntime.wrap_udp_socket(socket)
+    }
+
+    fn now(&self) -> Instant {
+        TokioRuntime.now()
     }
 }

@@ -10,16 +10,17 @@ use actor_transport::{Address, Connection, DialTarget, Listener, Transport, Tran
 use async_trait::async_trait;
 use quinn::Endpoint;
 #[cfg(any(target_os = "linux", target_os = "android"))]
-use quinn::{EndpointConfig, TokioRuntime};
+use quinn::EndpointConfig;
 use tokio::net::lookup_host;
 use transport_security::{Tls, host, server_name};
 
 #[cfg(any(target_os = "linux", target_os = "android"))]
-use crate::socket::ConnectedSocket;
+use crate::socket::{ConnectedSocket, UntilRefused};
 use crate::{
     config::{client, server},
     connection::{accepted, established},
     error::{port_closed, transport_error},
+    port::{OpenPort, PortUse},
 };
 
 /// Open connections above which new clients first have to prove that they own their address (QUIC Retry).
@@ -27,8 +28,7 @@ const UNVALIDATED_MAX: usize = 128;
 
 /// A transport over QUIC.
 ///
-/// When a node has shut down, its address becomes free a moment later, once the last packets of its connections have
-/// had time to arrive.
+/// A node's port is free when it has closed or shut down. After `close`, the packets that the network loses are not sent again.
 ///
 /// Messages above 16 KiB travel apart from small ones, on eight QUIC streams in each direction. A peer that is silent
 /// for 10 s is disconnected, even if `Limits::silence_max` is longer.
@@ -52,8 +52,8 @@ impl QuicTransport {
 #[cfg(any(target_os = "linux", target_os = "android"))]
 fn endpoint_for(local: SocketAddr, remote: SocketAddr) -> io::Result<(Endpoint, impl Fn() -> bool)> {
     let socket = Arc::new(ConnectedSocket::connect(local, remote)?);
-    let endpoint =
-        Endpoint::new_with_abstract_socket(EndpointConfig::default(), None, socket.clone(), Arc::new(TokioRuntime))?;
+    let runtime = Arc::new(UntilRefused::new(socket.clone()));
+    let endpoint = Endpoint::new_with_abstract_socket(EndpointConfig::default(), None, socket.clone(), runtime)?;
     Ok((endpoint, move || socket.is_refused()))
 }
 
@@ -73,10 +73,10 @@ impl Transport for QuicTransport {
         let config = server(&self.tls)?;
         let mut last = no_address(address);
         for local in lookup_host(address.host_and_port()?).await? {
-            match Endpoint::server(config.clone(), local) {
-                Ok(endpoint) => {
+            match OpenPort::bind(local, config.clone()) {
+                Ok((port, endpoint)) => {
                     let address = address.bound_to(endpoint.local_addr()?)?;
-                    return Ok(Box::new(Accepting { endpoint, address, tls: self.tls.clone() }));
+                    return Ok(Box::new(Accepting { endpoint, port, address, tls: self.tls.clone() }));
                 }
                 Err(error) => last = error.into(),
             }
@@ -126,6 +126,7 @@ actor_transport::__private::inventory::submit! {
 
 struct Accepting {
     endpoint: Endpoint,
+    port: PortUse,
     address: Address,
     tls: Tls,
 }
@@ -147,7 +148,11 @@ impl Listener for Accepting {
             }
             // Use the current certificates, not those from when the listener started.
             let config = Arc::new(server(&self.tls)?);
-            return Ok(accepted(incoming, config));
+            return Ok(accepted(incoming, config, self.port.clone()));
         }
+    }
+
+    fn address_release(&self) -> Option<Box<dyn FnOnce() + Send>> {
+        Some(self.port.closer())
     }
 }
