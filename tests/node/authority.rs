@@ -128,3 +128,32 @@ async fn a_peer_that_may_start_actors_takes_a_name_only_with_permission() {
     assert!(is_unauthorized(peer.spawn_on(server.id(), Guest::spawn_create().named("admin")).await));
     peer.spawn_on(server.id(), Guest::spawn_create()).await.unwrap();
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_caller_of_a_refused_stop_is_notified() {
+    let network = Network::seeded(7);
+    let (server, victim, peer, _) = scene(&network, &[STOP]).await;
+    server.register("victim", &victim).unwrap();
+    let by_id: ActorRef<Guest> = peer.resolve(victim.id()).unwrap();
+    let by_name: ActorRef<Guest> = peer.service(server.address(), "victim").unwrap();
+    for remote in [by_id, by_name] {
+        for stop in [ActorRef::stop, ActorRef::stop_after_queue] {
+            let how = timeout(Duration::from_secs(1), stop(&remote)).await.unwrap();
+            assert!(matches!(&how, Terminated::NodeLost(why) if why.to_string().contains("not authorized")), "{how:?}");
+        }
+        assert!(matches!(ActorRef::kill(&remote).await, Err(SystemError::Unauthorized { .. })));
+        remote.ping().await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_guest_that_stops_an_actor_is_notified_of_the_refusal() {
+    let [server, guest] = [Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap()];
+    server.register("victim", &server.spawn(Guest)).unwrap();
+    let (near, far) = tokio::io::duplex(4096);
+    let (_, connection) = tokio::try_join!(server.accept(far).as_guest(), guest.connect_over(near)).unwrap();
+    let remote: ActorRef<Guest> = guest.lookup(&connection, "victim").await.unwrap();
+    let how = timeout(Duration::from_secs(1), remote.stop()).await.unwrap();
+    assert!(matches!(&how, Terminated::NodeLost(why) if why.to_string().contains("not authorized")), "{how:?}");
+    remote.ping().await.unwrap();
+}

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../support/block_on.rs"]
+mod block_on;
 #[path = "../support/isolated.rs"]
 mod isolated;
 #[path = "../support/other_process.rs"]
@@ -28,6 +30,7 @@ mod leaving;
 mod limits;
 mod metadata;
 mod paths;
+mod polled_calls;
 mod processes;
 mod references;
 mod relay;
@@ -35,6 +38,7 @@ mod remote_links;
 mod remote_spawn;
 mod rest;
 mod returning;
+mod runtime_end;
 mod shutdown;
 mod signals;
 mod slow_parts;

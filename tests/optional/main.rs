@@ -19,6 +19,7 @@ mod switch;
 mod client_simulation;
 mod contract_protobuf;
 mod end_simulation;
+mod ending_entities;
 mod frozen_owner;
 mod guest_entities;
 mod handshakes;

@@ -2,6 +2,7 @@
 
 mod closures;
 mod connecting;
+mod dropping;
 mod finding;
 mod given;
 mod ledger;
