@@ -71,8 +71,8 @@ pub use self::{
         actor_state::{ActorState, RunningCall, WaitingJob},
     },
     system::{
-        ActorSystem, AnyLocal, Callable, Context, DecoderOf, DistributedActor, Entry, FailureOf, HandlerOf, Hold, IdOf,
-        Local, Proxy, RequirementOf, Target, WeakAnyLocal, WeakLocal,
+        ActorSystem, AnyLocal, Callable, Context, DecoderOf, DistributedActor, Ending, Entry, FailureOf, HandlerOf,
+        Hold, IdOf, Local, Proxy, RequirementOf, Target, WeakAnyLocal, WeakLocal,
         constructor::{Constructed, Constructor},
         encoding::encode_result,
         method::{CallResult, DeclaredOf, Method, Returned, ThrownOf, ValueOf},

@@ -142,7 +142,7 @@ async fn a_method_that_hangs_is_given_up_after_the_drain_time() {
     let error = system(call.await.unwrap());
     assert!(matches!(error, SystemError::ActorStopped { .. } | SystemError::Network(_)), "{error:?}");
     assert_eq!(error.outcome(), Outcome::Unknown);
-    assert!(matches!(watched.await.unwrap(), Terminated::Stopped | Terminated::NodeLost(_)));
+    assert_eq!(watched.await.unwrap(), Terminated::Stopped);
     a.all_actors_ended().await;
 }
 
@@ -272,7 +272,7 @@ async fn nothing_is_left_running() {
     drop(c);
     d.shutdown().await;
     assert!(now() - start < Duration::from_secs(1), "{:?}", now() - start);
-    assert!(matches!(watch.await, Terminated::NodeLost(_)));
+    assert_eq!(watch.await, Terminated::Stopped);
     drop((to_b, to_d, cut));
     until_in_time(|| alive() == before).await;
     assert!(now() - start < Duration::from_secs(1), "{:?}", now() - start);

@@ -47,6 +47,11 @@ pub(crate) trait Named: Send + Sync {
 
     /// Reports that a one-way message to the actor has failed.
     fn report_failure(&self, _: &'static MethodInfo, _: SystemError) {}
+
+    /// Returns `true` if the end of the ancestor with these listeners waits for the actor.
+    fn is_awaited_by(&self, _ancestor: &dyn std::any::Any) -> bool {
+        false
+    }
 }
 
 #[derive(Clone)]
@@ -94,11 +99,20 @@ impl CallScope {
         Self::outside(Some(peer), None)
     }
 
+    /// Creates the scope of an actor's stop hook. That is no call, so the calls that it makes begin their chains.
+    pub(crate) fn of_stop_hook(actor: Arc<dyn Named>) -> Self {
+        Self::without_call(ActorName::Here(actor), None, None)
+    }
+
     /// Creates the scope of code outside of any actor.
     fn outside(peer: Option<Peer>, metadata: Option<Arc<Metadata>>) -> Self {
+        Self::without_call(ActorName::Elsewhere("".into()), peer, metadata)
+    }
+
+    fn without_call(actor: ActorName, peer: Option<Peer>, metadata: Option<Arc<Metadata>>) -> Self {
         Self(Arc::new(CallFrame {
             call: 0,
-            actor: ActorName::Elsewhere("".into()),
+            actor,
             method: "".into(),
             header: Header::default(),
             metadata,
@@ -267,6 +281,12 @@ impl CallScope {
     /// Returns `true` if `those` accepts this call or one that led to it.
     pub(crate) fn descends_from(&self, those: impl Fn(u64) -> bool) -> bool {
         self.chain().any(|scope| those(scope.0.call))
+    }
+
+    /// Returns `true` if the end of the ancestor with these listeners waits for an actor that waits for this call.
+    pub(crate) fn is_awaited_by(&self, ancestor: &dyn std::any::Any) -> bool {
+        let mut scopes = std::iter::successors(Some(self), |scope| scope.waiting_parent());
+        scopes.any(|scope| matches!(&scope.0.actor, ActorName::Here(actor) if actor.is_awaited_by(ancestor)))
     }
 
     /// Describes the calls in words, root first.

@@ -1,6 +1,7 @@
 //! The cell of an actor in this process: its creation, where its actor runs, and its end.
 
 use std::{
+    any::Any,
     ops::Deref,
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
     time::Duration,
@@ -10,8 +11,8 @@ use actor_wire::drop_safely;
 
 use super::{ActorType, CellState, Envelope, MessageInfo, StateOwner, input_calls::InputCalls, mailbox::Mailbox};
 use crate::{
-    ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, ExitReason, MethodInfo, Outcome, SystemError, Terminated,
-    WeakAnyLocal,
+    ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, Ending, ExitReason, MethodInfo, Outcome, SystemError,
+    Terminated, WeakAnyLocal,
     call::{
         enqueue::Stop,
         frame::{Frame, MethodKind, OpensScope, PanicText},
@@ -189,7 +190,10 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Waits for the end of the actor, without keeping it alive.
     pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
         let listeners = self.listeners().clone();
-        Box::pin(async move { listeners.terminated.wait().await.clone() })
+        Box::pin(async move {
+            listeners.note_watcher();
+            listeners.terminated.wait().await.clone()
+        })
     }
 
     /// Asks the actor to stop, without waiting for its clients.
@@ -246,11 +250,11 @@ impl<S: ActorSystem> ActorCell<S> {
         let Some(owner) = self.owner().filter(|owner| owner.may_return()) else {
             self.refuse_waiting();
             let cell = self.arc();
-            return CellState::end(state).when_gone(self, move || cell.gone(&end, &mut links));
+            return CellState::end(state).when_gone(self, None, move || cell.gone(&end, &mut links));
         };
         state.iter_mut().for_each(|state| self.return_messages(state));
         let cell = self.arc();
-        owner.drop_state(state).when_gone(self, move || cell.vacate(&end, &mut links));
+        owner.drop_state(state).when_gone(self, Some(self.arc()), move || cell.vacate(&end, &mut links));
     }
 
     /// Ends an actor that is without a state, and gets no other one.
@@ -355,33 +359,44 @@ impl<S: ActorSystem> ActorCell<S> {
         if !self.packs_messages() {
             self.refuse_waiting();
         }
-        let Some(state) = self.mailbox.take_idle_state() else {
+        let Some(mut state) = self.mailbox.take_idle_state() else {
             // An actor that may return has not given its id back yet.
             if self.may_return() {
                 self.system.resign_id(&self.id);
             }
             return;
         };
+        let has_remains = state.actor.shared().get().is_some_and(|it| it.has_tasks() || it.has_children());
+        let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
+        // Before the id is given back, so that the system knows of the actor at all times.
+        let counted = if is_work { self.system.count_ending(&self.id) } else { None };
         self.resign_id();
-        let is_awaited = self.listeners.get().is_some() || state.actor.shared().get().is_some_and(|it| it.has_tasks());
-        let ending = if is_awaited { Some(self.core.clone()) } else { None };
         if self.has_on_stop() {
-            let (core, actor_type) = (CellCore::new(self.id.clone(), self.system.clone()), self.actor_type);
-            let mut final_state = DropInLoop(Some(FinalState { state: Some(state), ending }));
+            // The hook may spawn tasks and children. Both clones have to share the listeners.
+            self.listeners();
+            let core = self.core.clone();
+            let actor_type = self.actor_type;
+            let mut final_state =
+                DropInLoop(Some(FinalState { state: Some(state), core: Some(core.clone()), counted }));
+            // The thread of a dispatcher ends with its last handle, which may be that of this cell.
+            let dispatcher = self.dispatcher().cloned();
             let stopped = async move {
                 if let Some(FinalState { state: Some(state), .. }) = &mut final_state.0 {
                     hooks::stop(&core, actor_type, state, &|_| false).await;
                 }
                 drop(final_state);
+                drop(dispatcher);
             };
             return self.run_task(Box::pin(stopped));
         }
+        let core = if has_remains || self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
         let is_elsewhere = !here && self.is_work_to_drop(&state);
-        if is_elsewhere && ending.is_none() {
+        if is_elsewhere && core.is_none() {
             // A state without a cell ends at its turn. This saves an allocation that another thread would free.
+            state.ending = counted;
             return self.run_soon(state);
         }
-        let final_state = FinalState { state: Some(state), ending };
+        let final_state = FinalState { state: Some(state), core, counted };
         if is_elsewhere { self.run_soon(Box::new(RunOnce(move || drop(final_state)))) } else { drop(final_state) }
     }
 
@@ -559,6 +574,10 @@ impl<S: ActorSystem> Named for ActorCell<S> {
         self.core.run_beside(rest);
     }
 
+    fn is_awaited_by(&self, ancestor: &dyn Any) -> bool {
+        self.core.is_awaited_by(ancestor)
+    }
+
     fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
         self.core.report_failure(method, error);
     }
@@ -567,6 +586,10 @@ impl<S: ActorSystem> Named for ActorCell<S> {
 impl<S: ActorSystem> Named for CellCore<S> {
     fn name(&self) -> String {
         self.id.to_string()
+    }
+
+    fn is_awaited_by(&self, ancestor: &dyn Any) -> bool {
+        Self::is_awaited_by(self, ancestor)
     }
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
@@ -592,16 +615,20 @@ impl<S: ActorSystem> Drop for ActorCell<S> {
 /// The rest of an actor without references. Dropping it completes the actor's end.
 struct FinalState<S: ActorSystem> {
     state: Option<Box<CellState<S>>>,
-    /// Set if the end has listeners, or has to wait for tasks.
-    ending: Option<CellCore<S>>,
+    /// Set if the end has listeners, or may have to wait for tasks or children.
+    core: Option<CellCore<S>>,
+    counted: Option<Arc<Ending>>,
 }
 
 impl<S: ActorSystem> Drop for FinalState<S> {
     fn drop(&mut self) {
         let remains = CellState::end(self.state.take());
-        if let Some(core) = self.ending.take() {
-            remains
-                .when_gone(&core.clone(), move || core.announce(&ActorEnd::of(Terminated::Stopped, None), &mut None));
+        if let Some(core) = self.core.take() {
+            let counted = self.counted.take();
+            remains.when_gone(&core.clone(), None, move || {
+                core.announce(&ActorEnd::of(Terminated::Stopped, None), &mut None);
+                drop(counted);
+            });
         }
     }
 }

@@ -151,6 +151,20 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.owner().is_some_and(|owner| owner.is_supervised())
     }
 
+    /// Returns `true` if the present state was asked to stop, or has ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_stopping(&self) -> bool {
+        self.0.mailbox.is_stopping() || self.0.mailbox.has_ended()
+    }
+
+    /// Has the pending methods polled again.
+    pub(crate) fn wake_running(&self) {
+        self.0.take_over_from_caller();
+        self.0.mailbox.wake_running();
+        self.busy_parts().iter().for_each(|part| part.mailbox.wake_running());
+    }
+
     /// Returns `true` if the actor may get another state when the present one has ended.
     #[doc(hidden)]
     #[must_use]

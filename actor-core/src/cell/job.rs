@@ -70,6 +70,11 @@ impl<S: ActorSystem> Envelope<S> {
         self.call()?.header.parent.as_ref()
     }
 
+    /// Returns `true` unless this is a one-way message, or work that nothing waits for.
+    pub(super) fn has_caller(&self) -> bool {
+        self.call().is_some_and(|call| call.answer.is_some()) && self.purpose() == Purpose::Work
+    }
+
     /// Returns `true` if the caller no longer waits for the call.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         self.call().is_some_and(|call| {

@@ -1,38 +1,64 @@
 //! The rule for every end: an actor has ended when all that it owns has been dropped.
 //!
 //! The state is dropped by its holder. Its inputs, timers, tasks and workers run elsewhere, so they are cancelled, and the
-//! announcement of the end waits for them.
+//! announcement of the end waits for them. It also waits for the children that end with the state.
 
-use std::sync::Arc;
+use std::{any::Any, mem, sync::Arc};
 
-use actor_wire::OnDrop;
+use actor_wire::{OnDrop, lock};
 
-use super::CellCore;
+use super::{
+    ActorCell, CellCore,
+    access::no_state,
+    children::{Child, await_children},
+};
 use crate::{
     ActorSystem, BoxFuture, call::cancel::Latch, lifecycle::hooks::within_limit, scheduler::abandon::DropInLoop,
     system::SharedContext,
 };
 
-/// The tasks or workers that still exist after a state was dropped.
+/// The tasks, children or workers that still exist after a state was dropped.
 pub(crate) enum Remains {
     Nothing,
-    /// Set when the last task has been dropped. Inputs, timers and monitors are tasks, too.
-    Tasks(Arc<Latch>),
+    /// The [`OfContext`] of the actor's system.
+    OfContext(Box<dyn Any + Send>),
     /// Completes when the workers of a pool have ended.
     Workers(BoxFuture<'static, ()>),
 }
 
+struct OfContext<S: ActorSystem> {
+    /// Set when the last task has been dropped. Inputs, timers and monitors are tasks, too.
+    tasks: Option<Arc<Latch>>,
+    children: Vec<Child<S>>,
+}
+
 impl Remains {
-    /// Returns the tasks of a context that has been dropped.
+    /// Releases the children of a context that has been dropped, and returns them with its tasks.
     pub(super) fn of_context<S: ActorSystem>(shared: &SharedContext<S>) -> Self {
-        shared.tasks.close().map_or(Self::Nothing, Self::Tasks)
+        let tasks = shared.tasks.close();
+        let children = mem::take(&mut *lock(&shared.children));
+        if tasks.is_none() && children.is_empty() {
+            return Self::Nothing;
+        }
+        Self::OfContext(Box::new(OfContext { tasks, children: children.into_iter().map(Child::release).collect() }))
     }
 
-    /// Calls `announce` when nothing remains, or when there is no runtime to wait on.
-    pub(super) fn when_gone<S: ActorSystem>(self, actor: &CellCore<S>, announce: impl FnOnce() + Send + 'static) {
+    /// Calls `announce` when nothing remains, or when there is no runtime to wait on. `cell` is set if calls wait for the
+    /// actor's next state.
+    pub(super) fn when_gone<S: ActorSystem>(
+        self,
+        actor: &CellCore<S>,
+        cell: Option<Arc<ActorCell<S>>>,
+        announce: impl FnOnce() + Send + 'static,
+    ) {
         let gone: BoxFuture<'static, ()> = match self {
             Self::Nothing => return announce(),
-            Self::Tasks(dropped) => Box::pin(await_tasks(actor.clone(), dropped)),
+            Self::OfContext(remains) => {
+                let Ok(remains) = remains.downcast::<OfContext<S>>() else { no_state() };
+                // A clone that is made earlier would get listeners of its own.
+                actor.listeners();
+                Box::pin(remains.gone(actor.clone(), cell))
+            }
             Self::Workers(ended) => ended,
         };
         let mut announce = Some(announce);
@@ -45,8 +71,18 @@ impl Remains {
     }
 }
 
+impl<S: ActorSystem> OfContext<S> {
+    async fn gone(self, actor: CellCore<S>, cell: Option<Arc<ActorCell<S>>>) {
+        // Tasks come first, because they may refer to the children.
+        if let Some(dropped) = self.tasks {
+            await_tasks(&actor, dropped).await;
+        }
+        await_children(&actor, cell, self.children).await;
+    }
+}
+
 /// A task is dropped at its next await. One that blocks or computes may never get there.
-async fn await_tasks<S: ActorSystem>(actor: CellCore<S>, dropped: Arc<Latch>) {
+async fn await_tasks<S: ActorSystem>(actor: &CellCore<S>, dropped: Arc<Latch>) {
     let limit = actor.system.settings().hook_time_max;
     if within_limit(&actor.system, limit, dropped.wait()).await.is_none() {
         tracing::warn!(

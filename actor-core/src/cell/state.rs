@@ -13,7 +13,7 @@ use actor_wire::drop_safely;
 
 use super::{ActorCell, Envelope, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
 use crate::{
-    ActorSystem, BoxFuture, CallScope, ExitReason, MethodInfo, Presence, Terminated,
+    ActorSystem, BoxFuture, CallScope, Ending, ExitReason, MethodInfo, Presence, Terminated,
     system::{AnyEntry, SharedContext, any_result::BegunMethod},
 };
 
@@ -26,11 +26,13 @@ pub(crate) struct CellState<S: ActorSystem> {
     pub(crate) packed: usize,
     /// The cell, while the actor waits for its turn. `None` if the state only waits to be dropped.
     pub(crate) cell: Option<Arc<ActorCell<S>>>,
+    /// Set while the state of an actor without references waits to be dropped.
+    pub(super) ending: Option<Arc<Ending>>,
 }
 
 impl<S: ActorSystem> CellState<S> {
     pub(crate) fn new(actor: Box<dyn AnyActor<S>>) -> Box<Self> {
-        Box::new(Self { actor, first: None, packed: 0, cell: None })
+        Box::new(Self { actor, first: None, packed: 0, cell: None, ending: None })
     }
 
     /// Returns what all contexts of the actor share.
@@ -49,6 +51,7 @@ impl<S: ActorSystem> CellState<S> {
         let remains = state.actor.clear();
         drop_safely(state.first.take());
         state.packed = 0;
+        state.ending = None;
         spare::keep_state(state);
         remains
     }

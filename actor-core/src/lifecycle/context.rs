@@ -180,7 +180,7 @@ impl<A: ?Sized + Callable> Context<A> {
         if self.is_detached {
             return self.exit_reason().is_some();
         }
-        self.system.settings().is_draining() || self.me.upgrade().is_none_or(|me| me.0.mailbox.is_stopping())
+        self.system.settings().leaving().is_some() || self.me.upgrade().is_none_or(|me| me.0.mailbox.is_stopping())
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.
@@ -246,12 +246,12 @@ impl<S: ActorSystem> Default for SharedContext<S> {
 impl<S: ActorSystem> CellCore<S> {
     /// Makes the children in this context known, so that a shutdown finds them while the actor's state is in use.
     pub(crate) fn show_children(&self, context: &Arc<SharedContext<S>>) {
-        self.listeners().link_state().context = Arc::downgrade(context);
+        self.listeners().link_state().context = Some(Arc::downgrade(context));
     }
 
     /// Returns the children of the actor's present state.
     pub(crate) fn children(&self) -> Vec<AnyLocal<S>> {
-        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.upgrade());
+        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.as_ref()?.upgrade());
         context.map(|context| lock(&context.children).clone()).unwrap_or_default()
     }
 }
@@ -260,7 +260,7 @@ impl<S: ActorSystem> SharedContext<S> {
     /// Keeps a child actor alive for as long as this one lives. Returns `true` if there is no other child.
     pub(super) fn keep_child(&self, child: AnyLocal<S>) -> bool {
         let mut children = lock(&self.children);
-        push_and_tidy(&mut children, child, |child| !child.0.has_ended());
+        push_and_tidy(&mut children, child, |child| !child.0.is_over());
         children.len() == 1
     }
 

@@ -1,16 +1,17 @@
 //! Stops actors without losing the work that they have accepted.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     mem,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
-use actor_wire::{OnDrop, after, now};
+use actor_wire::{OnDrop, after, lock, now};
 
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Termination, call::cancel::Latch, cell::Job, yield_now,
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal, call::cancel::Latch,
+    cell::Job, yield_now,
 };
 
 /// Through how many mailboxes a drain follows the messages that accepted work sends on. Without a limit, it would never end
@@ -106,27 +107,24 @@ impl<S: ActorSystem> AnyLocal<S> {
 #[derive(Debug)]
 pub struct Drain<S: ActorSystem> {
     system: S,
-    /// Busy actors with a stop hook. One that lives only by its queue would otherwise run its hook unseen by the shutdown.
-    kept: Vec<AnyLocal<S>>,
     /// `true` if the actors have not come to rest in all passes.
     has_given_up: bool,
 }
 
 impl<S: ActorSystem> Drain<S> {
     /// From now on, inputs take nothing new, except for a single item that a delegated reply may wait for.
+    /// `Context::is_stopping` returns `true`, and the pending methods of `actors` are polled again.
     #[must_use]
-    pub fn new(system: S) -> Self {
+    pub fn new(system: S, actors: &dyn Fn() -> Vec<AnyLocal<S>>) -> Self {
         system.settings().pool.iter().for_each(|pool| pool.is_leaving.store(true, Relaxed));
-        Self { system, kept: Vec::new(), has_given_up: false }
+        actors().iter().for_each(AnyLocal::wake_running);
+        Self { system, has_given_up: false }
     }
 
     /// Waits until the actors have run what they have accepted, and what follows from it. `actors` returns all of them.
-    ///
-    /// From now on, their `Context::is_stopping` returns `true`.
     pub async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
         let Some(pool) = &self.system.settings().pool else { return };
         let plain = || actors().into_iter().filter(|actor| !actor.is_stored());
-        self.kept.extend(plain().filter(|actor| actor.has_on_stop() && actor.has_work()));
         pool.is_draining.store(true, Relaxed);
         let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
@@ -152,36 +150,62 @@ impl<S: ActorSystem> Drain<S> {
 /// Stops those of `actors` that have a method under `#[on_stop]`, except the supervised ones.
 ///
 /// A child stops after its parent, when it has run what the parent's hook has sent. Returns the actors that are stopped at
-/// once, and the children that are stopped later.
+/// once, and the children that are stopped later. The caller should not keep the children alive, so that those without other
+/// references end with their parents.
 #[doc(hidden)]
 pub fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
-    let children: HashSet<_> = actors.iter().flat_map(|actor| actor.0.children()).map(|c| c.0.id.clone()).collect();
+    let families: HashMap<_, _> = actors.iter().filter_map(Family::of).collect();
+    let children: HashSet<_> = families.values().flat_map(|family| &family.children).map(|(id, _)| id).collect();
     let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));
+    let families = Arc::new(Mutex::new(families));
     for root in &roots {
-        stop_children_later(root, false);
+        stop_children_later(&families, &root.0.id, false);
     }
     let stopped = [roots, later].map(|actors| Vec::from_iter(actors.into_iter().filter(is_stopped_by_system)));
     stopped[0].iter().for_each(AnyLocal::stop);
     stopped
 }
 
+/// A parent and its children, none of which this keeps alive.
+struct Family<S: ActorSystem> {
+    system: S,
+    parent: WeakAnyLocal<S>,
+    /// The end of the parent, if it has a stop hook.
+    ended: Option<BoxFuture<'static, Terminated>>,
+    children: Vec<(S::ActorId, WeakAnyLocal<S>)>,
+}
+
+/// Families by the ids of their parents. A parent that has ended no longer knows its children.
+type Families<S> = Arc<Mutex<HashMap<<S as ActorSystem>::ActorId, Family<S>>>>;
+
+impl<S: ActorSystem> Family<S> {
+    fn of(parent: &AnyLocal<S>) -> Option<(S::ActorId, Self)> {
+        let children: Vec<_> =
+            parent.0.children().iter().map(|child| (child.0.id.clone(), child.downgrade())).collect();
+        if children.is_empty() {
+            return None;
+        }
+        let ended: Option<BoxFuture<'static, _>> = if parent.has_on_stop() { Some(parent.0.ended()) } else { None };
+        let family = Self { system: parent.0.system.clone(), parent: parent.downgrade(), ended, children };
+        Some((parent.0.id.clone(), family))
+    }
+}
+
 /// Stops the descendants of `parent` when it has ended. A parent without a hook does not end, but may have to pass on
 /// what the hook of an ancestor has sent.
-fn stop_children_later<S: ActorSystem>(parent: &AnyLocal<S>, follows_hook: bool) {
-    let children = parent.0.children();
-    if children.is_empty() {
-        return;
-    }
-    let (system, parent) = (&parent.0.system, parent.clone());
+fn stop_children_later<S: ActorSystem>(families: &Families<S>, parent: &S::ActorId, follows_hook: bool) {
+    let Some(Family { system, parent, ended, children }) = lock(families).remove(parent) else { return };
+    let families = families.clone();
     let stop: BoxFuture<'static, ()> = Box::pin(async move {
-        if parent.has_on_stop() {
-            parent.terminated().await;
-        } else if follows_hook && let Some(passed) = parent.passed() {
+        let has_hook = ended.is_some();
+        if let Some(ended) = ended {
+            ended.await;
+        } else if follows_hook && let Some(passed) = parent.upgrade().and_then(|parent| parent.passed()) {
             passed.wait().await;
         }
-        for child in children {
-            stop_children_later(&child, follows_hook || parent.has_on_stop());
-            if is_stopped_by_system(&child) {
+        for (id, child) in children {
+            stop_children_later(&families, &id, follows_hook || has_hook);
+            if let Some(child) = child.upgrade().filter(is_stopped_by_system) {
                 child.stop_after_queue();
             }
         }

@@ -12,9 +12,10 @@ use tokio::sync::SetOnce;
 
 use super::link::{ActorEnd, LinkKind};
 use crate::{
-    ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
-    call::cancel::CancelOnDrop,
+    ActorSystem, CallScope, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
+    call::{cancel::CancelOnDrop, frame::in_method, scope::CallFrame},
     cell::{caller_polled::CallerSlot, input_calls::InputCalls},
+    push_and_tidy,
     system::SharedContext,
 };
 
@@ -37,7 +38,11 @@ pub(crate) struct LinkState<S: ActorSystem> {
     pub(crate) life: u64,
     pub(crate) links: Links<S>,
     /// The shared part of the context, if that has children.
-    pub(crate) context: Weak<SharedContext<S>>,
+    pub(crate) context: Option<Weak<SharedContext<S>>>,
+    /// The listeners of the parent, while its end waits for this actor.
+    pub(crate) awaited_by: Option<Weak<EndListeners<S>>>,
+    /// The methods and hooks that wait for the end of this actor, if it has had children.
+    watchers: Vec<Weak<CallFrame>>,
 }
 
 /// The links of an actor's current state.
@@ -95,6 +100,26 @@ pub(super) enum Added {
 impl<S: ActorSystem> EndListeners<S> {
     pub(crate) fn link_state(&self) -> MutexGuard<'_, LinkState<S>> {
         lock(&self.link_state)
+    }
+
+    /// Notes that the running method or hook waits for this actor's end. It may be that of a child.
+    pub(crate) fn note_watcher(&self) {
+        if in_method()
+            && self.has_had_children()
+            && let Some(CallScope(watcher)) = CallScope::current()
+        {
+            push_and_tidy(&mut self.link_state().watchers, Arc::downgrade(&watcher), |known| known.strong_count() > 0);
+        }
+    }
+
+    fn has_had_children(&self) -> bool {
+        self.link_state().context.is_some()
+    }
+
+    /// Returns `true` if this actor's end and one of its descendants wait for each other.
+    pub(crate) fn is_watched_by_awaited_child(&self) -> bool {
+        let watchers = self.link_state().watchers.clone();
+        watchers.iter().filter_map(Weak::upgrade).any(|watcher| CallScope(watcher).is_awaited_by(self))
     }
 
     /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
@@ -199,7 +224,14 @@ impl<S: ActorSystem> Links<S> {
 
 impl<S: ActorSystem> Default for EndListeners<S> {
     fn default() -> Self {
-        let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: Weak::new() });
+        let link_state = Mutex::new(LinkState {
+            over: None,
+            life: 0,
+            links: Links::default(),
+            context: None,
+            awaited_by: None,
+            watchers: Vec::new(),
+        });
         Self {
             terminated: SetOnce::new(),
             start_failure: OnceLock::new(),

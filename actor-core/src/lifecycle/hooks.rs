@@ -15,9 +15,13 @@ use actor_wire::{OnDrop, after, drop_safely, now_or_never};
 
 use super::context::panicked_in;
 use crate::{
-    ActorRef, ActorSystem, BoxFuture, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason, Terminated,
-    WeakLocal,
-    call::{deadline::poll_expired, enqueue::Stop, frame::as_method},
+    ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
+    Terminated, WeakLocal,
+    call::{
+        deadline::poll_expired,
+        enqueue::Stop,
+        frame::{Frame, within},
+    },
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
 };
@@ -136,12 +140,15 @@ pub(crate) async fn stop<S: ActorSystem>(
         return;
     };
     let mut hook = on_stop(&mut *state.actor, &reason);
+    // Lets a parent that waits for this actor recognize the hook's calls. The clone has to share the listeners.
+    actor.listeners();
+    let mut frame = Frame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
     let contained = poll_fn(|cx| {
         let is_given_up = given_up(cx.waker());
         // The panic hook has reported a panic; the actor ends all the same.
         let mut polled = Poll::Ready(());
         if mem::take(&mut has_to_begin) || !is_given_up {
-            drop(as_method(|| catch_panic(|| polled = hook.as_mut().poll(cx))));
+            drop(within(&mut frame, || catch_panic(|| polled = hook.as_mut().poll(cx))));
         }
         if is_given_up { Poll::Ready(()) } else { polled }
     });

@@ -17,7 +17,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// reason is [`Killed`](crate::Exit::Killed), which counts as a failure for linked actors and for supervisors.
     ///
     /// The request takes effect even if the result is dropped. Await the result to wait until the actor's state, inputs and tasks
-    /// are gone. A method that blocks its thread has no next await, and is waited for.
+    /// are gone, and the [children](crate::Context::spawn) that end with it. A method that blocks its thread has no next await, and is waited for.
     ///
     /// - **A pool** ends with all its workers.
     /// - **A supervised actor** is restarted as after a crash, and keeps its queued calls.
@@ -46,7 +46,9 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// [`SystemError::UnknownActor`] if the actor has ended already.
     pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
         let gone = self.begin_kill().map(CancelOnDrop);
+        let listeners = self.0.listeners().clone();
         async move {
+            listeners.note_watcher();
             gone?.0.or_cancelled(pending::<()>()).await;
             Ok(())
         }

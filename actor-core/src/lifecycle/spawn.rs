@@ -127,7 +127,11 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     /// For an actor that is independent of this one, use the usual `Node::spawn`: `ctx.system().spawn(actor)`.
     ///
-    /// The child ends soon after its parent, unless there are other references to it. The parent's end does not wait for that.
+    /// The child ends with its parent's state, unless there are other references to it. It first runs its pending calls and its
+    /// method under `#[on_stop]`, each within `hook_time_max` (10 s). Only then has the parent ended, and does a supervisor
+    /// restart it. Meanwhile, the child's calls to its parent fail with `ActorStopped`. The parent also waits for a child that
+    /// is stopping anyway, but not for one that waits for the parent's end.
+    ///
     /// When the node shuts down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
     ///
     #[doc = include_str!("../examples/child.md")]

@@ -23,6 +23,7 @@ pub(crate) mod thread_safety;
 use std::{any::Any, sync::Arc, task::Waker};
 
 use actor_wire::{Instant, runtime};
+use tokio::sync::Notify;
 
 pub use self::{actor::*, entry::*, handles::*};
 use self::{
@@ -37,6 +38,17 @@ use crate::{
 
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].
 pub type Hold = Arc<dyn Any + Send + Sync>;
+
+/// The ends of actors without references that are under way. Notifies its system when the last of them drops this.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Ending(pub Arc<Notify>);
+
+impl Drop for Ending {
+    fn drop(&mut self) {
+        self.0.notify_waiters();
+    }
+}
 
 /// An actor system: it assigns ids to actors, resolves references, and delivers calls to remote actors.
 ///
@@ -81,6 +93,12 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Removes an actor that has ended or failed to start.
     fn resign_id(&self, id: &Self::ActorId);
+
+    /// Called before an actor without references resigns its id. The result is dropped when the actor has ended.
+    #[doc(hidden)]
+    fn count_ending(&self, _id: &Self::ActorId) -> Option<Arc<Ending>> {
+        None
+    }
 
     /// Returns the local actor with this id, or `None` to make a remote reference.
     ///

@@ -332,7 +332,10 @@ impl Node {
         self.inner.actors.len()
     }
 
-    /// Waits until no actors run on this node.
+    /// Waits until all actors of this node have ended.
+    ///
+    /// That includes the method under `#[on_stop]` and the `Drop` of an actor that has lost its last reference, although
+    /// [`actor_count`](Self::actor_count) no longer counts it.
     pub async fn all_actors_ended(&self) {
         self.inner.actors.all_ended().await;
     }
@@ -367,7 +370,8 @@ impl Node {
     /// The node leaves its cluster and stops listening. New calls from other nodes fail with `ShuttingDown`. Accepted
     /// calls and messages, local ones too, and streams to other nodes may finish within the drain time (10 s). Entities are
     /// saved, and all actors are stopped, parents before their children. However long the calls have taken, methods under
-    /// `#[on_stop]` have their own time (10 s).
+    /// `#[on_stop]` have their own time (10 s). That includes the actors that were ending already, and those that hooks spawn.
+    /// Peers that watch an actor learn that it has stopped, and actors that are linked to it go on.
     ///
     /// The shutdown is finished when the peers have received the node's messages, replies and items, or when the time is up.
     /// Each message that is left becomes a [dead letter](crate::NodeBuilder::on_dead_letter). Its error has the outcome

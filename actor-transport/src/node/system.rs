@@ -8,7 +8,7 @@ use std::{
 
 use actor_core::{
     ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EncodeBuffer,
-    EntityNames, Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard,
+    Ending, EntityNames, Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard,
     RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
 };
 use actor_wire::Instant;
@@ -61,6 +61,10 @@ impl ActorSystem for Node {
         } else if let Some(route) = self.inner.extensions.route(id) {
             route.resign(&self.inner, id);
         }
+    }
+
+    fn count_ending(&self, id: &ActorId) -> Option<Arc<Ending>> {
+        Some(self.inner.actors.count_ending(id.instance()))
     }
 
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(

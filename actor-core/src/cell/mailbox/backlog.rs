@@ -86,6 +86,10 @@ impl LongRuns {
         Some(run)
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.runs.len()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.runs.is_empty()
     }

@@ -16,6 +16,15 @@ const BLOCKED_MIN: Duration = Duration::from_secs(1);
 
 type Methods = Vec<(&'static MethodInfo, MethodTypes)>;
 
+/// The numbers of an actor's running methods.
+pub(crate) struct RunningMethods {
+    /// Those that wait for something.
+    pub(crate) pending: usize,
+    /// Those that have a scope.
+    pub(crate) scopes: usize,
+    pub(crate) interleave: bool,
+}
+
 impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Records which method begins.
     #[inline]
@@ -45,6 +54,17 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let _ended;
         if let Some(backlog) = &mut self.lock().backlog {
             _ended = backlog.runs.remove(number);
+        }
+    }
+
+    pub(crate) fn running_methods(&self) -> RunningMethods {
+        let inner = self.lock();
+        let backlog = inner.backlog.as_ref();
+        let sharing = backlog.and_then(|backlog| backlog.sharing.as_ref());
+        RunningMethods {
+            pending: backlog.map_or(0, |backlog| backlog.runs.len()),
+            scopes: sharing.map_or(usize::from(self.running.load(Relaxed) != 0), |sharing| sharing.calls.len()),
+            interleave: sharing.is_some(),
         }
     }
 

@@ -5,14 +5,14 @@ use std::{
     collections::{BTreeMap, HashMap, VecDeque},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hasher},
     sync::{
-        Arc, Mutex, MutexGuard,
+        Arc, Mutex, MutexGuard, Weak,
         atomic::{AtomicU64, Ordering},
     },
     thread,
 };
 
-use actor_core::{AnyLocal, WeakAnyLocal};
-use actor_wire::lock;
+use actor_core::{AnyLocal, Ending, WeakAnyLocal};
+use actor_wire::{Instant, lock, now};
 use tokio::sync::Notify;
 
 use super::kept::KeptActors;
@@ -36,8 +36,8 @@ pub(crate) struct Actors {
     next: [ThreadNumber; SHARDS],
     /// The beginning of the next block.
     next_block: AtomicU64,
-    /// Notified when a part becomes empty, for tasks that wait until no actors are left.
-    emptied: Notify,
+    /// Notified when a part becomes empty or an [`Ending`] is over, for tasks that wait until no actors are left.
+    emptied: Arc<Notify>,
     /// Knows the numbers that stand for names.
     kept: Arc<KeptActors>,
 }
@@ -57,6 +57,21 @@ struct Part {
     /// The memory of actors that have ended. The next thread that starts an actor frees it. That is mostly the thread
     /// that has allocated it: others wait for each other in the allocator.
     ended: VecDeque<WeakAnyLocal<Node>>,
+    /// Shared by the actors without references that have left the table since the last look, until they have ended.
+    ending: Option<Arc<Ending>>,
+    /// Those of earlier looks, each with the time of its look.
+    seen_ending: Vec<(Weak<Ending>, Instant)>,
+}
+
+impl Part {
+    /// Returns the ends of actors without references that are under way. Those that begin later do not join them.
+    fn endings(&mut self) -> &[(Weak<Ending>, Instant)] {
+        if let Some(ending) = self.ending.take_if(|ending| Arc::strong_count(ending) > 1) {
+            self.seen_ending.push((Arc::downgrade(&ending), now()));
+        }
+        self.seen_ending.retain(|(ending, _)| ending.strong_count() > 0);
+        &self.seen_ending
+    }
 }
 
 /// Actors by instance number.
@@ -167,8 +182,33 @@ impl Actors {
         })
     }
 
+    /// Counts an actor without references as ending, until the result is dropped.
+    pub(crate) fn count_ending(&self, instance: u64) -> Arc<Ending> {
+        self.part(instance).ending.get_or_insert_with(|| Arc::new(Ending(self.emptied.clone()))).clone()
+    }
+
+    /// Returns the ends of actors without references that are under way, each with a time before which it has begun.
+    pub(crate) fn endings(&self) -> Vec<(Weak<Ending>, Instant)> {
+        self.shards.iter().flat_map(|part| lock(part).endings().to_vec()).collect()
+    }
+
+    /// Returns `true` if an actor has just lost its last reference, and is not counted as ending yet.
+    pub(crate) fn has_uncounted(&self) -> bool {
+        self.shards.iter().any(|part| lock(part).actors.values().any(WeakAnyLocal::is_gone))
+    }
+
+    pub(crate) async fn ended(&self, ending: &Weak<Ending>) {
+        wait_for(&self.emptied, || (ending.strong_count() == 0).then_some(())).await;
+    }
+
     pub(crate) async fn all_ended(&self) {
-        wait_for(&self.emptied, || (self.len() == 0).then_some(())).await;
+        wait_for(&self.emptied, || self.is_empty().then_some(())).await;
+    }
+
+    fn is_empty(&self) -> bool {
+        // All parts are locked together, because an actor that ends in one may spawn an actor in another.
+        let mut parts = self.shards.each_ref().map(lock);
+        parts.iter().all(|part| part.actors.is_empty()) && parts.iter_mut().all(|part| part.endings().is_empty())
     }
 
     #[inline(always)]

@@ -164,9 +164,8 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
 
 /// Tells the peer which of the actors that it watches have ended.
 pub(crate) fn tell_ends(link: &Arc<Link>) {
-    for (instance, how) in link.watches.take_ended(|instance| end_waker(link, instance)) {
-        link.with(|session| session.terminated(instance, how));
-    }
+    let tell = |instance, how| link.with(|session| session.terminated(instance, how));
+    link.watches.tell_ended(|instance| end_waker(link, instance), tell);
 }
 
 fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {

@@ -151,20 +151,32 @@ impl Watches {
         state.theirs.contains_key(&instance) && state.woken.insert(instance)
     }
 
-    /// Returns the actors of this node that have ended while the peer watched them.
-    pub(crate) fn take_ended(&self, waker: impl Fn(u64) -> Waker) -> Vec<(u64, Terminated)> {
+    /// Notes that the ends of all actors that the peer watches have to be looked at.
+    pub(crate) fn wake_all(&self) {
         let mut state = lock(&self.state);
         let WatchTable { theirs, woken, .. } = &mut *state;
-        let mut ended = Vec::new();
+        woken.extend(theirs.keys());
+    }
+
+    /// Returns `true` if the peer watches an actor of this node.
+    pub(crate) fn is_serving(&self) -> bool {
+        !lock(&self.state).theirs.is_empty()
+    }
+
+    /// Calls `tell` for the actors of this node that have ended while the peer watched them.
+    ///
+    /// It runs under the lock, so that the goodbye of a shutdown cannot overtake an end that another task has found.
+    pub(crate) fn tell_ended(&self, waker: impl Fn(u64) -> Waker, tell: impl Fn(u64, Terminated)) {
+        let mut state = lock(&self.state);
+        let WatchTable { theirs, woken, .. } = &mut *state;
         for instance in std::mem::take(woken) {
             if let Some(end) = theirs.get_mut(&instance)
                 && let Poll::Ready(how) = end.as_mut().poll(&mut Context::from_waker(&waker(instance)))
             {
                 theirs.remove(&instance);
-                ended.push((instance, how));
+                tell(instance, how);
             }
         }
-        ended
     }
 
     /// Ends all watches, because the link is lost.
