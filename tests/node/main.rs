@@ -21,6 +21,7 @@ mod calls;
 mod contract;
 mod credentials;
 mod determinism;
+mod ends;
 mod errors;
 mod guests;
 mod holding;

@@ -7,6 +7,7 @@ mod children;
 mod dispatchers;
 mod dynamic;
 mod escalation;
+mod families;
 mod functions;
 mod hostile;
 mod links;
