@@ -21,8 +21,8 @@ use crate::{
 const LOOK_PAUSE_MIN: Duration = Duration::from_millis(1);
 const LOOK_PAUSES: Pauses = Pauses::new(LOOK_PAUSE_MIN, Duration::from_millis(20));
 /// Looks in a row that have to find references to all children that are left. Another thread may hold one for just a moment.
-const LOOKS_MIN: u32 = 3;
-/// That number while actors run. A thread may be preempted after a child's method, before it has let go of the cell.
+const LOOKS_MIN: u32 = 10;
+/// That number while the scheduler or an input may have a reference, too. Their thread may have been preempted.
 const LOOKS_MAX: u32 = 100;
 /// Time for the methods of a child during a shutdown, where they have had the drain time already.
 const LEAVING_TIME_MAX: Duration = Duration::from_secs(1);
@@ -64,6 +64,13 @@ impl<S: ActorSystem> Child<S> {
         true
     }
 
+    /// Returns `true` if the child has no inputs, and is idle or waits in a method. Its references can then be counted.
+    fn is_settled(&self) -> bool {
+        let Some(AnyLocal(cell)) = self.actor.upgrade() else { return false };
+        let has_inputs = cell.input_calls().has_any.load(Relaxed);
+        !has_inputs && (!cell.is_busy() || cell.mailbox.running_methods().pending > 0)
+    }
+
     fn stage(&self) -> Stage {
         let Some(AnyLocal(cell)) = self.actor.upgrade() else { return Stage::Ending };
         if cell.mailbox.has_ended() {
@@ -90,6 +97,7 @@ pub(super) async fn await_children<S: ActorSystem>(
     let listeners = parent.listeners();
     let mut pauses = LOOK_PAUSES;
     let mut quiet_looks = 0;
+    let mut settled_looks = 0;
     loop {
         let may_work = now() < work_until;
         // A child with references stays on the list, because they may be those of a sibling that is ending.
@@ -100,8 +108,9 @@ pub(super) async fn await_children<S: ActorSystem>(
         let is_quiet = !children.iter().any(|child| child.is_awaited);
         quiet_looks = if is_quiet { quiet_looks + 1 } else { 0 };
         let is_idle = settings.pool.as_ref().is_none_or(|pool| pool.is_idle());
-        let looks_needed = if is_idle { LOOKS_MIN } else { LOOKS_MAX };
-        if quiet_looks >= looks_needed || now() >= deadline {
+        let is_settled = is_quiet && is_idle && children.iter().all(Child::is_settled);
+        settled_looks = if is_settled { settled_looks + 1 } else { 0 };
+        if settled_looks >= LOOKS_MIN || quiet_looks >= LOOKS_MAX || now() >= deadline {
             if !may_work && children.iter().any(|child| child.stage() != Stage::Referenced) {
                 tracing::warn!(
                     target: "distributed_actor",

@@ -59,8 +59,9 @@ impl Books {
     /// Checks that nothing is left of the first `families` when `event` happens.
     pub(super) fn expect_families_gone(&self, families: usize, event: &str) {
         let mut pages = self.pages();
-        if pages.any_left(|state| state.family.is_some_and(|family| family < families)) {
-            pages.note(&format!("a member of the family was left when {event}"));
+        let is_left = |state: &State| !state.is_dropped && state.family.is_some_and(|family| family < families);
+        if let Some(number) = pages.states.iter().position(is_left) {
+            pages.note(&format!("member {number} of the family was left when {event}"));
         }
     }
 
