@@ -2,6 +2,7 @@
 
 import textwrap
 
+from . import grid as cell_grid
 from .tables import BY_HAND, NO_WINNER, OURS, TABLES, Data, Excerpt, Row, Table
 
 
@@ -10,9 +11,12 @@ def table(table: Table, data: Data, usual_machine: str = "") -> str:
     found = dict.fromkeys(column for row in table.rows for column in data.figures[row.id])
     if not found:
         return f"This table has no recorded figures. `benches/figures measure {table.name}` measures them."
+    origin_and_versions = f"{origin(data, usual_machine)} Versions: {', '.join(data.versions)}."
+    if table.shapes:
+        paragraphs = [paragraph(cell_grid.summary(table, data)), paragraph(origin_and_versions)]
+        return "\n\n".join(["\n".join(cell_grid.lines(table, data)), *paragraphs])
     columns = sorted(found, key=lambda column: (column != OURS, column not in BY_HAND))
     lines = [(row, cells(row, data, columns)) for row in table.rows]
-    origin_and_versions = f"{origin(data, usual_machine)} Versions: {', '.join(data.versions)}."
     return f"{grid(table.row_is, columns, lines)}\n\n{paragraph(origin_and_versions)}"
 
 

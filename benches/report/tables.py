@@ -48,6 +48,11 @@ class Table:
     rows: list[Row]
     build: str = ""
     tools: list[str] = field(default_factory=list)
+    shapes: list[str] = field(default_factory=list)
+    works: list[str] = field(default_factory=list)
+
+    def cell_id(self, shape: str, work: str) -> str:
+        return "/".join([self.name, *shape.split(), work])
 
     @property
     def file(self) -> Path:
@@ -125,7 +130,13 @@ class Data:
 
 def read_table(name: str, fields: dict[str, Any]) -> Table:
     shared = DEFINITIONS["programs"][fields.pop("program")] if "program" in fields else {}
-    return Table(name, **(shared | fields | {"rows": [Row(*row) for row in fields["rows"]]}))
+    table = Table(name, **(shared | fields | {"rows": [Row(*row) for row in fields.get("rows", [])]}))
+    for shape in table.shapes:
+        for work in table.works:
+            # One actor that sleeps makes too few calls for their processor time to be measured.
+            if work != "timer" or not shape.endswith(" 1"):
+                table.rows.append(Row(table.cell_id(shape, work), "thousand/s", "more", f"{shape} {work}"))
+    return table
 
 
 DEFINITIONS = tomllib.loads((ROOT / "benches/tables.toml").read_text())
