@@ -60,10 +60,7 @@ pub use self::{
         start::{Orphan, Spawn, SpawnSystem},
         timers::Timer,
     },
-    scheduler::{
-        dispatcher::Dispatcher,
-        yielding::{wake_later, yield_now},
-    },
+    scheduler::{dispatcher::Dispatcher, next_task::wake_later, yielding::yield_now},
     statistics::{
         CallSide, Calling, ChildReport, DescribeSupervisor, DurationTotals, ErrorType, ExitEvent, FailureEvent,
         FlowTotals, LATENCY_BOUNDS, LATENCY_BUCKETS, Measured, MethodTotals, Shown, Statistics, SupervisorReport,
@@ -94,12 +91,13 @@ pub use self::{
         worker_pool::{WorkerFactory, cloning::spawn_cloned},
     },
     scheduler::{
+        budget::poll_without_budget,
         coarse_clock::{expire_coarse_clock, park_until_clock_is_read, wake_watchdog},
+        next_task::{release_woken_task, rescue_stranded},
         pool::RoundsLook,
         round::{look_at_rounds, run_ready_actors},
         tick::{next_tick, tick_now},
         woken_queue::{KeyWaker, WokenQueue},
-        yielding::{release_woken_task, wake_yielded_on},
     },
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},

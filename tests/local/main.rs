@@ -7,6 +7,7 @@ mod block_on;
 #[path = "../support/isolated.rs"]
 mod isolated;
 
+mod busy;
 mod cancelling;
 mod chain;
 mod cloned;

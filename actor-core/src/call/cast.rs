@@ -13,7 +13,7 @@ use actor_wire::{FOR_EVER, Instant, now_or_never, system_error};
 use tracing::Span;
 
 use super::{
-    deadline::{Expiry, poll_expired},
+    deadline::Expiry,
     enqueue::{EnqueueMode, WhenFull},
     frame::in_method,
     overdue::limit_message,
@@ -199,7 +199,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     };
     match local.0.enqueue(job, EnqueueMode::QUEUED) {
         Ok(Some(ticket)) if !ticket.has_room => {
-            let waiting = WaitingCast { target, ticket, deadline, timeout, expiry: None, admitted: false };
+            let waiting = WaitingCast { target, ticket, deadline, timeout, expiry: Expiry::Unset, admitted: false };
             Some(Box::new(CastStage::Waiting(waiting)))
         }
         Ok(_) => None,
@@ -302,7 +302,7 @@ impl<A: ?Sized + Callable> WaitingCast<'_, A> {
             return Poll::Ready(Ok(()));
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
-        ready!(poll_expired(&mut self.expiry, self.target.system(), deadline, cx));
+        ready!(self.expiry.poll(self.target.system(), deadline, cx));
         Poll::Ready(if self.ticket.withdraw(&local.0) {
             Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted })
         } else {

@@ -1,23 +1,86 @@
 //! Waiting for a deadline.
 
-use std::task::{Context, Poll};
+use std::{
+    sync::{Arc, Mutex},
+    task::{Context, Poll, Waker},
+};
 
-use actor_wire::Instant;
+use actor_wire::{Instant, lock, wake};
 
-use crate::{ActorSystem, BoxFuture, scheduler::tick::is_polled_before};
+use crate::{
+    ActorSystem, BoxFuture,
+    scheduler::{budget::poll_without_budget, tick::Listed},
+};
 
-/// The timer of a deadline, which is created when it is needed.
-pub(crate) type Expiry = Option<BoxFuture<'static, ()>>;
+/// What wakes a future for its deadline. Most futures end before the next tick, and never get a timer.
+#[derive(Default)]
+pub(crate) enum Expiry {
+    #[default]
+    Unset,
+    /// The next tick wakes this.
+    Listed(TickWaker),
+    /// The next tick wakes the future in another way. If anything else does so first, that costs a timer.
+    ListedElsewhere,
+    Timer(BoxFuture<'static, ()>),
+}
 
-/// Waits until `deadline`.
-pub(crate) fn poll_expired(
-    expiry: &mut Expiry,
-    system: &impl ActorSystem,
-    deadline: Instant,
-    cx: &mut Context<'_>,
-) -> Poll<()> {
-    if expiry.is_none() && is_polled_before(cx.waker(), deadline) {
-        return Poll::Pending;
+/// Holds a waker until the next tick, or until it is dropped.
+pub(crate) struct TickWaker(Arc<Mutex<Option<Waker>>>);
+
+impl Expiry {
+    /// Lists `entry`, which has the waker of the future, if the next tick is early enough. Returns `false` otherwise.
+    pub(crate) fn list(&mut self, system: &impl ActorSystem, deadline: Instant, entry: Arc<dyn Listed>) -> bool {
+        let pool = system.settings().pool.as_ref();
+        let is_listed = pool.is_some_and(|pool| pool.ticker.list(system, Some(deadline), entry));
+        *self = if is_listed { Self::ListedElsewhere } else { Self::Timer(system.sleep_until(deadline)) };
+        is_listed
     }
-    expiry.get_or_insert_with(|| system.sleep_until(deadline)).as_mut().poll(cx)
+
+    /// Waits until `deadline`.
+    pub(crate) fn poll(&mut self, system: &impl ActorSystem, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
+        match self {
+            // A method in a round is polled without a waker, and again with one if it waits.
+            Self::Unset if cx.waker().will_wake(Waker::noop()) => return Poll::Pending,
+            Self::Unset => {
+                let waker = TickWaker(Arc::new(Mutex::new(Some(cx.waker().clone()))));
+                if self.list(system, deadline, waker.0.clone()) {
+                    *self = Self::Listed(waker);
+                    return Poll::Pending;
+                }
+            }
+            Self::Listed(waker) if waker.renew(cx.waker()) => return Poll::Pending,
+            Self::Listed(_) | Self::ListedElsewhere => *self = Self::Timer(system.sleep_until(deadline)),
+            Self::Timer(_) => {}
+        }
+        let Self::Timer(timer) = self else { return Poll::Pending };
+        poll_without_budget(timer.as_mut(), cx)
+    }
+
+    /// Returns `true` if the deadline may have passed. Until the tick, it cannot have.
+    pub(crate) fn has_timer(&self) -> bool {
+        matches!(self, Self::Timer(_))
+    }
+}
+
+impl TickWaker {
+    /// Replaces the waker. Returns `false` if the tick has come.
+    fn renew(&self, waker: &Waker) -> bool {
+        let Some(known) = &mut *lock(&self.0) else { return false };
+        known.clone_from(waker);
+        true
+    }
+}
+
+impl Drop for TickWaker {
+    /// The waker would keep the memory of its task until the tick.
+    fn drop(&mut self) {
+        let _waker = lock(&self.0).take();
+    }
+}
+
+impl Listed for Mutex<Option<Waker>> {
+    fn tick(&self) {
+        let waker = lock(self).take();
+        wake(waker);
+    }
 }

@@ -57,7 +57,7 @@ use crate::{
         progress::{Progress, Step, count_thrown, counted},
     },
     cell::AnyActor,
-    scheduler::{inline::note_caller, yielding::may_exceed_budget},
+    scheduler::yielding::may_exceed_budget,
     system::{
         any_result::{Awaited, ResultSlot, untyped},
         encoding::{record_arguments, record_with},
@@ -253,7 +253,6 @@ pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
 
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
-    note_caller(cx.waker());
     if !coop::has_budget_remaining() {
         return goes_on_without_budget(cx);
     }

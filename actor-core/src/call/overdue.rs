@@ -9,9 +9,9 @@ use std::{
 
 use actor_wire::{FOR_EVER, after};
 
-use super::deadline::Expiry;
 use crate::{
-    ActorSystem, Outcome, SystemError,
+    ActorSystem, BoxFuture, Outcome, SystemError,
+    scheduler::budget::poll_without_budget,
     system::any_result::{AnyResult, Awaited, AwaitedResult},
 };
 
@@ -63,7 +63,7 @@ impl<S: ActorSystem> AwaitedResult<S> for LimitedCall<'_, S> {
 struct Overdue<'a, S> {
     system: &'a S,
     timeout: Duration,
-    expiry: Expiry,
+    expiry: Option<BoxFuture<'static, ()>>,
 }
 
 impl<S: ActorSystem> Overdue<'_, S> {
@@ -72,7 +72,7 @@ impl<S: ActorSystem> Overdue<'_, S> {
     /// The time counts from the first poll, which follows that of the system. So the system's own timer is never later.
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
         let expiry = self.expiry.get_or_insert_with(|| self.system.sleep_until(after(self.timeout + GRACE)));
-        ready!(expiry.as_mut().poll(cx));
+        ready!(poll_without_budget(expiry.as_mut(), cx));
         Poll::Ready(Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::Unknown }.into()))
     }
 }

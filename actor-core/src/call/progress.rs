@@ -101,7 +101,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
-        if self.method.may_begin_now {
+        if self.method.may_begin_now && !actor.mailbox.has_backlog() {
             let caller = &mut LocalCaller { actor, method: self.info, reply: self.reply };
             match actor.try_begin(self.info, self.call, &mut header, caller, Some(cx.waker())) {
                 Some(Begun::Returned) => return self.returned(),

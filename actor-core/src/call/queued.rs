@@ -3,14 +3,14 @@
 use std::{
     pin::Pin,
     sync::Arc,
-    task::{Context, Poll, ready},
+    task::{Context, Poll, Waker, ready},
     time::Duration,
 };
 
 use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
-    deadline::{Expiry, poll_expired},
+    deadline::Expiry,
     header::Header,
     parts::CallParts,
     reply_cell::{ReplyCell, ReplyReceiver, Waited},
@@ -19,6 +19,7 @@ use super::{
 use crate::{
     ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
     cell::{ActorCell, Ticket},
+    scheduler::tick::Listed,
     system::any_result::{AnyResult, AwaitedResult},
 };
 
@@ -68,12 +69,22 @@ impl<S: ActorSystem> PendingReply<S> {
         self.cell.begin();
         self.receiver()
     }
+
+    /// Has the reply wake a caller that does not know of it yet.
+    pub(crate) fn wake_at_reply(&self, caller: &Waker) {
+        let _pending = self.cell.poll(caller);
+    }
+
+    /// Returns what wakes such a caller at the tick, so that it watches its deadline.
+    pub(crate) fn listed(&self) -> Arc<dyn Listed> {
+        self.cell.clone()
+    }
 }
 
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
-        Self { reply, actor, ticket, expiry: None, page: PanicWatch::default(), is_over: false }
+        Self { reply, actor, ticket, expiry: Expiry::Unset, page: PanicWatch::default(), is_over: false }
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
@@ -107,7 +118,14 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
         } else {
             let Some(deadline) = self.reply.deadline else { return Poll::Pending };
             let system = &self.actor.system;
-            ready!(poll_expired(&mut self.expiry, system, deadline, cx));
+            // The cell has the caller's waker already.
+            if let Expiry::Unset = self.expiry {
+                let cell = self.reply.cell.clone();
+                if self.expiry.list(system, deadline, cell) {
+                    return Poll::Pending;
+                }
+            }
+            ready!(self.expiry.poll(system, deadline, cx));
             let after = self.reply.timeout;
             match self.abandon() {
                 Waited::NeverBegan => {

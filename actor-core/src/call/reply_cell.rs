@@ -7,6 +7,7 @@ use actor_wire::{store_waker, wake};
 use crate::{
     CallError, SystemError,
     cell::sync::{Mutex, lock},
+    scheduler::{next_task::wake_after_methods, tick::Listed},
 };
 
 /// The receiver of a job's result.
@@ -84,23 +85,23 @@ impl<V, E, F> ReplyCell<V, E, F> {
                 }
             }
         };
-        wake(waker);
+        wake_after_methods(waker);
     }
 
     /// Returns the result as soon as it is there.
     pub(crate) fn poll(&self, waker: &Waker) -> Poll<Result<V, CallError<E, F>>> {
         let mut state = lock(&self.state);
+        match &mut *state {
+            ReplyState::Queued(known) | ReplyState::Running(known) | ReplyState::Held(known, _) => {
+                store_waker(known, waker);
+                return Poll::Pending;
+            }
+            ReplyState::Taken | ReplyState::Abandoned(_) => return Poll::Pending,
+            ReplyState::Done(_) => {}
+        }
         match std::mem::replace(&mut *state, ReplyState::Taken) {
             ReplyState::Done(result) => Poll::Ready(result),
-            mut waiting => {
-                if let ReplyState::Queued(known) | ReplyState::Running(known) | ReplyState::Held(known, _) =
-                    &mut waiting
-                {
-                    store_waker(known, waker);
-                }
-                *state = waiting;
-                Poll::Pending
-            }
+            _ => Poll::Pending,
         }
     }
 
@@ -159,5 +160,16 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
         if let Some(result) = self.end_hold() {
             self.fill(result);
         }
+    }
+}
+
+/// A caller that still waits at the tick has to set the timer of its deadline.
+impl<V: Send, E: Send, F: Send> Listed for ReplyCell<V, E, F> {
+    fn tick(&self) {
+        let caller = match &mut *lock(&self.state) {
+            ReplyState::Queued(caller) | ReplyState::Running(caller) | ReplyState::Held(caller, _) => caller.take(),
+            ReplyState::Done(_) | ReplyState::Taken | ReplyState::Abandoned(_) => None,
+        };
+        wake(caller);
     }
 }

@@ -4,19 +4,20 @@ use std::{
     mem::ManuallyDrop,
     ops::ControlFlow::{self, Break, Continue},
     sync::Arc,
+    task::Waker,
     time::Duration,
 };
 
 use actor_wire::{drop_safely, now};
 
 use super::{
-    ActorCell, CellState, Envelope, Job, JobEnd, JobHead, MessageInfo, NextMessage, PendingMethod,
+    ActorCell, CellState, Envelope, Invoking, Job, JobEnd, JobHead, MessageInfo, NextMessage, PendingMethod,
     admission::MAILBOX_LIMIT,
     begin::Ran,
     interleaving::interleave,
     mailbox::{Batch, MailboxItem, Next},
-    ready::Timed,
     running_job::RunningJob,
+    task::Rest,
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError, Terminated,
@@ -25,9 +26,9 @@ use crate::{
     lifecycle::hooks,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
-        round::{hand_off_queue, keep_order},
-        turns::TURN_MAX,
-        yielding::begin_long_method,
+        next_task::{begin_long_method, free_thread, has_other_workers, release_stranded},
+        round::keep_order,
+        turns::{THREAD_BUSY_MAX, TURN_MAX},
     },
 };
 
@@ -37,20 +38,37 @@ use crate::{
 /// there are callers, they would never find the actor idle again.
 const SHORT_TO_LONG: usize = 8;
 
+/// The task on which an actor's jobs run.
+#[derive(Clone, Copy)]
+pub(super) enum Runner<'a> {
+    /// The task of the first job's caller, which runs no further job.
+    Caller,
+    /// A round or a dispatcher, which runs other actors, too.
+    Round,
+    /// The actor's own task, with its waker.
+    Task(&'a Waker),
+}
+
+impl<'a> Runner<'a> {
+    /// Returns the waker for a method. One that waits elsewhere moves to the actor's task, and gets its waker there.
+    #[inline(always)]
+    pub(super) fn waker(self) -> &'a Waker {
+        if let Self::Task(waker) = self { waker } else { Waker::noop() }
+    }
+}
+
 /// The result of an actor's turn.
 pub(super) struct TurnEnd<S: ActorSystem> {
     /// About how long the turn took.
     pub(super) nanos: u32,
-    /// Set if work is pending. It is timed if it may go on in rounds. Otherwise the actor is idle,
-    /// has ended, or waits for its next turn.
-    pub(super) pending: Option<(Option<Timed>, PendingMethod<S>)>,
+    /// Set if the actor has to go on in its own task. Otherwise it is idle, has ended, or waits for its next turn in a round.
+    pub(super) rest: Option<Rest<S>>,
 }
 
 /// What an actor has done since other actors of its thread have run.
 #[derive(Clone, Copy)]
-struct Turn {
-    /// `true` if the actor runs on its caller's task, and so only runs its first job.
-    inline: bool,
+struct Turn<'a> {
+    runner: Runner<'a>,
     /// The estimated time.
     nanos: u32,
     /// The number of jobs, in short methods.
@@ -59,15 +77,21 @@ struct Turn {
     has_waited: bool,
 }
 
-impl Turn {
-    const NEW: Self = Self { inline: false, nanos: 0, handled: 0, has_waited: false };
-
-    fn over<S: ActorSystem>(self) -> TurnEnd<S> {
-        TurnEnd { nanos: self.nanos, pending: None }
+impl<'a> Turn<'a> {
+    fn new(runner: Runner<'a>) -> Self {
+        Self { runner, nanos: 0, handled: 0, has_waited: false }
     }
 
-    fn waits_for<S: ActorSystem>(self, timed: Option<Timed>, rest: PendingMethod<S>) -> TurnEnd<S> {
-        TurnEnd { nanos: self.nanos, pending: Some((timed, rest)) }
+    fn over<S: ActorSystem>(self) -> TurnEnd<S> {
+        TurnEnd { nanos: self.nanos, rest: None }
+    }
+
+    fn waits_for<S: ActorSystem>(self, method: PendingMethod<S>) -> TurnEnd<S> {
+        TurnEnd { nanos: self.nanos, rest: Some(Rest::Method(method)) }
+    }
+
+    fn leaves_jobs<S: ActorSystem>(self, state: Box<CellState<S>>) -> TurnEnd<S> {
+        TurnEnd { nanos: self.nanos, rest: Some(Rest::Jobs(state)) }
     }
 }
 
@@ -87,37 +111,46 @@ impl Drop for MessageJob {
 type Taken<S> = Option<Batch<Envelope<S>>>;
 
 impl<S: ActorSystem> ActorCell<S> {
-    /// Runs the first job, and then the jobs in the mailbox. With `inline`, runs only the first job, because this is
-    /// its caller's task.
+    /// Runs the first job, and then the jobs in the mailbox.
     #[inline(always)]
-    pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<S>>, inline: bool) -> TurnEnd<S> {
-        let mut turn = Turn { inline, ..Turn::NEW };
+    pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<S>>, runner: Runner<'_>) -> TurnEnd<S> {
+        let mut turn = Turn::new(runner);
         // Most turns consist of one message that has found a plain actor idle. They skip the loop, which does the same.
         if let Some(Envelope::Message(message)) = state.first
             && self.rare.is_none()
             && !self.actor_type.is_reentrant
         {
+            let estimate = self.estimate(message.method);
+            if self.has_to_leave_round(estimate, runner) {
+                return turn.leaves_jobs(state);
+            }
             state.first = None;
-            state = match self.run_job(state, Envelope::Message(message), &mut turn) {
+            state = match self.run_job(state, Envelope::Message(message), estimate, &mut turn) {
                 Ok((state, JobEnd::Done)) => match self.mailbox.restore(state) {
                     Some(state) => state,
                     None => return turn.over(),
                 },
-                ran => return self.interrupt(ran, Some(message.method), turn),
+                ran => return self.interrupt(ran, turn),
             };
         }
         self.work_on(state, turn)
     }
 
     /// Goes on after a method that has waited. `nanos` is what the turn has taken so far.
-    pub(super) fn resume(self: &Arc<Self>, state: Box<CellState<S>>, end: JobEnd, nanos: u32) -> TurnEnd<S> {
-        let turn = Turn { nanos, has_waited: true, ..Turn::NEW };
+    pub(super) fn resume(
+        self: &Arc<Self>,
+        state: Box<CellState<S>>,
+        end: JobEnd,
+        runner: Runner<'_>,
+        nanos: u32,
+    ) -> TurnEnd<S> {
+        let turn = Turn { nanos, has_waited: true, ..Turn::new(runner) };
         if let JobEnd::Done = end { self.work_on(state, turn) } else { self.end(state, &end, turn) }
     }
 
     /// Runs jobs until none is left, or until other actors have to run.
     #[inline(never)]
-    fn work_on(self: &Arc<Self>, mut state: Box<CellState<S>>, mut turn: Turn) -> TurnEnd<S> {
+    fn work_on(self: &Arc<Self>, mut state: Box<CellState<S>>, mut turn: Turn<'_>) -> TurnEnd<S> {
         let mut taken = None;
         loop {
             if state.first.is_none() || self.actor_type.has_conditions {
@@ -132,22 +165,27 @@ impl<S: ActorSystem> ActorCell<S> {
                     }
                 };
             }
+            let method = state.first.as_ref().and_then(Envelope::method);
+            let estimate = method.map_or(Estimate::UNKNOWN, |method| self.estimate(method));
+            if self.has_to_leave_round(estimate, turn.runner) {
+                self.mailbox.put_back(&mut taken);
+                return turn.leaves_jobs(state);
+            }
             if let Some(owner) = self.owner_of_jobs() {
                 state = match owner.prepare(self, state) {
                     Ok(state) => state,
                     Err(first) => {
                         self.mailbox.put_back(&mut taken);
-                        return turn.waits_for(owner.key_of_preparing().map(Timed::Preparing), first);
+                        return turn.waits_for(first);
                     }
                 };
             }
             let Some(first) = state.first.take() else { continue };
-            let method = first.method().filter(|_| first.kind() != MethodKind::Shared);
-            state = match self.run_job(state, first, &mut turn) {
+            state = match self.run_job(state, first, estimate, &mut turn) {
                 Ok((state, JobEnd::Done)) => state,
                 ran => {
                     self.mailbox.put_back(&mut taken);
-                    return self.interrupt(ran, method, turn);
+                    return self.interrupt(ran, turn);
                 }
             };
         }
@@ -158,7 +196,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn take_next(
         self: &Arc<Self>,
         mut state: Box<CellState<S>>,
-        turn: &Turn,
+        turn: &Turn<'_>,
         taken: &mut Taken<S>,
     ) -> ControlFlow<TurnEnd<S>, Box<CellState<S>>> {
         let has_conditions = self.actor_type.has_conditions;
@@ -186,20 +224,17 @@ impl<S: ActorSystem> ActorCell<S> {
                         None => return Break(turn.over()),
                     };
                 }
-                let pauses = turn.inline || turn.handled >= self.turn_length_max() || turn.nanos >= TURN_MAX;
+                let is_on_caller = matches!(turn.runner, Runner::Caller);
+                let pauses = is_on_caller || turn.handled >= self.turn_length_max() || turn.nanos >= TURN_MAX;
                 match self.mailbox.next(state, pauses) {
                     Next::Job(returned, job) => {
                         state = returned;
-                        if state.first.insert(job).is_plain() {
+                        // A method that waits has to put the others back, and the next one is likely to wait, too.
+                        if state.first.insert(job).is_plain() && !turn.has_waited {
                             self.mailbox.take_more(taken);
                         }
                     }
-                    Next::Pause(state) => {
-                        self.mailbox.begins(false);
-                        keep_order();
-                        self.schedule(state, None);
-                        return Break(turn.over());
-                    }
+                    Next::Pause(state) => return Break(self.pause(state, *turn)),
                     Next::Idle => return Break(turn.over()),
                     Next::Stop(state) => return Break(self.stop_in_order(state, *turn)),
                 }
@@ -219,51 +254,93 @@ impl<S: ActorSystem> ActorCell<S> {
         length_max.saturating_mul(SHORT_TO_LONG)
     }
 
-    /// Counts a job that is about to run. Returns what is known of its run time.
+    /// Lets other work run before the next job.
+    fn pause(&self, state: Box<CellState<S>>, turn: Turn<'_>) -> TurnEnd<S> {
+        self.mailbox.begins(false);
+        if matches!(turn.runner, Runner::Task(_)) && self.dispatcher().is_none() {
+            return turn.leaves_jobs(state);
+        }
+        keep_order();
+        self.schedule(state, None);
+        turn.over()
+    }
+
+    /// Returns `true` if a job with this estimate would hold up the other actors of a round.
     #[inline(always)]
-    fn begin_job(&self, method: Option<&'static MethodInfo>, turn: &mut Turn) -> Estimate {
-        let estimate = method.map_or(Estimate::UNKNOWN, |method| self.estimate(method));
-        let is_short = estimate.mode != RunMode::Schedule;
-        self.mailbox.begins(is_short);
-        turn.handled += if is_short { 1 } else { SHORT_TO_LONG };
-        turn.nanos = turn.nanos.saturating_add(estimate.nanos);
-        estimate
+    fn has_to_leave_round(&self, estimate: Estimate, runner: Runner<'_>) -> bool {
+        // On a dispatcher or a single thread, it holds them up wherever it runs. And a simulated run must not depend on the
+        // estimates of other actors.
+        estimate.may_be_long()
+            && matches!(runner, Runner::Round)
+            && self.dispatcher().is_none()
+            && has_other_workers(self.system.settings())
     }
 
     /// Runs a job to its end or its first await.
     #[inline(always)]
-    fn run_job(self: &Arc<Self>, state: Box<CellState<S>>, first: Envelope<S>, turn: &mut Turn) -> Ran<S> {
-        let estimate = self.begin_job(first.method(), turn);
+    fn run_job(
+        self: &Arc<Self>,
+        state: Box<CellState<S>>,
+        first: Envelope<S>,
+        estimate: Estimate,
+        turn: &mut Turn<'_>,
+    ) -> Ran<S> {
+        let is_short = estimate.mode != RunMode::Schedule;
+        // The actor's own task keeps the state for long, however short its jobs are.
+        if !matches!(turn.runner, Runner::Task(_)) {
+            self.mailbox.begins(is_short);
+        }
+        turn.handled += if is_short { 1 } else { SHORT_TO_LONG };
+        turn.nanos = turn.nanos.saturating_add(estimate.nanos);
         match first {
             Envelope::Message(message) if estimate.mode == RunMode::Inline => {
-                self.run_message(state, message, RunMode::Inline)
+                self.run_message(state, message, RunMode::Inline, turn.runner)
             }
-            first => self.run_apart(state, first, estimate),
+            first => self.run_apart(state, first, estimate, turn.runner),
         }
     }
 
     /// Runs a job that may take long, has to be measured, or has options.
     #[inline(never)]
-    fn run_apart(self: &Arc<Self>, state: Box<CellState<S>>, first: Envelope<S>, estimate: Estimate) -> Ran<S> {
-        let _hand_off = if estimate.may_be_long() { hand_off_queue(&self.system, estimate.nanos > 0) } else { None };
+    fn run_apart(
+        self: &Arc<Self>,
+        state: Box<CellState<S>>,
+        first: Envelope<S>,
+        estimate: Estimate,
+        runner: Runner<'_>,
+    ) -> Ran<S> {
+        if estimate.may_be_long() && self.dispatcher().is_none() {
+            let is_new_method = estimate.nanos == 0 && first.method().is_some();
+            if is_new_method || estimate.nanos > THREAD_BUSY_MAX {
+                free_thread(&self.system);
+            } else {
+                release_stranded(&self.system);
+            }
+        }
         let _method = (estimate.mode == RunMode::Schedule).then(begin_long_method);
         match first {
             Envelope::Message(message) => {
-                self.run_message(state, message, self.mode_of(Some(message.method), estimate))
+                self.run_message(state, message, self.mode_of(Some(message.method), estimate), runner)
             }
-            Envelope::Job(queued) => self.run_queued(state, queued, estimate),
+            Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner),
         }
     }
 
     #[inline(always)]
-    fn run_message(&self, mut state: Box<CellState<S>>, message: &MessageInfo, mode: RunMode) -> Ran<S> {
+    fn run_message(
+        &self,
+        mut state: Box<CellState<S>>,
+        message: &MessageInfo,
+        mode: RunMode,
+        runner: Runner<'_>,
+    ) -> Ran<S> {
         if state.packed == 0 {
             state.packed = self.mailbox.with_packed(|queued| state.actor.take_messages(queued));
         }
         state.packed = state.packed.saturating_sub(1);
         let method = message.method;
         if message.kind == MethodKind::Async {
-            return self.begin_message(state, method, mode);
+            return self.begin_message(state, method, mode, runner);
         }
         if RunningJob::is_needed(method, mode) {
             return self.run_message_as_job(state, method, mode);
@@ -293,10 +370,16 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     #[inline(never)]
-    fn begin_message(&self, state: Box<CellState<S>>, method: &'static MethodInfo, mode: RunMode) -> Ran<S> {
+    fn begin_message(
+        &self,
+        state: Box<CellState<S>>,
+        method: &'static MethodInfo,
+        mode: RunMode,
+        runner: Runner<'_>,
+    ) -> Ran<S> {
         let MessageJob(job) = &mut MessageJob(ManuallyDrop::new(RunningJob::new(Some(method), MethodKind::Async)));
         job.begin(self, method, mode.measured());
-        self.begin_async(state, job, &mut NextMessage(self.actor_type))
+        self.begin_async(state, job, &mut NextMessage(self.actor_type), runner)
     }
 
     fn run_queued(
@@ -304,6 +387,7 @@ impl<S: ActorSystem> ActorCell<S> {
         mut state: Box<CellState<S>>,
         mut queued: Box<Job<S>>,
         estimate: Estimate,
+        runner: Runner<'_>,
     ) -> Ran<S> {
         let JobHead { method, kind, .. } = queued.head;
         if kind == MethodKind::Shared {
@@ -317,7 +401,10 @@ impl<S: ActorSystem> ActorCell<S> {
             return Ok((state, JobEnd::Done));
         }
         if kind == MethodKind::Async {
-            return self.begin_async(state, &mut job, &mut Some(queued));
+            return match Invoking::of(self, queued) {
+                Ok(mut invoking) => self.begin_async(state, &mut job, &mut invoking, runner),
+                Err(queued) => self.begin_async(state, &mut job, &mut Some(queued), runner),
+            };
         }
         let Err(error) = self.run_sync(&mut state, method, Some(&mut job), |actor| queued.work.run(actor)) else {
             return Ok((state, JobEnd::Done));
@@ -328,16 +415,16 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Ends a turn whose last job is pending, or has ended the actor.
     #[inline]
-    fn interrupt(&self, ran: Ran<S>, method: Option<&'static MethodInfo>, turn: Turn) -> TurnEnd<S> {
+    fn interrupt(&self, ran: Ran<S>, turn: Turn<'_>) -> TurnEnd<S> {
         match ran {
             Ok((state, end)) => self.end(state, &end, turn),
-            Err(rest) => turn.waits_for(method.map(Timed::Method), rest),
+            Err(rest) => turn.waits_for(rest),
         }
     }
 
     /// Ends the actor after a job that has ended this way.
     #[cold]
-    fn end(&self, state: Box<CellState<S>>, end: &JobEnd, turn: Turn) -> TurnEnd<S> {
+    fn end(&self, state: Box<CellState<S>>, end: &JobEnd, turn: Turn<'_>) -> TurnEnd<S> {
         let how = if matches!(end, JobEnd::Panicked) { Terminated::Panicked } else { Terminated::Stopped };
         self.finish(Some(state), how);
         turn.over()
@@ -417,7 +504,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Stops the actor in order: refuses further jobs, unless it can get another state, and runs the stop hook first.
     #[inline(never)]
-    fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<S>>, turn: Turn) -> TurnEnd<S> {
+    fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<S>>, turn: Turn<'_>) -> TurnEnd<S> {
         if !self.has_on_stop() {
             self.finish(Some(state), Terminated::Stopped);
             return turn.over();
@@ -431,12 +518,9 @@ impl<S: ActorSystem> ActorCell<S> {
             state.shared().note_exit(asked);
         }
         let cell = self.clone();
-        turn.waits_for(
-            None,
-            Box::pin(async move {
-                hooks::stop(&cell, cell.actor_type, &mut state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
-                (state, JobEnd::StoppedNow)
-            }),
-        )
+        turn.waits_for(Box::pin(async move {
+            hooks::stop(&cell, cell.actor_type, &mut state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
+            (state, JobEnd::StoppedNow)
+        }))
     }
 }

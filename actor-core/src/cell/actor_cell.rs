@@ -9,7 +9,12 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::{ActorType, CellState, Envelope, MessageInfo, StateOwner, input_calls::InputCalls, mailbox::Mailbox};
+use super::{
+    ActorType, CellState, Envelope, MessageInfo, StateOwner,
+    input_calls::InputCalls,
+    mailbox::Mailbox,
+    task::{ActorTask, Rest},
+};
 use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, Ending, ExitReason, MethodInfo, Outcome, SystemError,
     Terminated, WeakAnyLocal,
@@ -29,7 +34,7 @@ use crate::{
         abandon::DropInLoop,
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
         pool::{Ready, RunOnce},
-        round::submit,
+        round::{is_here, submit},
     },
     system::report,
 };
@@ -172,6 +177,12 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline]
     pub(super) fn is_part(&self) -> bool {
         self.owner().is_some_and(|owner| owner.is_part())
+    }
+
+    /// See [`StateOwner::belongs_to_pool`].
+    #[inline]
+    pub(super) fn belongs_to_pool(&self) -> bool {
+        self.owner().is_some_and(|owner| owner.belongs_to_pool())
     }
 
     /// Returns the owner if it has to see each job.
@@ -324,13 +335,24 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Gives the actor another state, which begins with `job`, or with what waits in the mailbox.
     pub(crate) fn occupy(&self, state: Box<CellState<S>>, job: Option<Envelope<S>>) {
-        self.mailbox.revive();
-        if let Some(listeners) = self.listeners.get() {
-            listeners.forget_kills_if(|| true);
-        }
+        self.revive();
         match job {
             Some(job) => self.schedule(state, Some(job)),
             None => self.give_back(state),
+        }
+    }
+
+    /// Gives the actor another state. It begins with `job` when the result is polled, by a task that the actor has to itself.
+    pub(crate) fn occupy_in_task(&self, mut state: Box<CellState<S>>, job: Envelope<S>) -> BoxFuture<'static, ()> {
+        self.revive();
+        state.first = Some(job);
+        Box::pin(ActorTask::new(self.arc(), Rest::Jobs(state)))
+    }
+
+    fn revive(&self) {
+        self.mailbox.revive();
+        if let Some(listeners) = self.listeners.get() {
+            listeners.forget_kills_if(|| true);
         }
     }
 
@@ -414,8 +436,20 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline]
     pub(crate) fn schedule(&self, mut state: Box<CellState<S>>, job: Option<Envelope<S>>) {
         let Some(cell) = self.me.upgrade() else { return };
-        (state.first, state.cell) = (job, Some(cell));
+        state.first = job;
+        if self.needs_task(state.first.as_ref()) {
+            return ActorTask::new(cell, Rest::Jobs(state)).spawn();
+        }
+        state.cell = Some(cell);
         self.run_soon(state);
+    }
+
+    /// Returns `true` if an actor that begins with `job` gets a task at once, instead of a turn in a round.
+    #[inline]
+    fn needs_task(&self, job: Option<&Envelope<S>>) -> bool {
+        // A local call comes alone, so a new round would only add a step, and the lock of the system's pool.
+        let is_lone_call = job.is_some_and(Envelope::has_local_caller) && !is_here(&self.system);
+        (is_lone_call || self.belongs_to_pool()) && self.dispatcher().is_none()
     }
 
     /// Schedules an idle actor for a message whose arguments it has.
@@ -480,7 +514,11 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Schedules an actor for which work has arrived while a caller had its state.
     #[inline(never)]
     fn go_on_later(&self, state: Box<CellState<S>>) {
-        self.schedule(state, None);
+        if self.dispatcher().is_some() || is_here(&self.system) {
+            self.schedule(state, None);
+        } else if let Some(cell) = self.me.upgrade() {
+            ActorTask::new(cell, Rest::Jobs(state)).spawn();
+        }
     }
 }
 
@@ -539,6 +577,16 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn measured(&self, method: &'static MethodInfo, elapsed: Duration) {
         tell_others(method.hash(), (elapsed <= self.system.settings().inline_time_max).then_some(elapsed));
         self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
+    }
+
+    /// Records a poll of the method after an await. Returns `true` if that was long, so that its next runs are not short.
+    pub(super) fn measured_after_await(&self, method: &'static MethodInfo, elapsed: Duration) -> bool {
+        // Many short polls must not make up for a long one.
+        let is_long = elapsed > self.system.settings().inline_time_max;
+        if is_long {
+            self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
+        }
+        is_long
     }
 
     /// Counts a method that begins. That is before its reply, so that its caller finds the call counted.

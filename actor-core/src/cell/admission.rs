@@ -5,13 +5,17 @@ use std::{
     task::{Poll, Waker},
 };
 
+use actor_wire::runtime::workers;
+
 use super::{
     ActorCell, AnyActor, CellState, Envelope, Job, Refused, WorkPart,
+    activity::Runner,
     begin::Unfinished,
     interleaving::PendingSet,
     mailbox::{PackedMessages, Pushed, Sent},
-    ready::{Timed, start, suspend},
+    ready::start,
     running_job::RunningJob,
+    task::{ActorTask, Rest},
 };
 use crate::{
     ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
@@ -29,8 +33,6 @@ use crate::{
         dispatcher::Entered,
         estimate::RunMode,
         inline::{has_stack_left, may_run_inline},
-        tick::poll_until_tick,
-        yielding::workers,
     },
 };
 
@@ -176,7 +178,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let mut job = RunningJob::new(Some(method), MethodKind::Async);
         job.begin_call(self, method, attempt.header, mode);
         let waker = caller.unwrap_or(Waker::noop());
-        let unfinished = match poll_until_tick(waker, || self.begin_alone(state, &mut job, &mut attempt, waker)) {
+        let unfinished = match self.begin_alone(state, &mut job, &mut attempt, waker) {
             Ok(state) => {
                 self.give_back(state);
                 return Some(Begun::Returned);
@@ -184,12 +186,12 @@ impl<S: ActorSystem> ActorCell<S> {
             Err(unfinished) => unfinished,
         };
         match (unfinished, caller) {
-            (Unfinished::Pending(begun), Some(caller)) if self.may_stay_with_caller(method, &job) => {
+            (Unfinished::Pending(begun), Some(caller)) if self.may_stay_with_caller(&job) => {
                 return Some(Begun::WithCaller(self.keep_for_caller(method, job, begun, caller)));
             }
-            (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt) {
+            (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt, Runner::Caller) {
                 Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-                Err(rest) => suspend(self.arc(), Some(Timed::Method(method)), rest),
+                Err(rest) => ActorTask::new(self.arc(), Rest::Method(rest)).spawn(),
             },
         }
         Some(attempt.begun)
@@ -385,8 +387,11 @@ impl<S: ActorSystem> ActorCell<S> {
                 start(self, state, job, mode);
                 Ok(None)
             }
-            Pushed::Queued { ticket, has_room } => {
-                self.take_over_from_caller();
+            Pushed::Queued { ticket, has_room, is_only } => {
+                // The sender of an earlier job has done this, or the caller has seen that job.
+                if is_only {
+                    self.take_over_from_caller();
+                }
                 if let Some(owner) = self.owner_of_jobs() {
                     owner.state_is_needed(self);
                 }

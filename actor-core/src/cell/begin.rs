@@ -6,13 +6,13 @@
 use std::{
     mem,
     pin::Pin,
-    sync::Arc,
     task::{Context, Poll, Waker},
 };
 
 use super::{
     ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
     access::{Access, Held, Returning, no_state},
+    activity::Runner,
     interleaving::PendingSet,
     running_job::{Interruption, PendingJob, RunningJob, note_running},
 };
@@ -20,9 +20,9 @@ use crate::{
     ActorSystem, MethodInfo, SystemError,
     call::{
         frame::{MethodKind, PanicText, catch_without_frame},
-        result_to::{Delivering, MethodSource, Receiver},
+        result_to::{MethodSource, Receiver},
     },
-    scheduler::budget::without_budget,
+    scheduler::budget::{return_without_budget, without_budget},
     system::any_result::BegunMethod,
 };
 
@@ -82,11 +82,11 @@ impl<S: ActorSystem> ActorCell<S> {
         state: Box<CellState<S>>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
+        runner: Runner<'_>,
     ) -> Ran<S> {
-        // A method that is pending is polled again with a waker.
-        match self.begin_alone(state, job, source, Waker::noop()) {
+        match self.begin_alone(state, job, source, runner.waker()) {
             Ok(state) => Ok((state, JobEnd::Done)),
-            Err(unfinished) => self.go_on_alone(unfinished, job, source),
+            Err(unfinished) => self.go_on_alone(unfinished, job, source, runner),
         }
     }
 
@@ -121,11 +121,18 @@ impl<S: ActorSystem> ActorCell<S> {
         unfinished: Unfinished<S>,
         job: &mut RunningJob,
         source: &mut impl MethodSource<S>,
+        runner: Runner<'_>,
     ) -> Ran<S> {
         let receiver = self.let_caller_wait(job, source);
         match unfinished {
             Unfinished::Panicked(state, text) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
-            Unfinished::Pending(method) => Err(pending_alone(self.arc(), mem::take(job), receiver.send_later(method))),
+            Unfinished::Pending(method) => {
+                let mut pending = PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method));
+                if let Runner::Task(_) = runner {
+                    pending.begun_on_task();
+                }
+                Err(pending_alone(pending))
+            }
         }
     }
 
@@ -150,7 +157,9 @@ impl<S: ActorSystem> ActorCell<S> {
         source: &mut impl MethodSource<S>,
     ) {
         let access = Access::Shared(set.lend(job));
-        let polled = job.run(self, || source.begin(access, &mut Context::from_waker(Waker::noop())));
+        let is_async = job.frame.method.is_some_and(MethodInfo::is_async);
+        let begin = || source.begin(access, &mut Context::from_waker(Waker::noop()));
+        let polled = job.run(self, || if is_async { begin() } else { return_without_budget(begin).flatten() });
         let Some(polled) = polled.transpose() else { return job.close(self) };
         let receiver = self.let_caller_wait(job, source);
         match polled {
@@ -193,12 +202,8 @@ impl<S: ActorSystem> CellState<S> {
 }
 
 /// Returns the rest of a job that has the actor to itself.
-pub(super) fn pending_alone<S: ActorSystem>(
-    cell: Arc<ActorCell<S>>,
-    job: RunningJob,
-    rest: Delivering<S>,
-) -> PendingMethod<S> {
-    Box::pin(Alone(PendingJob::new(cell, job, rest)))
+pub(super) fn pending_alone<S: ActorSystem>(job: PendingJob<S>) -> PendingMethod<S> {
+    Box::pin(Alone(job))
 }
 
 struct Alone<S: ActorSystem>(PendingJob<S>);

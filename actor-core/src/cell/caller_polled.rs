@@ -1,7 +1,7 @@
 //! Methods that have begun on their caller's task, and that this task goes on polling.
 //!
 //! The caller waits anyway, so its method needs no task, no round and no reply cell. Between two polls, the method lies in a
-//! slot of its actor. The scheduler *takes it over* from there, and then treats it like any other [suspended](suspend) method:
+//! slot of its actor. The [actor's task](ActorTask) *takes it over* from there:
 //!
 //! - when the caller drops its call, or polls it in another span, or where no method may run;
 //! - when another job or a stop waits for the actor, because the caller may have stopped polling;
@@ -25,21 +25,16 @@ use super::{
     ActorCell,
     access::{Returning, no_state},
     begin::pending_alone,
-    ready::{Timed, suspend},
-    running_job::{Interruption, RunningJob},
+    running_job::{Interruption, PendingJob, RunningJob},
     spare,
+    task::{ActorTask, Rest},
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError, Terminated,
-    call::{
-        frame::{has_own_budget, notice_yield},
-        queued::PendingReply,
-        result_to::note_result,
-        spans::is_in_other_span,
-    },
+    call::{frame::notice_yield, queued::PendingReply, result_to::note_result, spans::is_in_other_span},
     scheduler::{
-        inline::{may_run_inline, note_caller},
-        tick::{Listed, TICK, Ticker, poll_until_tick},
+        inline::may_run_inline,
+        tick::{Listed, TICK},
     },
     system::any_result::{AnyResult, BegunMethod},
 };
@@ -79,12 +74,10 @@ pub(crate) enum Polled {
 impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the caller of `job` may poll its method after the first await.
     #[inline]
-    pub(super) fn may_stay_with_caller(&self, info: &'static MethodInfo, job: &RunningJob) -> bool {
+    pub(super) fn may_stay_with_caller(&self, job: &RunningJob) -> bool {
         self.system.settings().pool.is_some()
             && self.dispatcher().is_none()
             && job.frame.header.as_ref().is_some_and(|header| header.timeout > TICK)
-            && !self.estimates(info).was_long_after_await(info.place())
-            && Timed::Method(info).is_short()
     }
 
     /// Keeps a method that is pending after its first poll. Returns the number of its call.
@@ -110,7 +103,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let (number, was_listed) = (state.number, mem::replace(&mut state.is_listed, true));
         drop(state);
         if !was_listed && let Some(pool) = &self.system.settings().pool {
-            pool.ticker.list(&self.system, Arc::<CallerSlot<S>>::downgrade(slot));
+            pool.ticker.list(&self.system, None, slot.clone());
         }
         if self.mailbox.needs_attention() {
             slot.take_over();
@@ -120,9 +113,6 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Polls the method of the call with this number. If it returns, its result is in `result`.
     pub(crate) fn poll_for_caller(&self, number: u64, waker: &Waker, result: &mut dyn AnyResult<S>) -> Polled {
-        if !has_own_budget() {
-            note_caller(waker);
-        }
         let settings = self.system.settings();
         let Some(slot) = self.caller_slot().filter(|_| may_run_inline(settings)) else { return Polled::NotHere };
         let mut taken = {
@@ -142,13 +132,10 @@ impl<S: ActorSystem> ActorCell<S> {
                 result.take_from(returned);
             })
         };
-        let (polled, has_yielded) = notice_yield(|| poll_until_tick(waker, || job.go_on(self, poll)));
+        let (polled, has_yielded) = notice_yield(|| job.go_on(self, poll));
         let ended = now();
         let took = ended.saturating_duration_since(began);
-        let is_long = took > settings.inline_time_max;
-        if is_long {
-            Timed::Method(info).was_long(self, took);
-        }
+        let is_long = self.measured_after_await(info, took);
 
         if let Ok(Poll::Pending) = polled {
             drop(returning.take::<S>());
@@ -184,7 +171,7 @@ impl<S: ActorSystem> ActorCell<S> {
     #[cold]
     pub(crate) fn leave_method(&self, number: u64) -> Option<PendingReply<S>> {
         let slot = self.caller_slot()?;
-        slot.suspend_if(|latest| latest == number);
+        slot.move_to_task_if(|latest| latest == number);
         lock(&slot.0).replies.remove(&number)
     }
 
@@ -203,32 +190,40 @@ impl<S: ActorSystem> ActorCell<S> {
 }
 
 impl<S: ActorSystem> CallerSlot<S> {
-    /// The caller is woken, because it has to wait for a reply now, and to set the timer of its deadline.
     #[inline(never)]
     fn take_over(&self) {
-        self.suspend_if(|_| true).into_iter().for_each(Waker::wake);
+        self.move_to_task_if(|_| true);
     }
 
-    /// Suspends the pending method, if `is_meant` accepts the number of its call. Returns the waker of its caller.
-    fn suspend_if(&self, is_meant: impl FnOnce(u64) -> bool) -> Option<Waker> {
+    /// Moves the pending method to a task, if `is_meant` accepts the number of its call. Its caller learns of that when the reply
+    /// or the tick wakes it.
+    fn move_to_task_if(&self, is_meant: impl FnOnce(u64) -> bool) {
         let mut state = lock(&self.0);
         let number = state.number;
-        let PolledMethod { cell, info, mut job, method, caller } = state.pending.take_if(|_| is_meant(number))?;
+        let Some(PolledMethod { cell, info, mut job, method, caller }) = state.pending.take_if(|_| is_meant(number))
+        else {
+            return;
+        };
         let (reply, parts) = PendingReply::new(&cell, job.frame.header.clone().unwrap_or_default(), info, false);
         let receiver = reply.of_begun_method();
+        reply.wake_at_reply(&caller);
         job.follow_caller(&cell, parts);
         job.takes_long(&cell);
         state.replies.insert(number, reply);
         drop(state);
-        let rest = pending_alone(cell.clone(), job, receiver.send_later(method));
-        suspend(cell, Some(Timed::Method(info)), rest);
-        Some(caller)
+        let rest = pending_alone(PendingJob::new(cell.clone(), job, receiver.send_later(method)));
+        ActorTask::new(cell, Rest::Method(rest)).spawn();
     }
 }
 
 impl<S: ActorSystem> Listed for CallerSlot<S> {
-    fn tick(&self, _: &Ticker) {
+    fn tick(&self) {
         lock(&self.0).is_listed = false;
         self.take_over();
+        // Collected first, because a waker may run any code.
+        let waiting: Vec<_> = lock(&self.0).replies.values().map(PendingReply::listed).collect();
+        for reply in waiting {
+            reply.tick();
+        }
     }
 }

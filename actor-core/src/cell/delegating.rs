@@ -49,7 +49,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Rece
             (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => {
                 Some(if const { M::INFO.is_local() } { args.__tuple() } else { args })
             }
-            (WorkPart::Arguments, _) => None,
+            (WorkPart::Arguments | WorkPart::Invocation, _) => None,
         }
     }
 

@@ -20,7 +20,7 @@ use super::{
     running_job::{PendingJob, RunningJob},
 };
 use crate::{
-    ActorSystem, Measured,
+    ActorSystem,
     scheduler::{budget::has_budget_remaining, future_set::FutureSet, pool::note_use},
 };
 
@@ -74,7 +74,8 @@ impl<S: ActorSystem> PendingSet<S> {
     fn begin(&mut self, cell: &ActorCell<S>, queued: Envelope<S>) {
         let Envelope::Job(mut queued) = queued else { return };
         let mut job = RunningJob::new(queued.head.method, queued.head.kind);
-        if job.begin_queued(cell, &mut queued.head, Some(Measured::Always)) {
+        let measured = queued.head.method.and_then(|method| cell.estimate(method).mode.measured());
+        if job.begin_queued(cell, &mut queued.head, measured) {
             return cell.begin_shared(self, &mut job, &mut Some(queued));
         }
         drop_safely(queued);

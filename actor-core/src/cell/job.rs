@@ -5,7 +5,7 @@ use std::{any::Any, marker::PhantomData, sync::Arc, task::Context as TaskContext
 use actor_wire::{Instant, drop_safely, now_or_never};
 
 use super::{
-    ActorType, AnyActor, AnyWork, Downcast, ViewOf, Work, WorkPart,
+    ActorCell, ActorType, AnyActor, AnyWork, Downcast, ViewOf, Work, WorkPart,
     access::{Access, TypedActor, no_state},
     delegating::{DelegatedCall, Delegating},
     mailbox::MailboxItem,
@@ -16,12 +16,13 @@ use crate::{
     MethodInfo, Outcome, Protocol, ProtocolContext, SystemError,
     call::{
         frame::MethodKind,
+        header::Header,
         parts::{CallParts, Purpose},
         reply_cell::ReplyReceiver,
         result_to::{MethodSource, Receiver},
     },
     system::{
-        AnyEntry,
+        AnyEntry, BeginMethod,
         any_result::{BegunMethod, ResultSlot},
         instance::info_of,
         method::kind_of,
@@ -73,6 +74,12 @@ impl<S: ActorSystem> Envelope<S> {
     /// Returns `true` unless this is a one-way message, or work that nothing waits for.
     pub(super) fn has_caller(&self) -> bool {
         self.call().is_some_and(|call| call.answer.is_some()) && self.purpose() == Purpose::Work
+    }
+
+    /// Returns `true` if a task of this process waits for the result.
+    #[inline]
+    pub(super) fn has_local_caller(&self) -> bool {
+        self.call().is_some_and(|call| call.is_local)
     }
 
     /// Returns `true` if the caller no longer waits for the call.
@@ -129,6 +136,39 @@ impl<S: ActorSystem> MethodSource<S> for Option<Box<Job<S>>> {
     fn begin(&mut self, mut access: Access<S>, cx: &mut TaskContext<'_>) -> Option<BegunMethod<S>> {
         let mut job = self.take()?;
         spare::poll_first(0, move || async move { job.work.begin(&mut access).await }, cx, &mut |_| ())
+    }
+}
+
+/// A job that only invokes an `async fn`. It begins as it would on its caller's task, which saves two futures around the method.
+pub(super) struct Invoking<S: ActorSystem> {
+    begin: BeginMethod<S>,
+    job: Box<Job<S>>,
+    receiver: Receiver<S>,
+}
+
+impl<S: ActorSystem> Invoking<S> {
+    /// Returns the job as the error if it does more, or if its method is not one of the actor's own.
+    #[inline]
+    pub(super) fn of(cell: &ActorCell<S>, mut job: Box<Job<S>>) -> Result<Self, Box<Job<S>>> {
+        let own_method = job.head.method.filter(|method| !method.is_of_protocol());
+        let Some(begin) = own_method.and_then(|method| cell.entry(method)?.begin) else {
+            return Err(job);
+        };
+        let receiver = job.work.part(WorkPart::Receiver).and_then(<dyn Any>::downcast_mut::<Receiver<S>>);
+        let Some(receiver) = receiver.map(Receiver::take) else { return Err(job) };
+        Ok(Self { begin, job, receiver })
+    }
+}
+
+impl<S: ActorSystem> MethodSource<S> for Invoking<S> {
+    #[inline]
+    fn begin(&mut self, access: Access<S>, cx: &mut TaskContext<'_>) -> Option<BegunMethod<S>> {
+        let args = self.job.work.part(WorkPart::Invocation)?;
+        (self.begin)(access, args, cx, &mut |result| self.receiver.take().send(result))
+    }
+
+    fn wait(&mut self, _: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {
+        (self.receiver.take(), None)
     }
 }
 
@@ -355,6 +395,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
     fn part(&mut self, part: WorkPart) -> Option<&mut dyn Any> {
         match (part, &mut self.args) {
             (WorkPart::Receiver, _) => Some(&mut self.receiver),
+            (WorkPart::Invocation, args) => Some(args),
             (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => {
                 Some(if const { M::INFO.is_local() } { args.__tuple() } else { args })
             }

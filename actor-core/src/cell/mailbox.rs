@@ -224,6 +224,12 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         !self.busy.load(Relaxed) && !self.attention.load(Relaxed)
     }
 
+    /// Returns `true` if jobs wait for an actor that is likely to keep its state for long. A hint.
+    #[inline]
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.attention.load(Relaxed) && self.busy.load(Relaxed)
+    }
+
     /// Returns `false` once the present state is about to end.
     pub(crate) fn takes_input(&self) -> bool {
         let inner = self.lock();
@@ -523,7 +529,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.method_has_ended();
         let mut inner = self.lock();
         self.set_running(0);
-        if let Some(backlog) = &mut inner.backlog {
+        // The next job needs the same waker, if it waits.
+        let goes_on = inner.needs_attention() && inner.stop == Stop::No && !pause;
+        if let Some(backlog) = &mut inner.backlog
+            && (!goes_on || backlog.sharing.is_some())
+        {
             backlog.activity = None;
         }
         if inner.stop != Stop::No {

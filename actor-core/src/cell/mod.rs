@@ -1,8 +1,8 @@
 //! One actor: its state, its mailbox, and running one job.
 //!
 //! Each actor has a cell (`actor_cell.rs`), which keeps its state behind a mailbox. An idle actor has no task. A short
-//! call runs on the caller's own task. All other work is an *activity*: it waits for the actor's turn in a *round*, a
-//! task that runs ready actors one after the other. Either way, a method begins in `begin.rs`.
+//! call runs on the caller's own task, and a short message in a *round*, a task that runs ready actors one after the other
+//! (`ready.rs`). A busy or slow actor has a task of its own (`task.rs`). Either way, a method begins in `begin.rs`.
 //!
 //! Only `typed_actor.rs` and parts of `access.rs`, `work.rs`, `job.rs`, `execute.rs` and `implementation.rs` know the
 //! actor's type.
@@ -31,6 +31,7 @@ pub(crate) mod running_job;
 pub(crate) mod spare;
 mod state;
 pub(crate) mod sync;
+mod task;
 mod typed_actor;
 mod work;
 

@@ -16,7 +16,7 @@ use super::{ActorCell, JobEnd, JobHead, input_calls::pause_if_abandoned, mailbox
 use crate::{
     ActorSystem, CallScope, CancelToken, ErrorType, Measured, MethodInfo, Outcome, SystemError,
     call::{
-        deadline::{Expiry, poll_expired},
+        deadline::Expiry,
         enqueue::panicked,
         frame::{Frame, MethodKind, OpensScope, PanicText},
         header::Header,
@@ -25,7 +25,7 @@ use crate::{
         spans::{JobSpans, callee_span, note_failure, span_of_caller},
         trace::spans_are_wanted,
     },
-    scheduler::estimate::RunMode,
+    scheduler::{estimate::RunMode, next_task::begin_long_method},
     statistics::Calling,
 };
 
@@ -37,6 +37,8 @@ pub(crate) struct RunningJob {
     call: Option<Box<CallParts>>,
     /// `None` for most short jobs.
     record: Option<JobRecord>,
+    /// Set if the clock was read when the job began, which saves reading it if the job waits.
+    began: Option<Instant>,
 }
 
 /// What is recorded of a job, for tools and for the estimates.
@@ -89,7 +91,7 @@ impl Interruption {
         if call.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
             return Some(Self::GivenUp(SystemError::Cancelled));
         }
-        let is_late = poll_expired(expiry, system, call.header.deadline?, cx).is_ready();
+        let is_late = expiry.poll(system, call.header.deadline?, cx).is_ready();
         is_late.then(|| Self::GivenUp(call.header.deadline_passed(Outcome::Unknown)))
     }
 }
@@ -98,13 +100,13 @@ impl RunningJob {
     /// Creates the job of a constructor, which has no cell yet. It needs no [end](Self::end).
     pub(crate) fn of_constructor(scope: CallScope, span: Option<Span>) -> Self {
         let record = JobRecord { spans: JobSpans::new(None, span), ..JobRecord::default() };
-        Self { frame: Some(scope).into(), call: None, record: Some(record) }
+        Self { frame: Some(scope).into(), call: None, record: Some(record), began: None }
     }
 
     /// Creates a job that has not begun.
     #[inline(always)]
     pub(super) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { frame: Frame::new(method, kind), call: None, record: None }
+        Self { frame: Frame::new(method, kind), call: None, record: None, began: None }
     }
 
     /// Returns `true` if a `fn` needs a job even though its call has nothing to pass on.
@@ -122,7 +124,10 @@ impl RunningJob {
         measured: Option<Measured>,
     ) -> bool {
         let mut call = job.call.take();
-        if let Some(Err(error)) = call.as_deref().map(is_wanted) {
+        if call.as_ref().is_some_and(|call| call.header.deadline.is_some()) {
+            self.began = Some(now());
+        }
+        if let Some(Err(error)) = call.as_deref().map(|call| is_wanted(call, self.began)) {
             if let Some(error) = error {
                 self.call = call;
                 self.note_failure(&error);
@@ -322,10 +327,21 @@ impl RunningJob {
             }
         }
         let Some(interruption) = interruption else { return Poll::Pending };
-        Poll::Ready(Err(match (interruption, self.drop_future(system, actor, future)) {
+        Poll::Ready(Err(self.interrupt(system, actor, future, interruption)))
+    }
+
+    /// Drops the future of a job that ends early. Returns `why`, unless dropping it has panicked.
+    fn interrupt(
+        &mut self,
+        system: &impl ActorSystem,
+        actor: Option<&dyn OpensScope>,
+        future: &mut Option<impl Sized>,
+        why: Interruption,
+    ) -> Interruption {
+        match (why, self.drop_future(system, actor, future)) {
             (Interruption::GivenUp(_) | Interruption::StoppedNow, Err(message)) => Interruption::Panicked(message),
-            (interruption, _) => interruption,
-        }))
+            (why, _) => why,
+        }
     }
 
     /// Drops the job's future. If the method was cancelled half-way, its locals are dropped now, as if it had returned.
@@ -388,13 +404,12 @@ impl RunningJob {
         }
     }
 
-    /// Makes a method that waits for something known to tools. One that only waits for actors of its own thread is over
-    /// before this is called.
+    /// Makes a method that waits for something known to tools.
     pub(super) fn takes_long<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
         if self.record.as_ref().is_some_and(|record| record.long.is_some()) {
             return;
         }
-        let since = self.waits(&cell.system, None);
+        let since = self.waits(&cell.system, self.began);
         let run = LongRun { method: self.frame.method, since: Some(since), parent: self.frame.parent().cloned() };
         self.record.get_or_insert_default().long = Some(cell.mailbox.begin_long(run));
     }
@@ -463,8 +478,11 @@ pub(super) struct PendingJob<S: ActorSystem> {
     pub(super) job: RunningJob,
     /// `None` once the job only has to be [ended](RunningJob::end).
     future: Option<Delivering<S>>,
-    /// The timer of the job's deadline, once it is needed.
     expiry: Expiry,
+    /// Set if this run is measured for the estimate of its method, so that each of its polls is timed.
+    measured: Option<Measured>,
+    /// `true` if the method has just been polled with the waker of the next poll, and so has nothing to do in that.
+    is_up_to_date: bool,
 }
 
 impl<S: ActorSystem> PendingJob<S> {
@@ -472,16 +490,44 @@ impl<S: ActorSystem> PendingJob<S> {
         if job.frame.is_input {
             cell.input_calls().pending.fetch_add(1, Relaxed);
         }
-        Self { cell, job, future: Some(future), expiry: None }
+        let measured = job.record.as_ref().filter(|record| !record.has_waited).and_then(|record| record.measured);
+        Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured, is_up_to_date: false }
+    }
+
+    /// Notes that the method was begun with the waker of the task that polls this job next.
+    pub(super) fn begun_on_task(&mut self) {
+        self.is_up_to_date = true;
     }
 
     /// Polls the job, and drops its future when it ends.
     pub(super) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        let Self { cell, job, future, expiry } = self;
+        let polled = match self.measured {
+            Some(measured) if !self.is_up_to_date => self.poll_measured(measured, cx),
+            _ => self.poll_method(cx),
+        };
+        if polled.is_pending() {
+            self.job.takes_long(&self.cell);
+        }
+        polled
+    }
+
+    fn poll_measured(&mut self, measured: Measured, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+        // Only a method that has not proved short is measured always.
+        let _method = (measured == Measured::Always).then(begin_long_method);
+        let began = now();
+        let polled = self.poll_method(cx);
+        if let Some(method) = self.job.frame.method {
+            self.cell.measured_after_await(method, now().saturating_duration_since(began));
+        }
+        polled
+    }
+
+    fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
+        let Self { cell, job, future, expiry, is_up_to_date, .. } = self;
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
         let may_be_cut =
-            expiry.is_some() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
-        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| {
+            expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
+        let mut cut = |job: &RunningJob, cx: &mut TaskContext<'_>| {
             // For methods that interleave, their set checks this once.
             if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
                 return Some(Interruption::StoppedNow);
@@ -497,11 +543,11 @@ impl<S: ActorSystem> PendingJob<S> {
             }
             Some(interruption)
         };
-        let polled = job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx);
-        if polled.is_pending() {
-            job.takes_long(cell);
+        if mem::take(is_up_to_date) {
+            let Some(interruption) = cut(job, cx) else { return Poll::Pending };
+            return Poll::Ready(Err(job.interrupt(&cell.system, Some(&**cell), future, interruption)));
         }
-        polled
+        job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
     }
 
     /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
@@ -543,11 +589,11 @@ fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
 }
 
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.
-fn is_wanted(call: &CallParts) -> Result<(), Option<SystemError>> {
+fn is_wanted(call: &CallParts, now: Option<Instant>) -> Result<(), Option<SystemError>> {
     match &call.answer {
-        // No local caller waits for the result: this is a call from another node, a one-way message or an input's.
-        _ if (call.cancel.is_some() || call.answer.is_none() || call.purpose == Purpose::Input)
-            && call.header.deadline.is_some_and(|deadline| deadline <= now()) =>
+        // A local caller would give up by itself, but only if its call is polled.
+        _ if (call.is_local || call.cancel.is_some() || call.answer.is_none() || call.purpose == Purpose::Input)
+            && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now) =>
         {
             Err(Some(call.header.deadline_passed(Outcome::NotExecuted)))
         }

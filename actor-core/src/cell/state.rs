@@ -136,6 +136,12 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
+    /// Returns `true` if the cell is the front or a worker of a pool or a cloned server. It then never runs in a round, because
+    /// any of its calls may block.
+    fn belongs_to_pool(&self) -> bool {
+        false
+    }
+
     /// Returns the [parts](Self::is_part) that run calls for this actor now.
     fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
         Vec::new()
@@ -196,12 +202,6 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     /// Returns a job that waits at the owner for its condition, and `is_ready`. Called between the jobs of an actor that has
     /// conditions.
     fn take_ready(&self, _is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
-        None
-    }
-
-    /// Returns the key under which the work that [`prepare`](Self::prepare) returns is timed. If that proves short, it
-    /// needs no task.
-    fn key_of_preparing(&self) -> Option<u64> {
         None
     }
 

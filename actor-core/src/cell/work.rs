@@ -5,13 +5,15 @@ use std::any::Any;
 use super::{AnyActor, Job, JobHead, MethodTable, access::Access};
 use crate::{ActorSystem, BoxFuture, Callable};
 
-/// What a work holds of its call. One function returns both, because each method has a copy of it.
+/// What a work holds of its call. One function returns all parts, because each method has a copy of it.
 #[derive(Clone, Copy)]
 pub(crate) enum WorkPart {
     /// The arguments, as a tuple.
     Arguments,
     /// The receiver of the result.
     Receiver,
+    /// An `Option` of the arguments, if the work does nothing but invoke its method.
+    Invocation,
 }
 
 /// The work of a job. `run` or `begin` is called once.

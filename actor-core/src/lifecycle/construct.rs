@@ -9,13 +9,12 @@ use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
-    call::{header::Header, parts::CallParts, scope::Named, spans::callee_span},
+    call::{deadline::Expiry, header::Header, parts::CallParts, scope::Named, spans::callee_span},
     cell::running_job::{Interruption, RunningJob},
     scheduler::{
         estimate::{Estimates, RunMode},
         inline::may_run_inline,
-        round::free_thread,
-        yielding::workers,
+        next_task::free_thread,
     },
     system::constructor::constructor_types,
 };
@@ -282,13 +281,13 @@ impl ConstructorCall {
         mut job: RunningJob,
         future: BoxFuture<'_, ()>,
     ) -> Result<(), SystemError> {
-        let (Self { name, parts, pace, .. }, mut future, mut expiry) = (self, Some(future), None);
+        let Self { name, parts, pace, .. } = self;
+        let mut future = Some(future);
+        let mut expiry = Expiry::Unset;
         let ran = poll_fn(|cx| {
             let is_cancelled = parts.cancel.as_ref().is_some_and(CancelToken::is_cancelled);
             let measured = pace.take().filter(|_| !is_cancelled).map(|pace| {
-                if workers() > 1 {
-                    free_thread(system);
-                }
+                free_thread(system);
                 (pace, now())
             });
             let cut = |_: &_, cx: &mut std::task::Context<'_>| Interruption::of_caller(parts, &mut expiry, system, cx);

@@ -18,7 +18,7 @@ use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
     Terminated, WeakLocal,
     call::{
-        deadline::poll_expired,
+        deadline::Expiry,
         enqueue::Stop,
         frame::{Frame, within},
     },
@@ -258,12 +258,14 @@ pub(crate) async fn within_limit<S: ActorSystem, T>(
     limit: Duration,
     future: impl Future<Output = T>,
 ) -> Option<T> {
-    let (mut future, deadline, mut expiry) = (pin!(future), after(limit), None);
+    let mut future = pin!(future);
+    let deadline = after(limit);
+    let mut expiry = Expiry::Unset;
     poll_fn(|cx| {
         if let Poll::Ready(output) = future.as_mut().poll(cx) {
             return Poll::Ready(Some(output));
         }
-        poll_expired(&mut expiry, system, deadline, cx).map(|()| None)
+        expiry.poll(system, deadline, cx).map(|()| None)
     })
     .await
 }

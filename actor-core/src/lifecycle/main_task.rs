@@ -92,7 +92,7 @@ impl<S: ActorSystem> Future for MainTask<S> {
             return shared.run(true);
         }
         let mut polled = Poll::Pending;
-        collect(&shared.system, cx.waker(), &mut || polled = shared.run(true));
+        collect(&shared.system, &mut || polled = shared.run(true));
         polled
     }
 }

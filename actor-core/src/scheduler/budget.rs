@@ -6,8 +6,13 @@
 //! - An `async fn` that finds the budget spent is pending, like one that waits. Every loop that polls methods yields when no
 //!   budget is left, so the method goes on soon, and timers and sockets have their turn first.
 //! - A `fn` cannot yield, and runs without a limit.
+//! - The timer of a time limit needs no budget. The work that it limits may have spent all of it.
 
-use std::{future::poll_fn, task::Poll};
+use std::{
+    future::poll_fn,
+    pin::{Pin, pin},
+    task::{Context, Poll},
+};
 
 use actor_wire::{
     now_or_never,
@@ -22,4 +27,15 @@ pub(crate) fn without_budget(mut run: impl FnMut()) {
         run();
         Poll::Ready(())
     })));
+}
+
+/// Runs `run` without a limit, and returns its result.
+pub(crate) fn return_without_budget<R>(run: impl FnOnce() -> R) -> Option<R> {
+    now_or_never(coop::unconstrained(async { run() }))
+}
+
+/// Polls the timer of a time limit.
+#[doc(hidden)]
+pub fn poll_without_budget(timer: Pin<&mut (impl Future<Output = ()> + ?Sized)>, cx: &mut Context<'_>) -> Poll<()> {
+    pin!(coop::unconstrained(timer)).poll(cx)
 }

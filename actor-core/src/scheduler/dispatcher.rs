@@ -435,7 +435,7 @@ impl Future for Strand {
         };
         // Messages between its own actors must not wake the strand: it decides below how to go on.
         let _waker = lock(&shared.inbox).waker.take();
-        begin_to_run(this.pool.as_deref(), cx.waker());
+        begin_to_run(this.pool.as_deref());
         as_method(|| this.run());
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {

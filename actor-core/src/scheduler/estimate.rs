@@ -51,7 +51,7 @@ fn slot(hash: u64) -> usize {
     usize::from((hash >> 16) as u8)
 }
 
-/// A running estimate of the time that each method of one actor takes.
+/// A running estimate of the time that each method of one actor takes: until its first await, or in a long poll after that.
 ///
 /// An estimate belongs to one actor, not to its type. Actors share no state this way, and a simulated network does not
 /// depend on anything outside it. Several threads may write at once, and a few changes may get lost.
@@ -70,8 +70,6 @@ struct RunTime {
     nanos: AtomicU32,
     /// How many more runs may pass without a measurement.
     unmeasured_runs: AtomicU8,
-    /// How many more runs have to be short after their awaits, before a caller may poll the method there.
-    runs_to_prove: AtomicU8,
 }
 
 #[derive(Debug)]
@@ -161,7 +159,7 @@ impl Estimates {
     /// inline again.
     pub(crate) fn record(&self, place: usize, methods: usize, elapsed: Duration) {
         let others = || self.others.get_or_init(|| Others::of(methods));
-        let Some(RunTime { nanos, unmeasured_runs, .. }) = self.few.get(place).or_else(|| others().get(place)) else {
+        let Some(RunTime { nanos, unmeasured_runs }) = self.few.get(place).or_else(|| others().get(place)) else {
             return;
         };
         let measured = u32::try_from(elapsed.as_nanos()).unwrap_or(u32::MAX).max(1);
@@ -172,26 +170,6 @@ impl Estimates {
         };
         nanos.store(now, Ordering::Relaxed);
         unmeasured_runs.store(SAMPLE_EVERY, Ordering::Relaxed);
-    }
-
-    /// Returns `true` if the method at `place` has lately taken long after an await.
-    #[inline]
-    pub(crate) fn was_long_after_await(&self, place: usize) -> bool {
-        self.get(place).is_some_and(|known| known.runs_to_prove.load(Ordering::Relaxed) > 0)
-    }
-
-    /// Records a poll after an await that took longer than `limit`. Each doubling of that time has to be made up for by one
-    /// short run, so that a brief interruption of the thread costs little.
-    pub(crate) fn record_long_poll(&self, place: usize, took: Duration, limit: Duration) {
-        let doublings = (took.as_nanos() / limit.as_nanos().max(1)).max(1).ilog2();
-        self.get(place).inspect(|known| _ = known.runs_to_prove.fetch_max(1 + doublings as u8, Ordering::Relaxed));
-    }
-
-    /// Records a run whose polls after its awaits were all short.
-    pub(crate) fn record_short_polls(&self, place: usize) {
-        if let Some(RunTime { runs_to_prove, .. }) = self.get(place) {
-            runs_to_prove.store(runs_to_prove.load(Ordering::Relaxed).saturating_sub(1), Ordering::Relaxed);
-        }
     }
 
     #[inline]

@@ -4,55 +4,63 @@
 //! runtime, and with nearly all of the stack left. A thread in `block_on` of a runtime with workers does not qualify: it
 //! has another stack, and may be in a `LocalSet`, which tokio does not reveal.
 //!
-//! Asking tokio for the current runtime changes a counter that all its threads share. So a thread remembers the places
-//! where the answer was yes: a system, a task, and a depth of the stack. A spawned task cannot enter another runtime across
-//! an await, so it does that in a further function, at another depth. Only if the compiler has inlined that function beside
-//! another call does a method run in the entered runtime.
+//! Asking tokio for the current runtime changes a counter that all its threads share. So a thread remembers the callers for
+//! which the answer was yes, by the id of their task and the depth of their stack. A spawned task cannot enter another runtime
+//! across an await, so it does that in a further function, at another depth. Only if the compiler has inlined that function
+//! beside another call does a method run in the entered runtime.
 
 use std::{
     cell::Cell,
+    hash::{Hash, Hasher},
     pin::pin,
     ptr,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
-    task::{Context, Wake, Waker},
+    task::{Context, Wake},
 };
 
-use actor_wire::runtime::{self, Handle, IN_PAGE, Id};
+use actor_wire::runtime::{self, Handle, IN_PAGE, Id, TaskId};
 
-use super::{coarse_clock::wake_watchdog, pool::Pool};
+use super::{
+    coarse_clock::wake_watchdog,
+    next_task::note_poll,
+    pool::{Pool, PoolRuntime},
+};
 use crate::Settings;
 
 /// How much deeper in the stack a method may begin than it does from the mailbox, in bytes.
 const STACK_USE_MAX: usize = 128 * 1024;
-/// How many places a thread remembers. Each task that makes calls has at least one.
-const PLACES: usize = 512;
-/// Spreads all bits of a place to the upper ones, which give its index.
-const MIX: usize = 0x9e37_79b9_7f4a_7c15_u64 as usize;
+/// How many callers a thread remembers.
+const CALLERS: usize = 512;
+/// Spreads all bits of a number to the upper ones, which give an index.
+const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
 
 struct Thread {
     /// The runtime whose tasks this thread has run last.
     runtime: Cell<Option<Id>>,
-    /// The addresses of the data and of the functions of the last caller's waker.
-    caller: Cell<(usize, usize)>,
-    /// The address of the functions of tokio's wakers for tasks.
-    of_tasks: Cell<usize>,
     /// No method begins on its caller's task below this address of the stack, which grows downwards.
     floor: Cell<usize>,
-    /// Hashes of the places where methods may run.
-    places: [Cell<usize>; PLACES],
+    /// Callers that are tasks of `runtime`, and have entered no other one.
+    callers: [Cell<Caller>; CALLERS],
+}
+
+/// Where a call is made.
+#[derive(Clone, Copy, PartialEq)]
+struct Caller {
+    /// `None` in `block_on`.
+    task: Option<TaskId>,
+    /// An address of the stack, which is never 0.
+    depth: usize,
 }
 
 thread_local! {
     static THREAD: Thread = const {
         Thread {
             runtime: Cell::new(None),
-            caller: Cell::new((0, 0)),
-            of_tasks: Cell::new(0),
             floor: Cell::new(0),
-            places: [const { Cell::new(0) }; PLACES],
+            callers: [const { Cell::new(Caller::NONE) }; CALLERS],
         }
     };
 }
@@ -61,15 +69,19 @@ thread_local! {
 #[inline(always)]
 pub(crate) fn may_run_inline(settings: &Settings) -> bool {
     // A page notices an exception of JavaScript only in its runtime's own tasks.
-    if IN_PAGE {
+    if IN_PAGE || !settings.run_on_callers {
         return false;
     }
-    let depth = stack_address();
-    let caller = THREAD.with(|thread| thread.caller.get().0);
-    let place = (key(settings) ^ caller.rotate_left(21)).wrapping_add(depth.rotate_left(42));
-    let index = place.wrapping_mul(MIX) >> (usize::BITS - PLACES.ilog2());
-    THREAD.with(|thread| thread.places[index].get()) == place
-        || THREAD.with(|thread| thread.qualifies(settings, depth, &thread.places[index], place))
+    let caller = Caller { task: runtime::try_id(), depth: stack_address() };
+    THREAD.with(|thread| {
+        // A system without a pool runs its actors on the runtime of their callers.
+        if let Some(pool) = &settings.pool
+            && pool.runtime.get().is_none_or(|runtime| runtime.id != thread.runtime.get())
+        {
+            return false;
+        }
+        thread.callers[caller.index()].get() == caller || thread.qualifies(settings, caller)
+    })
 }
 
 /// Returns `true` if a method that begins here has about as much stack as it has from the mailbox.
@@ -78,60 +90,82 @@ pub(crate) fn has_stack_left() -> bool {
     stack_address() >= THREAD.with(|thread| thread.floor.get())
 }
 
-/// Notes the waker of a caller that is not a method.
-#[inline(always)]
-pub(crate) fn note_caller(waker: &Waker) {
-    THREAD.with(|thread| thread.caller.set((waker.data().addr(), ptr::from_ref(waker.vtable()).addr())));
-}
-
-/// Notes that this thread begins to run actors, with the waker of its task. `pool` is set if that is a task of this pool's
-/// system.
-pub(crate) fn begin_to_run(pool: Option<&Pool>, waker: &Waker) {
-    note_caller(waker);
+/// Notes that a task begins to run actors on this thread. `pool` is set if that is a task of this pool's system.
+pub(crate) fn begin_to_run(pool: Option<&Pool>) {
+    note_poll();
     wake_watchdog();
     THREAD.with(|thread| {
         if let Some(pool) = pool {
-            thread.runtime.set(*pool.runtime.get_or_init(|| Some(Handle::try_current().ok()?.id())));
-            thread.of_tasks.set(thread.caller.get().1);
+            thread.set_runtime(pool.runtime.get_or_init(PoolRuntime::current).id);
         }
         thread.floor.set(stack_address().saturating_sub(STACK_USE_MAX));
     });
 }
 
-/// Returns a number that identifies the system with these settings.
-#[inline(always)]
-pub(crate) fn key(settings: &Settings) -> usize {
-    ptr::from_ref(settings).addr()
-}
-
 impl Thread {
-    /// Returns `true` if methods may run at this place, and then remembers it in `known`.
+    fn set_runtime(&self, runtime: Option<Id>) {
+        if self.runtime.replace(runtime) != runtime {
+            self.callers.iter().for_each(|caller| caller.set(Caller::NONE));
+        }
+    }
+
+    /// Returns `true` if methods may run for this caller, and then remembers it.
     #[cold]
-    fn qualifies(&self, settings: &Settings, depth: usize, known: &Cell<usize>, place: usize) -> bool {
-        if !settings.run_on_callers || depth < self.floor.get() {
+    fn qualifies(&self, settings: &Settings, caller: Caller) -> bool {
+        if caller.depth < self.floor.get() {
             return false;
         }
-        let (data, functions) = self.caller.get();
-        // A system without a pool runs its actors on the runtime of their callers.
-        let wanted = settings.pool.as_ref().map(|pool| pool.runtime.get().copied().flatten());
-        if wanted.is_some_and(|wanted| wanted != self.runtime.get()) {
+        let Ok(runtime) = Handle::try_current() else { return false };
+        let is_own_runtime = self.runtime.get() == Some(runtime.id());
+        if settings.pool.is_some() && !is_own_runtime {
             return false;
         }
-        let Some(runtime) = Handle::try_current().ok() else { return false };
-        if let Some(wanted) = wanted {
-            let is_task = functions == self.of_tasks.get() || runtime::workers_of(&runtime) == 0;
-            if wanted != Some(runtime.id()) || !(is_task || is_worker()) {
-                return false;
-            }
+        let is_on_worker = runtime::workers_of(&runtime) == 0 || is_worker();
+        if settings.pool.is_some() && !is_on_worker {
+            return false;
         }
         if self.floor.get() == 0 {
-            self.floor.set(depth.saturating_sub(STACK_USE_MAX));
+            self.floor.set(caller.depth.saturating_sub(STACK_USE_MAX));
         }
-        // A waker without data can be used anywhere, and a future in `block_on` can enter a runtime across an await.
-        if data != 0 && (wanted.is_none() || runtime::try_id().is_some()) {
-            known.set(place);
+        // A future in `block_on` can enter a runtime across an await.
+        if caller.task.is_some() && is_on_worker && (is_own_runtime || self.runtime.get().is_none()) {
+            self.callers[caller.index()].set(caller);
         }
         true
+    }
+}
+
+impl Caller {
+    const NONE: Self = Self { task: None, depth: 0 };
+
+    #[inline(always)]
+    fn index(self) -> usize {
+        let mut sum = Sum(self.depth as u64);
+        if let Some(task) = self.task {
+            task.hash(&mut sum);
+        }
+        (sum.finish().wrapping_mul(MIX) >> (u64::BITS - CALLERS.ilog2())) as usize
+    }
+}
+
+/// Adds up what it is given. tokio reveals the number of a task only to a hasher.
+struct Sum(u64);
+
+impl Hasher for Sum {
+    fn write(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.write_u64(u64::from(*byte));
+        }
+    }
+
+    #[inline(always)]
+    fn write_u64(&mut self, number: u64) {
+        self.0 = self.0.rotate_left(32).wrapping_add(number);
+    }
+
+    #[inline(always)]
+    fn finish(&self) -> u64 {
+        self.0
     }
 }
 

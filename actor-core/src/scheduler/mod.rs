@@ -9,7 +9,7 @@ pub(crate) mod dispatcher;
 pub(crate) mod estimate;
 pub(crate) mod future_set;
 pub(crate) mod inline;
-pub(crate) mod parking;
+pub(crate) mod next_task;
 pub(crate) mod pool;
 pub(crate) mod round;
 pub(crate) mod shelf;

@@ -15,7 +15,10 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{Instant, lock, runtime::Id};
+use actor_wire::{
+    Instant, lock,
+    runtime::{Handle, Id, workers},
+};
 
 use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
@@ -96,7 +99,7 @@ pub(crate) struct Pool {
     /// The replies that methods have delegated, for which a shutdown waits.
     pub(crate) delegated: Delegations,
     /// The runtime of the system's tasks, once one of them has run actors.
-    pub(crate) runtime: OnceLock<Option<Id>>,
+    pub(crate) runtime: OnceLock<PoolRuntime>,
     /// `true` once the system has begun to shut down.
     pub(crate) is_leaving: AtomicBool,
     /// `true` once the system waits for its actors, in order to shut down.
@@ -105,13 +108,27 @@ pub(crate) struct Pool {
     pub(crate) has_shortened: AtomicBool,
 }
 
+/// What is known of the runtime on which a system's actors run.
+pub(crate) struct PoolRuntime {
+    /// `None` if the system runs its tasks outside of tokio.
+    pub(crate) id: Option<Id>,
+    /// `true` if it has more than one worker.
+    pub(crate) has_workers: bool,
+}
+
+impl PoolRuntime {
+    pub(super) fn current() -> Self {
+        Self { id: Handle::try_current().ok().map(|runtime| runtime.id()), has_workers: workers() > 1 }
+    }
+}
+
 /// Invariant: while work waits here, a round runs or is about to.
 #[derive(Default)]
 pub(crate) struct PoolState {
     pub(crate) ready: Queue,
     /// `true` if a round was spawned that has not begun.
     pub(crate) coming: bool,
-    /// The number of rounds that have begun, without those whose method may take long.
+    /// The number of rounds that have begun.
     pub(crate) rounds: usize,
     /// See [`Pool::is_contended`].
     contended_until: Option<Instant>,
@@ -129,7 +146,7 @@ impl ListedShelf {
         Arc::strong_count(&self.shelf) > 1
     }
 
-    /// Without a method that takes long, a thread keeps a shelf for less than a millisecond.
+    /// Unless a method blocks, a thread keeps a shelf for less than a millisecond.
     fn has_stalled(&self) -> bool {
         self.looks > 1 && self.is_used()
     }

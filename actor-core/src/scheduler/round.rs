@@ -1,13 +1,14 @@
 //! Rounds: tasks that run ready actors one after the other.
 //!
-//! An actor that has something to do gets no task of its own. It becomes *ready*: it joins the queue of the thread whose
-//! method has sent it a message. Actors that become ready elsewhere wait in the system's [`Pool`], which spawns a *round*
+//! An idle actor that gets a short message needs no task of its own. It becomes *ready*: it joins the queue of the thread whose
+//! method has sent the message. Actors that become ready elsewhere wait in the system's [`Pool`], which spawns a *round*
 //! unless one is about to begin. A round does this:
 //!
 //! 1. It takes what waits in the pool as the queue of its thread.
 //! 2. It runs the actor that has waited longest. For a few microseconds it then runs those that became ready by that, the
 //!    newest one first, while their data is in the processor's cache. Then it repeats this step.
-//! 3. Before a method that may take long, it moves its queue to the pool. If a short method blocks, the watchdog does that.
+//! 3. It gives an actor a task if its method waits or may take long. If a short method blocks, the watchdog moves the round's
+//!    queue to the pool.
 //! 4. After each [`STRETCH`] of work it balances: it takes more from the pool, or gives half of a long queue to a new round.
 //! 5. After [`ROUND_MAX`], or when tokio's budget is spent, it yields to timers and sockets.
 //! 6. It ends when its queue and the pool are empty, or when another round can take the little that is left.
@@ -19,20 +20,20 @@ use std::{
     mem::{self, ManuallyDrop},
     pin::Pin,
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
-    task::{Context, Poll, Waker},
+    task::{Context, Poll},
     time::Duration,
 };
 
-use actor_wire::now;
+use actor_wire::{now, runtime::workers};
 
 use super::{
     abandon::abandon,
     budget::has_budget_remaining,
-    inline::{begin_to_run, is_worker, key},
+    inline::{begin_to_run, is_worker},
+    next_task::{HeldWakes, free_next_task, note_round, wake_later},
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
-    yielding::{free_next_task, wake_later, wake_yielded, workers},
 };
 use crate::{ActorSystem, Settings, call::frame::as_method};
 
@@ -63,8 +64,6 @@ thread_local! {
     /// How many actors at the front of the queue were there before the newest ones. The largest number if the newest
     /// ones have to wait for all others.
     static IN_ORDER: Cell<usize> = const { Cell::new(usize::MAX) };
-    /// The pool of that round.
-    static POOL: RefCell<Option<Arc<Pool>>> = const { RefCell::new(None) };
     /// The pool that this thread used last, for systems without a pool of their own.
     static LAST: RefCell<Option<(usize, Weak<Pool>)>> = const { RefCell::new(None) };
 }
@@ -152,76 +151,33 @@ fn with_thread_queue<R>(run: impl FnOnce(&mut Option<ThreadQueue>) -> R) -> R {
     READY.try_with(|queue| run(&mut queue.borrow_mut())).expect("the queue of this thread")
 }
 
-/// Calls `run`, which runs actors on a task of the system with these settings. Meanwhile, `ready` is the queue of this
-/// thread. `is_round` is `false` if `run` does not work through it.
-fn with_queue(settings: &Settings, pool: &Arc<Pool>, is_round: bool, ready: &mut Queue, run: &mut dyn FnMut()) {
+/// Calls `run`, which runs actors on a task of the system with these settings. Meanwhile, `ready` is the queue of this thread.
+fn with_queue(settings: &Settings, pool: &Pool, ready: &mut Queue, run: &mut dyn FnMut()) {
+    begin_to_run(settings.pool.as_deref());
     let mut queue = ThreadQueue::new(pool.shelf());
     queue.with(|queue| mem::swap(queue, ready));
-    let outer = (
-        OF.replace(key(settings)),
-        READY.replace(ManuallyDrop::new(Some(queue))),
-        POOL.replace(is_round.then(|| pool.clone())),
-    );
+    let outer_system = OF.replace(key(settings));
+    let outer_queue = READY.replace(ManuallyDrop::new(Some(queue)));
     as_method(run);
     with_ready(|queue| mem::swap(queue, ready));
-    OF.set(outer.0);
-    drop(ManuallyDrop::into_inner(READY.replace(outer.1)));
-    POOL.set(outer.2);
+    OF.set(outer_system);
+    drop(ManuallyDrop::into_inner(READY.replace(outer_queue)));
 }
 
-/// Polls the task of an actor. Actors that become ready meanwhile run in a round afterwards.
-pub(crate) fn collect<S: ActorSystem>(system: &S, task: &Waker, run: &mut dyn FnMut()) {
-    begin_to_run(system.settings().pool.as_deref(), task);
-    let (pool, mut ready) = (pool_of(system), Queue::new());
-    with_queue(system.settings(), &pool, false, &mut ready, run);
+/// Polls the main work of an actor on its task. Actors that become ready meanwhile run in a round afterwards.
+pub(crate) fn collect<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
+    let pool = pool_of(system);
+    let mut ready = Queue::new();
+    with_queue(system.settings(), &pool, &mut ready, run);
     if !ready.is_empty() {
         pool.add(system, |shared| join(&mut shared.ready, &mut ready));
     }
 }
 
-/// A thread whose round pauses while a method runs that may take long. Dropping this ends the pause.
-pub(crate) struct HandOff {
-    of: usize,
-    pool: Option<Arc<Pool>>,
-}
-
-impl Drop for HandOff {
-    fn drop(&mut self) {
-        OF.set(self.of);
-        if let Some(pool) = &self.pool {
-            pool.lock().rounds += 1;
-        }
-    }
-}
-
-/// Lets other threads run the work that is ready on this one, until the result is dropped. With `apart`, they may also
-/// run what becomes ready meanwhile.
-#[inline(never)]
-pub(crate) fn hand_off_queue<S: ActorSystem>(system: &S, apart: bool) -> Option<HandOff> {
-    let of = OF.get();
-    if of == 0 || workers() == 1 {
-        return None;
-    }
-    // While the method runs, the round does not look after any queue.
-    let pool = POOL.with_borrow(Clone::clone);
-    let (mut ready, is_round) = (with_ready(mem::take), usize::from(pool.is_some()));
-    pool.as_ref().map_or_else(|| pool_of(system), Cow::Borrowed).add(system, |shared| {
-        shared.rounds -= is_round;
-        join(&mut shared.ready, &mut ready);
-    });
-    free_thread(system);
-    if apart {
-        OF.set(0);
-    }
-    Some(HandOff { of, pool })
-}
-
-/// Lets other threads run the tasks that are ready on this one, and wait for sockets, while this thread is busy.
-pub(crate) fn free_thread<S: ActorSystem>(system: &S) {
-    wake_yielded();
-    // tokio wakes another thread when a task moves to the shared queue. The first empty task does so, even if none was ready.
-    free_next_task(system);
-    free_next_task(system);
+/// Returns a number that identifies the system with these settings, as long as a round keeps that system alive.
+#[inline(always)]
+fn key(settings: &Settings) -> usize {
+    std::ptr::from_ref(settings).addr()
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
@@ -277,6 +233,7 @@ impl Pool {
             };
             // Without a runtime the round is dropped, and abandons all work that waits here.
             drop(system.execute(Box::pin(round)));
+            note_round();
         } else if waiting == COMING_MAX {
             free_next_task(system);
         }
@@ -316,8 +273,9 @@ impl<S: ActorSystem> Future for Round<S> {
             self.ready = ready;
         }
         let (mut ready, mut is_over) = (mem::take(&mut self.ready), false);
-        begin_to_run(self.system.settings().pool.as_deref(), cx.waker());
-        with_queue(self.system.settings(), &self.pool, true, &mut ready, &mut || is_over = self.run());
+        let held = HeldWakes::begin(self.system.settings());
+        with_queue(self.system.settings(), &self.pool, &mut ready, &mut || is_over = self.run());
+        drop(held);
         self.ready = ready;
         if is_over {
             self.stage = RoundStage::Over;

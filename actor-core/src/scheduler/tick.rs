@@ -1,72 +1,138 @@
 //! The one timer of a system for all work that waits for a moment.
 //!
-//! A timer for each method and each call would cost more than most of them. So waiting work is only listed here, and the next
-//! tick looks at it. What still waits then sets the timers of its deadlines, and gets a task, which drops it when its runtime ends.
+//! A timer for each call would cost more than most calls, and tokio keeps all timers under one lock. So waiting work is only
+//! listed here, and the next tick wakes it. What still waits then sets a timer for its deadline.
+//!
+//! Each thread has its own list, and removes the entries that have ended. So a caller that has moved to another thread need not
+//! come back to it, and threads share a lock only for their first entry after a tick.
 
 use std::{
-    cell::Cell,
-    sync::{Arc, Mutex, Weak},
-    task::Waker,
+    array, mem,
+    sync::{
+        Arc, Mutex, OnceLock,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
-use actor_wire::{Instant, OnDrop, after, lock};
+use actor_wire::{Instant, OnDrop, after, lock, runtime::workers};
 
-use super::yielding::{free_next_task, workers};
+use super::next_task::free_next_task;
 use crate::{ActorSystem, Settings};
 
 /// The longest time until the next tick. Most waits for a database, a channel or another actor are shorter.
 pub(crate) const TICK: Duration = Duration::from_millis(20);
+/// The number of lists of a system. Further threads share some.
+const LISTS: usize = 64;
+/// A list removes the entries that have ended when it has grown by this many, or by its own length.
+const GROWTH_MIN: usize = 32;
+
+static THREADS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    /// The address of the waker's data, while this thread polls work that the next tick looks at; 0 for none.
-    static POLLED: Cell<usize> = const { Cell::new(0) };
+    /// The index of this thread's list, in every system.
+    static LIST_INDEX: usize = THREADS.fetch_add(1, Relaxed) % LISTS;
 }
 
-/// A place where work may wait.
+/// Something that waits for the next tick. It has ended if its list has the only reference.
 pub(crate) trait Listed: Send + Sync {
-    /// Called once for each time that it was listed: at the tick, or when the runtime ends.
-    fn tick(&self, ticker: &Ticker);
+    /// Called at the tick, or when the runtime ends.
+    fn tick(&self);
 }
 
-/// What the next tick of a system looks at. Its timer runs only while something is listed.
-#[derive(Default, Clone)]
-pub(crate) struct Ticker(Arc<Mutex<Option<NextTick>>>);
+/// What the next tick of a system wakes. Its timer runs only while a list is in use.
+pub(crate) struct Ticker {
+    next: Arc<Mutex<Option<NextTick>>>,
+    lists: [OnceLock<Arc<ThreadList>>; LISTS],
+}
 
 struct NextTick {
     at: Instant,
-    places: Vec<Weak<dyn Listed>>,
+    lists: Vec<Arc<ThreadList>>,
+}
+
+/// Aligned, so that the lists of two threads share no line of the processor's cache.
+#[derive(Default)]
+#[repr(align(64))]
+struct ThreadList(Mutex<Entries>);
+
+#[derive(Default)]
+struct Entries {
+    /// The time of their tick. `None` while no tick knows of this list.
+    due: Option<Instant>,
+    listed: Vec<Arc<dyn Listed>>,
+    /// The length of the list when its ended entries were last removed.
+    kept: usize,
 }
 
 impl Ticker {
-    /// Has the next tick look at `place`. Without a runtime, it does so at once.
-    pub(crate) fn list(&self, system: &impl ActorSystem, place: Weak<dyn Listed>) {
-        let mut next = lock(&self.0);
-        if let Some(next) = &mut *next {
-            return next.places.push(place);
+    /// Lists `entry` for the next tick. Without a runtime, it ticks at once.
+    ///
+    /// Returns `false`, and lists nothing, unless that tick comes before `deadline`.
+    pub(crate) fn list(&self, system: &impl ActorSystem, deadline: Option<Instant>, entry: Arc<dyn Listed>) -> bool {
+        let list = self.lists[LIST_INDEX.with(|index| *index)].get_or_init(Arc::default);
+        let mut entries = lock(&list.0);
+        // Most calls find the list in use, and need not read the clock.
+        let due = entries.due.unwrap_or_else(|| after(TICK));
+        if deadline.is_some_and(|deadline| deadline <= due) {
+            return false;
         }
-        let at = next.insert(NextTick { at: after(TICK), places: vec![place] }).at;
+        entries.push(entry);
+        if entries.due.is_some() {
+            return true;
+        }
+        let mut next = lock(&self.next);
+        let needs_timer = next.is_none();
+        let tick = next.get_or_insert_with(|| NextTick { at: due, lists: Vec::new() });
+        tick.lists.push(list.clone());
+        entries.due = Some(tick.at);
         drop(next);
-        let (ticker, timer) = (self.clone(), system.sleep_until(at));
-        let tick = OnDrop(move || ticker.tick());
+        drop(entries);
+        if needs_timer {
+            self.start_timer(system, due);
+        }
+        true
+    }
+
+    /// No lock may be held here, because a runtime that has ended drops the task at once, which ticks.
+    fn start_timer(&self, system: &impl ActorSystem, at: Instant) {
+        let timer = system.sleep_until(at);
+        let next = self.next.clone();
+        let ticks = OnDrop(move || tick(&next));
         drop(system.execute(Box::pin(async move {
             timer.await;
-            drop(tick);
+            drop(ticks);
         })));
         // The deadlines of all calls depend on this task, so it must not wait for this thread.
         if workers() > 1 {
             free_next_task(system);
         }
     }
+}
 
-    /// Returns a number that no other ticker has while it has listed anything. It is never 0.
-    pub(crate) fn key(&self) -> usize {
-        Arc::as_ptr(&self.0).addr()
+impl Default for Ticker {
+    fn default() -> Self {
+        Self { next: Arc::default(), lists: array::from_fn(|_| OnceLock::new()) }
     }
+}
 
-    fn tick(&self) {
-        let Some(NextTick { places, .. }) = lock(&self.0).take() else { return };
-        places.iter().filter_map(Weak::upgrade).for_each(|place| place.tick(self));
+impl Entries {
+    fn push(&mut self, entry: Arc<dyn Listed>) {
+        if self.listed.len() >= self.kept + self.kept.max(GROWTH_MIN) {
+            self.listed.retain(|entry| Arc::strong_count(entry) > 1);
+            self.kept = self.listed.len();
+        }
+        self.listed.push(entry);
+    }
+}
+
+fn tick(next: &Mutex<Option<NextTick>>) {
+    let Some(NextTick { lists, .. }) = lock(next).take() else { return };
+    for list in lists {
+        let entries = mem::take(&mut *lock(&list.0));
+        for entry in entries.listed {
+            entry.tick();
+        }
     }
 }
 
@@ -74,28 +140,13 @@ impl Ticker {
 #[doc(hidden)]
 #[must_use]
 pub fn next_tick(settings: &Settings) -> Option<Instant> {
-    lock(&settings.pool.as_ref()?.ticker.0).as_ref().map(|next| next.at)
+    lock(&settings.pool.as_ref()?.ticker.next).as_ref().map(|next| next.at)
 }
 
 /// Ticks in place of a runtime that has stalled.
 #[doc(hidden)]
 pub fn tick_now(settings: &Settings) {
-    settings.pool.iter().for_each(|pool| pool.ticker.tick());
-}
-
-/// Runs `poll`, which polls work with `waker`. If the work is pending then, it has to be listed or polled again.
-#[inline(always)]
-pub(crate) fn poll_until_tick<R>(waker: &Waker, poll: impl FnOnce() -> R) -> R {
-    let outer = POLLED.replace(waker.data().addr());
-    let polled = poll();
-    POLLED.set(outer);
-    polled
-}
-
-/// Returns `true` if the future that has `waker` is polled again before `deadline` without being woken.
-#[inline]
-pub(crate) fn is_polled_before(waker: &Waker, deadline: Instant) -> bool {
-    // Methods from the mailbox are first polled without a waker, and again with one if they are pending.
-    waker.will_wake(Waker::noop())
-        || (POLLED.get() != 0 && POLLED.get() == waker.data().addr() && after(TICK) < deadline)
+    if let Some(pool) = &settings.pool {
+        tick(&pool.ticker.next);
+    }
 }

@@ -224,9 +224,9 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         }
     }
 
-    /// Calls `run`, in which a worker of a pool may compute for long. `may_be_long` is `false` if it has been short so far.
+    /// Calls `run`, in which a worker of a pool may compute for long.
     #[doc(hidden)]
-    fn compute(&self, _may_be_long: bool, run: &mut dyn FnMut()) {
+    fn compute(&self, run: &mut dyn FnMut()) {
         run();
     }
 

@@ -4,11 +4,11 @@ use std::{
     future::poll_fn,
     pin::{Pin, pin},
     sync::Arc,
-    task::Poll,
+    task::{Context, Poll},
     time::Duration,
 };
 
-use actor_core::{BoxFuture, Outcome, SystemError, later};
+use actor_core::{BoxFuture, Outcome, SystemError, later, poll_without_budget, wake_watchdog};
 use actor_wire::{
     Instant, OnDrop, now,
     runtime::{self, EnterGuard, Handle, JoinHandle},
@@ -72,12 +72,12 @@ impl Runtimes {
         drop(future);
     }
 
-    fn wrapped(&self, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
-        // The task may block its thread, or be left behind by one that blocks.
-        actor_core::wake_watchdog();
+    fn wrapped(&self, task: BoxFuture<'static, ()>) -> Watched {
+        // The task may be left behind by one that blocks.
+        wake_watchdog();
         match &self.wrap_task {
-            Some(wrap) => wrap(task),
-            None => task,
+            Some(wrap) => Watched(wrap(task)),
+            None => Watched(task),
         }
     }
 
@@ -151,6 +151,18 @@ impl Runtimes {
     }
 }
 
+/// A task of a node. Any of its polls may block the thread, so the watchdog must not sleep through it.
+struct Watched(BoxFuture<'static, ()>);
+
+impl Future for Watched {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        wake_watchdog();
+        self.0.as_mut().poll(cx)
+    }
+}
+
 /// Calls `run`. A page has no other thread for its tasks.
 #[cfg(target_family = "wasm")]
 pub(super) fn block_in_place<T>(run: impl FnOnce() -> T) -> T {
@@ -166,7 +178,7 @@ pub(crate) async fn before<T>(mut end: impl Future<Output = ()> + Unpin, work: i
     let mut work = pin!(work);
     poll_fn(|cx| match work.as_mut().poll(cx) {
         Poll::Ready(output) => Poll::Ready(Some(output)),
-        Poll::Pending => Pin::new(&mut end).poll(cx).map(|()| None),
+        Poll::Pending => poll_without_budget(Pin::new(&mut end), cx).map(|()| None),
     })
     .await
 }

@@ -32,13 +32,13 @@ impl SpareThread {
 
     /// Calls `run`. If that would take the last thread of `runtime`, another thread takes the place of this one.
     #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page has no threads"))]
-    pub(super) fn compute(&self, runtime: &Handle, may_be_long: bool, run: &mut dyn FnMut()) {
-        // With one thread, each short call would move to another one.
-        if self.threads == 0 || (self.threads == 1 && !may_be_long) {
+    pub(super) fn compute(&self, runtime: &Handle, run: &mut dyn FnMut()) {
+        if self.threads == 0 {
             return run();
         }
         let mut began = None;
-        loop {
+        // A single worker is always the last one, so there is nothing to wait for.
+        while self.threads > 1 {
             if let Some(_taken) = count(&self.taken, self.threads - 1) {
                 return run();
             }

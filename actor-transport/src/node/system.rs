@@ -161,9 +161,9 @@ impl ActorSystem for Node {
         Ok(())
     }
 
-    fn compute(&self, may_be_long: bool, run: &mut dyn FnMut()) {
+    fn compute(&self, run: &mut dyn FnMut()) {
         let runtimes = &self.inner.runtimes;
-        runtimes.spare_thread.compute(&runtimes.actors, may_be_long, run);
+        runtimes.spare_thread.compute(&runtimes.actors, run);
     }
 
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {

@@ -6,6 +6,7 @@
 //! The thread sleeps while no node has a connection, nothing runs, and no deadline is near. It ends with the last node.
 
 use std::{
+    collections::HashSet,
     mem, process,
     sync::{Arc, Mutex, MutexGuard, Weak},
     thread::{self, JoinHandle},
@@ -14,7 +15,7 @@ use std::{
 
 use actor_core::{
     BoxFuture, RoundsLook, catch_panic, expire_coarse_clock, look_at_rounds, next_tick, park_until_clock_is_read,
-    run_ready_actors, tick_now, wake_yielded_on,
+    rescue_stranded, run_ready_actors, tick_now,
 };
 use actor_wire::{FOR_EVER, lock, now};
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -165,10 +166,12 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Work that this look misses reads the clock afterwards.
     let (mut is_needed, mut is_busy, mut rest) = (expire_coarse_clock(), false, FOR_EVER);
     let (mut stalled, mut nodes) = (Vec::new(), Vec::new());
+    let mut watched = HashSet::new();
     for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
         let has_workers = runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread);
         nodes.push((inner.clone(), has_workers));
         for runtime in runtimes {
+            watched.insert(runtime.handle.id());
             let look = runtime.look();
             is_busy |= look.is_busy;
             // A runtime without workers also looks busy while the program does not drive it.
@@ -182,6 +185,7 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Wakers and destructors of the program run here.
     let has_looked = catch_panic(|| {
         takeover::take_blocked().for_each(reader::take_over);
+        rescue_stranded(&|runtime| watched.contains(&runtime));
         for (inner, has_workers) in
             nodes.iter().filter_map(|(inner, has_workers)| Some((inner.upgrade()?, *has_workers)))
         {
@@ -236,7 +240,6 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
     if has_spare {
         // The worker that wakes up for this task looks after the sockets and timers afterwards.
         runtime.spawn(Box::pin(async {}) as BoxFuture<'static, ()>);
-        wake_yielded_on(runtime);
         if runtime.id() == inner.runtimes.actors.id() {
             run_ready_actors(&Node::without_guard(inner.clone()));
         }

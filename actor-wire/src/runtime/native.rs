@@ -13,7 +13,7 @@ use std::{
 use tokio::runtime::RuntimeFlavor;
 pub use tokio::{
     runtime::{EnterGuard, Handle, Id},
-    task::{AbortHandle, JoinHandle, coop, spawn, try_id, yield_now},
+    task::{AbortHandle, Id as TaskId, JoinHandle, coop, spawn, try_id, yield_now},
     time::{Sleep, sleep, sleep_until, timeout, timeout_at},
 };
 

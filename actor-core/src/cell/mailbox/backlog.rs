@@ -41,8 +41,8 @@ pub(crate) type PackedMessages = Option<Box<dyn Any + Send>>;
 pub(crate) enum Pushed<S, J> {
     /// The actor was idle: the caller has its state now, and runs the job.
     Start(S, J, RunMode),
-    /// The job waits under this ticket. `has_room` is `true` if it is within the capacity.
-    Queued { ticket: u64, has_room: bool },
+    /// The job waits under this ticket. `has_room` is `true` if it is within the capacity, and `is_only` if no other job waits.
+    Queued { ticket: u64, has_room: bool, is_only: bool },
     /// There is no room, and the job may not wait for it.
     Full(J),
     /// The job descends from a running call, and so cannot wait for it.
@@ -206,7 +206,7 @@ impl<J: MailboxItem> MailboxState<J> {
                     sharing.nested.push_back(waiting);
                 }
                 *activity = backlog.activity.take();
-                return Pushed::Queued { ticket, has_room: true };
+                return Pushed::Queued { ticket, has_room: true, is_only: false };
             }
         } else if running != 0 && descends(&job, &|call| call == running) {
             return Pushed::Deadlock(job);
@@ -228,10 +228,11 @@ impl<J: MailboxItem> MailboxState<J> {
         } else {
             backlog.queue.push_back(waiting);
         }
+        let is_only = backlog.queue.len() == 1;
         if is_shared && place == 0 {
             *activity = self.more_to_share();
         }
-        Pushed::Queued { ticket, has_room }
+        Pushed::Queued { ticket, has_room, is_only }
     }
 
     pub(super) fn next_nested(&mut self) -> Option<QueuedJob<J>> {

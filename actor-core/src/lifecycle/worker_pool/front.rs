@@ -68,6 +68,10 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
         !self.has_stop_hook
     }
 
+    fn belongs_to_pool(&self) -> bool {
+        true
+    }
+
     fn bounds_mailbox(&self) -> bool {
         true
     }

@@ -10,7 +10,10 @@ use crate::{
     ActorSystem, BoxFuture,
     call::frame::MethodKind,
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
-    scheduler::yielding::may_be_long,
+    scheduler::{
+        budget::without_budget,
+        next_task::{begin_long_method, release_stranded},
+    },
 };
 
 /// A part of the load of a worker. Dropping this frees the worker, however its job has ended.
@@ -38,7 +41,7 @@ impl<S: ActorSystem> Turn<S> {
     /// Runs user code. The workers must leave their system a thread, unless they share the one of a dispatcher.
     pub(super) fn compute(&self, run: &mut dyn FnMut()) {
         let worker = &self.workers.cells[0];
-        if worker.dispatcher().is_some() { run() } else { worker.system.compute(may_be_long(), run) }
+        if worker.dispatcher().is_some() { run() } else { compute(&worker.system, run) }
     }
 
     fn set_hold(&mut self, hold: Hold) {
@@ -62,6 +65,15 @@ impl<S: ActorSystem> Drop for Turn<S> {
     }
 }
 
+/// Runs user code on a worker. It may block, however short it has been.
+///
+/// The system may move this thread out of its runtime for that, which gives it a new budget. So a `fn` lifts the budget within `run`.
+pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
+    release_stranded(system);
+    let _method = begin_long_method();
+    system.compute(run);
+}
+
 struct Handed<S: ActorSystem> {
     job: Box<Job<S>>,
     turn: Option<Turn<S>>,
@@ -70,7 +82,7 @@ struct Handed<S: ActorSystem> {
 impl<S: ActorSystem> AnyWork<S> for Handed<S> {
     fn run(&mut self, actor: &mut dyn AnyActor<S>) {
         if let Some(turn) = &mut self.turn {
-            turn.compute(&mut || self.job.work.run(actor));
+            turn.compute(&mut || without_budget(|| self.job.work.run(actor)));
             turn.is_open = false;
         }
     }
@@ -82,7 +94,7 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
         if turn.is_shared {
             // A `fn` of a reentrant actor runs at once.
             turn.set_hold(Hold::Claim);
-            turn.compute(&mut begin);
+            turn.compute(&mut || without_budget(&mut begin));
         } else {
             begin();
         }

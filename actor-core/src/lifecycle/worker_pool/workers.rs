@@ -99,14 +99,19 @@ impl<S: ActorSystem> Workers<S> {
             if let Some(pause) = pause {
                 pause.await;
             }
-            this.upgrade().inspect(|this| this.occupy(worker));
+            // With a second task, the first worker would take a whole burst of calls before the others have started.
+            let start = this.upgrade().and_then(|this| this.occupy(worker));
+            if let Some(start) = start {
+                start.await;
+            }
         }));
     }
 
-    fn occupy(self: &Arc<Self>, worker: usize) {
+    /// Returns the work of the new state, if there is one.
+    fn occupy(self: &Arc<Self>, worker: usize) -> Option<BoxFuture<'static, ()>> {
         let (cell, mut state) = (&self.cells[worker], self.state());
         if state.stop != Stop::No {
-            return;
+            return None;
         }
         // From here on, the end of the pool waits for the new state.
         state.roster.loads.update(worker, |load| (load.life, load.has_served) = (Life::Starting, false));
@@ -117,16 +122,19 @@ impl<S: ActorSystem> Workers<S> {
             Ok(made) => made,
             Err(text) => {
                 self.fail(&ExitReason::new(Exit::Panicked, cell.describe_panic("the factory", text)));
-                return cell.finish(None, Terminated::Stopped);
+                cell.finish(None, Terminated::Stopped);
+                return None;
             }
         };
         let this = self.clone();
-        cell.occupy(made, Some(turn.around(self.factory.start_job(Box::new(move || this.has_started(worker)))).into()));
+        let start_job = self.factory.start_job(Box::new(move || this.has_started(worker)));
+        let start = cell.occupy_in_task(made, turn.around(start_job).into());
         // A new state forgets the requests to stop that have come before it.
         let stop = self.state().stop;
         if stop != Stop::No {
             cell.stop_itself(stop);
         }
+        Some(start)
     }
 
     fn has_started(self: &Arc<Self>, worker: usize) {
@@ -280,6 +288,10 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     }
 
     fn is_supervised(&self) -> bool {
+        true
+    }
+
+    fn belongs_to_pool(&self) -> bool {
         true
     }
 

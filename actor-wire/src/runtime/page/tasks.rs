@@ -26,8 +26,11 @@ thread_local! {
 pub struct Handle;
 
 /// The identity of a task, or of the event loop.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Id(usize);
+
+/// The id of a task.
+pub type TaskId = Id;
 
 /// Stands for a runtime that was entered.
 pub type EnterGuard<'a> = &'a Handle;

@@ -20,8 +20,11 @@ use crate::{
         access::{Access, Borrowed, Held, no_state},
         nothing,
     },
-    lifecycle::{options::CellOptions, worker_pool::workers::queue},
-    scheduler::yielding::may_be_long,
+    lifecycle::{
+        options::CellOptions,
+        worker_pool::{turn::compute, workers::queue},
+    },
+    scheduler::budget::{return_without_budget, without_budget},
     system::SharedContext,
 };
 
@@ -54,6 +57,10 @@ impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
         true
     }
 
+    fn belongs_to_pool(&self) -> bool {
+        true
+    }
+
     fn call_was_opened(&self, call: u64) {
         self.0.upgrade().inspect(|calls| calls.open(call));
     }
@@ -70,7 +77,7 @@ impl<S: ActorSystem> AnyWork<S> for Option<OnClone<S>> {
     fn run(&mut self, worker: &mut dyn AnyActor<S>) {
         let Some(mut call) = self.take() else { return };
         let clone = call.clone.enter(worker);
-        call.turn.worker.system.compute(may_be_long(), &mut || call.job.work.run(clone));
+        compute(&call.turn.worker.system, &mut || without_budget(|| call.job.work.run(clone)));
         call.turn.has_returned = true;
     }
 
@@ -84,10 +91,14 @@ impl<S: ActorSystem> AnyWork<S> for Option<OnClone<S>> {
         Box::pin(async move {
             let OnClone { job, clone, turn } = &mut call;
             // A `fn` of a reentrant actor runs within `begin`.
-            let mut method = pin!(async { job.work.begin(&mut clone.0).await });
+            let mut method = pin!(async {
+                if let Some(method) = return_without_budget(|| job.work.begin(&mut clone.0)) {
+                    method.await;
+                }
+            });
             poll_fn(|cx| {
                 let mut polled = Poll::Pending;
-                turn.worker.system.compute(may_be_long(), &mut || polled = method.as_mut().poll(cx));
+                compute(&turn.worker.system, &mut || polled = method.as_mut().poll(cx));
                 if polled.is_ready() {
                     turn.has_returned = true
                 } else {

@@ -8,17 +8,14 @@ mod call;
 mod calls;
 mod serving;
 
-use std::{
-    any::type_name,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::Relaxed},
-    },
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering::Relaxed},
 };
 
 use self::{calls::Calls, serving::Serving};
 use crate::{
-    ActorRef, ActorSystem, Context, DistributedActor, Local, MethodInfo, WeakLocal,
+    ActorRef, ActorSystem, Context, DistributedActor, Local, WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
     lifecycle::{hooks, options::CellOptions},
 };
@@ -33,7 +30,6 @@ pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) 
         clone: clone_state::<A>,
         is_unstarted: AtomicBool::new(A::HAS_ON_START),
         calls: Arc::default(),
-        key: MethodInfo::hash_of(type_name::<A>()),
     });
     let cell = ActorCell::spawn(core, TypedActor::<A>::ORIGINAL, CellOptions::plain(None), Some(owner), &mut |me| {
         let (server, CellCore { system, id, .. }) = parts.take()?;
@@ -74,11 +70,13 @@ struct Cloner<S: ActorSystem> {
     /// `true` while the first job is the hook for starting.
     is_unstarted: AtomicBool,
     calls: Arc<Calls<S>>,
-    /// Differs for each type of server, because cloning takes a different time.
-    key: u64,
 }
 
 impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
+    fn belongs_to_pool(&self) -> bool {
+        true
+    }
+
     fn bounds_mailbox(&self) -> bool {
         true
     }
@@ -96,7 +94,7 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
     }
 
     fn state_is_needed(&self, _: &ActorCell<S>) {
-        self.calls.wake_front();
+        self.calls.wake_front_for_job();
     }
 
     fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
@@ -105,10 +103,6 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
 
     fn runs_on_part(&self, call: u64) -> bool {
         self.calls.is_open(call)
-    }
-
-    fn key_of_preparing(&self) -> Option<u64> {
-        Some(self.key)
     }
 
     fn prepare(

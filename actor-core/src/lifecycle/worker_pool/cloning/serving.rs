@@ -125,11 +125,9 @@ impl<S: ActorSystem> Serving<S> {
     /// Hands out the jobs that can begin now. Returns `true` if the front should look again when the workers have run.
     fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> bool {
         let (room, marks, mut may_be_ready) = (self.calls.room(), self.marks.len(), true);
-        let is_first = original.first.is_some();
         for _ in 0..room {
             let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
-                // A short first call has ended by then, so the front need not be parked.
-                return is_first || self.marks.len() > marks;
+                return self.marks.len() > marks;
             };
             // The front has each message in a job.
             if let Envelope::Job(job) = job {

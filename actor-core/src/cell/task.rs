@@ -1,0 +1,200 @@
+//! The task of a busy or slow actor. It keeps the state, and works through the mailbox until that is empty.
+//!
+//! It is a plain task of the runtime: a wake goes straight to it, and tokio chooses its thread.
+
+use std::{
+    pin::Pin,
+    sync::{Arc, Mutex},
+    task::{Context, Poll},
+};
+
+use actor_wire::{drop_safely, lock, now, runtime::try_id};
+
+use super::{
+    ActorCell, CellState, PendingMethod,
+    activity::{Runner, TurnEnd},
+};
+use crate::{
+    ActorSystem, Terminated,
+    call::frame::{as_method, notice_yield},
+    scheduler::{
+        abandon::abandon,
+        inline::begin_to_run,
+        next_task::{HeldWakes, SpawnedTask, has_other_workers, note_task, wake_later},
+        pool::{Ready, waited},
+        round::keep_order,
+        turns::{TURN_MAX, UNKNOWN_NANOS},
+    },
+};
+
+/// What an actor has to go on with.
+pub(super) enum Rest<S: ActorSystem> {
+    /// Its first job, and those in the mailbox.
+    Jobs(Box<CellState<S>>),
+    /// A pending method, and then the jobs in the mailbox.
+    Method(PendingMethod<S>),
+}
+
+/// The work of an actor that is not idle. If it is dropped before its end, because its runtime was shut down, it ends the actor.
+pub(super) struct ActorTask<S: ActorSystem> {
+    cell: Arc<ActorCell<S>>,
+    /// `None` once the actor is idle, or has ended.
+    rest: Option<Rest<S>>,
+    /// `false` once a method has taken long between two yields, and so has to stay out of rounds.
+    may_join_rounds: bool,
+}
+
+impl<S: ActorSystem> ActorTask<S> {
+    pub(super) fn new(cell: Arc<ActorCell<S>>, rest: Rest<S>) -> Self {
+        // Callers need not wait a moment for the state.
+        cell.mailbox.begins(false);
+        Self { cell, rest: Some(rest), may_join_rounds: true }
+    }
+
+    /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
+    pub(super) fn spawn(self) {
+        let cell = self.cell.clone();
+        // Only a task can be on a worker, which keeps the new task for itself.
+        let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some();
+        if cell.dispatcher().is_some() || !may_be_stranded {
+            return cell.run_task(Box::pin(self));
+        }
+        let unstarted = Arc::new(UnstartedTask(Mutex::new(Some(self))));
+        note_task(Arc::<UnstartedTask<S>>::downgrade(&unstarted));
+        cell.run_task(Box::pin(async move {
+            let task = unstarted.take();
+            drop(unstarted);
+            if let Some(task) = task {
+                task.await;
+            }
+        }));
+    }
+
+    /// Has a method go on that is pending after a poll without a waker.
+    ///
+    /// One that `has_yielded` waits for nothing, but has made many short calls. In a round, it takes turns with the actors that
+    /// it calls, so they all stay on one thread.
+    pub(super) fn go_on_later(self, has_yielded: bool) {
+        if has_yielded && self.fits_round() { self.join_round() } else { self.spawn() }
+    }
+
+    fn fits_round(&self) -> bool {
+        self.may_join_rounds && matches!(self.rest, Some(Rest::Method(_))) && !self.cell.belongs_to_pool()
+    }
+
+    fn join_round(self) {
+        keep_order();
+        self.cell.clone().run_soon(Box::new(self));
+    }
+
+    /// Goes on until a method is pending, the turn is over, or nothing is left to do.
+    fn work(&mut self, runner: Runner<'_>) -> u32 {
+        let mut cx = Context::from_waker(runner.waker());
+        let mut nanos = 0_u32;
+        let mut may_begin_jobs = true;
+        loop {
+            let turn = match self.rest.take() {
+                Some(Rest::Jobs(state)) if may_begin_jobs => self.cell.work(state, runner),
+                Some(Rest::Method(mut method)) => {
+                    let Poll::Ready((state, end)) = method.as_mut().poll(&mut cx) else {
+                        self.rest = Some(Rest::Method(method));
+                        return nanos;
+                    };
+                    drop(method);
+                    self.cell.resume(state, end, runner, nanos.saturating_add(UNKNOWN_NANOS))
+                }
+                rest => {
+                    self.rest = rest;
+                    return nanos;
+                }
+            };
+            TurnEnd { nanos, rest: self.rest } = turn;
+            may_begin_jobs = false;
+        }
+    }
+}
+
+impl<S: ActorSystem> Future for ActorTask<S> {
+    type Output = ();
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
+        let this = &mut *self;
+        let settings = this.cell.system.settings();
+        // A dispatcher polls this within its own task, and has done the same there.
+        let held = if this.cell.dispatcher().is_none() {
+            begin_to_run(settings.pool.as_deref());
+            Some(HeldWakes::begin(settings))
+        } else {
+            None
+        };
+        let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
+        if let Some(held) = held
+            && this.rest.is_some()
+        {
+            held.wake_later();
+        }
+        if has_yielded && this.fits_round() {
+            let rest = this.rest.take();
+            Self { cell: this.cell.clone(), rest, may_join_rounds: true }.join_round();
+        }
+        match this.rest {
+            None => return Poll::Ready(()),
+            Some(Rest::Method(_)) => {}
+            // Continue after timers, sockets and other tasks have had their turn.
+            Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
+        }
+        Poll::Pending
+    }
+}
+
+/// A method that has only yielded.
+impl<S: ActorSystem> Ready for ActorTask<S> {
+    fn run(mut self: Box<Self>) -> u32 {
+        let began = now();
+        let waited_before = waited();
+        let (_, has_yielded) = notice_yield(|| self.work(Runner::Round));
+        let took = now().saturating_duration_since(began);
+        // Time in which it has waited for actors on other threads does not make a method long.
+        let computed = took.saturating_sub(waited() - waited_before);
+        self.may_join_rounds = computed.as_nanos() <= u128::from(TURN_MAX);
+        if self.rest.is_some() {
+            self.go_on_later(has_yielded);
+        }
+        u32::try_from(took.as_nanos()).unwrap_or(u32::MAX).max(UNKNOWN_NANOS)
+    }
+
+    fn abandon(self: Box<Self>) {}
+}
+
+impl<S: ActorSystem> Drop for ActorTask<S> {
+    fn drop(&mut self) {
+        match self.rest.take() {
+            None => {}
+            Some(Rest::Jobs(mut state)) => {
+                state.cell = Some(self.cell.clone());
+                abandon(state);
+            }
+            Some(Rest::Method(method)) => {
+                drop_safely(method);
+                self.cell.finish(None, Terminated::Stopped);
+            }
+        }
+    }
+}
+
+/// Holds the work until its task is first polled. If that task is stranded, the watchdog moves the work to another one.
+struct UnstartedTask<S: ActorSystem>(Mutex<Option<ActorTask<S>>>);
+
+impl<S: ActorSystem> UnstartedTask<S> {
+    fn take(&self) -> Option<ActorTask<S>> {
+        lock(&self.0).take()
+    }
+}
+
+impl<S: ActorSystem> SpawnedTask for UnstartedTask<S> {
+    fn spawn_again(&self) {
+        if let Some(task) = self.take() {
+            task.spawn();
+        }
+    }
+}

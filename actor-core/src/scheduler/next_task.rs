@@ -1,0 +1,274 @@
+//! Keeps tasks from being stranded on a thread that a method blocks.
+//!
+//! tokio keeps the task that was woken or spawned last for the current thread, and no other thread can take it. Tasks that yield
+//! stay on their thread, too. If a method then blocks that thread, these tasks wait for it, beyond their deadlines.
+//!
+//! So a task that runs one method after another does not wake their callers at once. Each thread lists these callers, the tasks
+//! that have yielded, and the actor's task that it has spawned last. Before a method that may take long, the thread
+//! [releases](release_stranded) them. If a short method blocks instead, the watchdog [rescues](rescue_stranded) them.
+
+use std::{
+    cell::Cell,
+    mem,
+    pin::pin,
+    sync::{Arc, Mutex, Weak},
+    task::{Context, Wake, Waker},
+};
+
+use actor_wire::{
+    OnDrop, lock,
+    runtime::{self, Handle, Id, workers},
+};
+
+use super::coarse_clock::wake_watchdog;
+use crate::{ActorSystem, Settings};
+
+thread_local! {
+    static THREAD: ThreadTasks = ThreadTasks::new();
+    /// Set while this thread runs one method after another, and so holds back the wakes of their callers.
+    static HOLDS_WAKES: Cell<bool> = const { Cell::new(false) };
+    /// Set if it has held back such a wake.
+    static HAS_HELD: Cell<bool> = const { Cell::new(false) };
+    /// Set if the running task has spawned a round or an actor's task, which may be the next task of this thread.
+    static HAS_SPAWNED: Cell<bool> = const { Cell::new(false) };
+    /// Set while this thread runs a method that has not proved short.
+    static MAY_BE_LONG: Cell<bool> = const { Cell::new(false) };
+}
+
+/// The lists of all threads whose runtimes have several workers, each with its runtime.
+static OF_WORKERS: Mutex<Vec<(Id, Weak<StrandedTasks>)>> = Mutex::new(Vec::new());
+
+struct ThreadTasks {
+    stranded: Arc<StrandedTasks>,
+    /// Wakes the tasks that are still to be woken.
+    wakes_all: Waker,
+}
+
+#[derive(Default)]
+struct StrandedTasks {
+    unwoken: Mutex<Vec<Waker>>,
+    spawned: Mutex<Option<Weak<dyn SpawnedTask>>>,
+}
+
+/// The work of a task that may not have begun.
+pub(crate) trait SpawnedTask: Send + Sync {
+    /// Moves the work to a new task, unless it has begun.
+    fn spawn_again(&self);
+}
+
+/// While this exists, its thread holds back the wakes of callers. Dropping it wakes them.
+pub(crate) struct HeldWakes {
+    /// `true` if the thread held them back before.
+    outer: bool,
+}
+
+impl HeldWakes {
+    #[inline]
+    pub(crate) fn begin(settings: &Settings) -> Self {
+        // The tick wakes a caller if there is no watchdog to rescue it, and only a system with a pool has a tick.
+        let holds = settings.pool.is_some() && has_other_workers(settings);
+        Self { outer: HOLDS_WAKES.replace(holds) }
+    }
+
+    /// Wakes the callers only when everything that is ready on this thread has run.
+    ///
+    /// A method that waits has often just woken the task that it waits for. A caller would displace that task to another thread,
+    /// and the actor would follow it there at each call.
+    #[inline]
+    pub(crate) fn wake_later(self) {
+        if HAS_HELD.replace(false) {
+            THREAD.with(ThreadTasks::wake_all_later);
+        }
+    }
+}
+
+impl Drop for HeldWakes {
+    #[inline]
+    fn drop(&mut self) {
+        HOLDS_WAKES.set(self.outer);
+        if HAS_HELD.replace(false) {
+            THREAD.with(|thread| thread.stranded.wake_all());
+        }
+    }
+}
+
+/// Wakes a task that waits for a method. If further methods may run on this thread first, the wake is held back.
+#[inline]
+pub(crate) fn wake_after_methods(task: Option<Waker>) {
+    let Some(task) = task else { return };
+    if !HOLDS_WAKES.get() {
+        return task.wake();
+    }
+    HAS_HELD.set(true);
+    THREAD.with(|thread| lock(&thread.stranded.unwoken).push(task));
+    wake_watchdog();
+}
+
+/// Wakes tasks when everything that is ready on this thread has run. The last task is woken first.
+pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
+    let mut tasks = tasks.into_iter();
+    let _ = THREAD.try_with(|thread| {
+        lock(&thread.stranded.unwoken).extend(&mut tasks);
+        thread.wake_all_later();
+    });
+    // Tasks are left only if this thread is ending, and has lost its list.
+    tasks.for_each(Waker::wake);
+}
+
+/// Returns `true` if the tasks of the system with these settings run on several threads.
+#[inline]
+pub(crate) fn has_other_workers(settings: &Settings) -> bool {
+    match settings.pool.as_ref().and_then(|pool| pool.runtime.get()) {
+        Some(runtime) => runtime.has_workers,
+        None => workers() > 1,
+    }
+}
+
+/// Notes that a task of actors begins a poll. tokio runs the next task of a thread first, so there is none now.
+#[inline]
+pub(super) fn note_poll() {
+    HAS_SPAWNED.set(false);
+}
+
+/// Notes that this thread has spawned a round. The watchdog finds the actors of a stranded round in their pool.
+pub(super) fn note_round() {
+    HAS_SPAWNED.set(true);
+}
+
+/// Notes the task of an actor that this thread has spawned. That has displaced any earlier task, which is then free to move.
+pub(crate) fn note_task(task: Weak<dyn SpawnedTask>) {
+    HAS_SPAWNED.set(true);
+    let _ = THREAD.try_with(|thread| lock(&thread.stranded.spawned).replace(task));
+}
+
+/// Lets other threads run the tasks that are stranded on this one, because a method that may take long is about to run.
+pub(crate) fn release_stranded(system: &impl ActorSystem) {
+    if has_other_workers(system.settings()) && wake_stranded() {
+        free_next_task(system);
+    }
+}
+
+/// Releases the stranded tasks, and has another thread wait for sockets and timers while this one is busy.
+pub(crate) fn free_thread(system: &impl ActorSystem) {
+    if has_other_workers(system.settings()) {
+        wake_stranded();
+        // tokio wakes another thread when a task moves to the shared queue. The first empty task does so, even if none was ready.
+        free_next_task(system);
+        free_next_task(system);
+    }
+}
+
+/// Returns `true` if the next task of this thread may be one that was stranded.
+fn wake_stranded() -> bool {
+    HAS_HELD.set(false);
+    let has_woken = THREAD.with(|thread| thread.stranded.wake_all());
+    HAS_SPAWNED.replace(false) || has_woken
+}
+
+/// Lets other threads have the task that tokio would run next on this thread. An empty task takes its place.
+pub(super) fn free_next_task(system: &impl ActorSystem) {
+    drop(system.execute(Box::pin(async {})));
+}
+
+/// Wakes or spawns the tasks that are stranded on any thread of these runtimes. Called by the watchdog, at intervals.
+///
+/// That does no harm if their thread is not blocked: they only run a little earlier.
+#[doc(hidden)]
+pub fn rescue_stranded(is_watched: &dyn Fn(Id) -> bool) {
+    let mut threads = lock(&OF_WORKERS).clone();
+    threads.retain(|(runtime, _)| is_watched(*runtime));
+    for stranded in threads.iter().filter_map(|(_, thread)| thread.upgrade()) {
+        stranded.wake_all();
+        let spawned = lock(&stranded.spawned).take();
+        if let Some(task) = spawned.as_ref().and_then(Weak::upgrade) {
+            task.spawn_again();
+        }
+    }
+}
+
+/// Notes that this thread runs a method that has not proved short, until the result is dropped.
+pub(crate) fn begin_long_method() -> OnDrop<impl FnMut()> {
+    let outer = MAY_BE_LONG.replace(true);
+    OnDrop(move || MAY_BE_LONG.set(outer))
+}
+
+/// Lets another thread run the task that was just woken, if this one runs a method that may take long.
+#[doc(hidden)]
+pub fn release_woken_task() {
+    if MAY_BE_LONG.get() && workers() > 1 {
+        runtime::spawn(async {});
+    }
+}
+
+impl ThreadTasks {
+    fn new() -> Self {
+        let stranded = Arc::<StrandedTasks>::default();
+        // The watchdog leaves a single thread alone, so that a simulated run depends on no real clock.
+        if workers() > 1 {
+            let mut threads = lock(&OF_WORKERS);
+            threads.retain(|(_, thread)| thread.strong_count() > 0);
+            threads.push((Handle::current().id(), Arc::downgrade(&stranded)));
+        }
+        Self { wakes_all: stranded.clone().into(), stranded }
+    }
+
+    fn wake_all_later(&self) {
+        // This wakes the waker as if its task had yielded.
+        let _ = pin!(runtime::yield_now()).poll(&mut Context::from_waker(&self.wakes_all));
+    }
+}
+
+impl StrandedTasks {
+    /// Returns `true` if there was a task to wake.
+    fn wake_all(&self) -> bool {
+        let mut listed = lock(&self.unwoken);
+        if listed.is_empty() {
+            return false;
+        }
+        // A waker may run any code, so the lock is released first.
+        let mut tasks = mem::take(&mut *listed);
+        drop(listed);
+        while let Some(task) = tasks.pop() {
+            task.wake();
+        }
+        let mut listed = lock(&self.unwoken);
+        // Reuse the allocation.
+        if listed.capacity() == 0 {
+            *listed = tasks;
+        }
+        true
+    }
+}
+
+impl Wake for StrandedTasks {
+    fn wake(self: Arc<Self>) {
+        self.wake_all();
+    }
+}
+
+#[cfg(all(test, not(loom)))]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::yield_now;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn another_thread_goes_on_with_what_has_yielded_before_a_thread_is_kept() {
+        for _ in 0..20 {
+            let (tell, told) = std::sync::mpsc::channel();
+            let keeps_its_thread = tokio::spawn(async move {
+                tokio::spawn(async move {
+                    yield_now().await;
+                    let _ = tell.send(());
+                });
+                // Wait until the task has yielded, most often on this thread.
+                tokio::task::yield_now().await;
+                wake_stranded();
+                tokio::spawn(async {});
+                told.recv_timeout(Duration::from_secs(20))
+            });
+            assert_eq!(keeps_its_thread.await.unwrap(), Ok(()));
+        }
+    }
+}
