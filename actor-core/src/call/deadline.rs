@@ -29,6 +29,7 @@ pub(crate) struct TickWaker(Arc<Mutex<Option<Waker>>>);
 
 impl Expiry {
     /// Lists `entry`, which has the waker of the future, if the next tick is early enough. Returns `false` otherwise.
+    #[inline]
     pub(crate) fn list(&mut self, system: &impl ActorSystem, deadline: Instant, entry: Arc<dyn Listed>) -> bool {
         let pool = system.settings().pool.as_ref();
         let is_listed = pool.is_some_and(|pool| pool.ticker.list(system, Some(deadline), entry));
@@ -57,6 +58,7 @@ impl Expiry {
     }
 
     /// Returns `true` if the deadline may have passed. Until the tick, it cannot have.
+    #[inline]
     pub(crate) fn has_timer(&self) -> bool {
         matches!(self, Self::Timer(_))
     }

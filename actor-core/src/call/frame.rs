@@ -222,6 +222,7 @@ pub(crate) fn may_go_on() -> bool {
 }
 
 /// Runs `poll`. Also returns `true` if a method has used up its budget in it, and so can go on without being woken.
+#[inline]
 pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
     HAS_YIELDED.set(false);
     let polled = poll();

@@ -150,6 +150,7 @@ impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
 
 /// Returns a token if it matters to a local call that its caller gives up: if that ends the method or what it has delegated,
 /// or if the method may call back, which is no deadlock then.
+#[inline]
 fn cancel_token<S: ActorSystem>(
     actor: &ActorCell<S>,
     header: &Header,

@@ -56,11 +56,13 @@ pub(crate) enum Waited<V, E, F> {
 }
 
 impl<V, E, F> ReplyCell<V, E, F> {
+    #[inline]
     pub(crate) fn new() -> Self {
         Self { state: Mutex::new(ReplyState::Queued(None)) }
     }
 
     /// Stores the result. Only the first one counts.
+    #[inline]
     pub(crate) fn fill(&self, result: Result<V, CallError<E, F>>) {
         let waker = {
             let mut state = lock(&self.state);
@@ -89,6 +91,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
     }
 
     /// Returns the result as soon as it is there.
+    #[inline]
     pub(crate) fn poll(&self, waker: &Waker) -> Poll<Result<V, CallError<E, F>>> {
         let mut state = lock(&self.state);
         match &mut *state {

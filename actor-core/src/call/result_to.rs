@@ -37,6 +37,7 @@ impl<S: ActorSystem> Receiver<S> {
     }
 
     /// Delivers the result.
+    #[inline]
     pub(crate) fn send(self, result: &mut dyn AnyResult<S>) {
         note_result(result.thrown(), !matches!(self, Self::OneWay));
         match self {

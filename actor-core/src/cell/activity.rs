@@ -137,6 +137,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Goes on after a method that has waited. `nanos` is what the turn has taken so far.
+    #[inline]
     pub(super) fn resume(
         self: &Arc<Self>,
         state: Box<CellState<S>>,

@@ -145,6 +145,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
+    #[inline]
     pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
         // Half a change of an entity would be saved.
         if method.completes()
@@ -346,7 +347,7 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn occupy_in_task(&self, mut state: Box<CellState<S>>, job: Envelope<S>) -> BoxFuture<'static, ()> {
         self.revive();
         state.first = Some(job);
-        Box::pin(ActorTask::new(self.arc(), Rest::Jobs(state)))
+        Box::pin(ActorTask::new(self.arc(), Rest::Jobs(state)).run())
     }
 
     fn revive(&self) {

@@ -381,6 +381,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    #[inline]
     fn pushed(&self, pushed: Pushed<Box<CellState<S>>, Envelope<S>>) -> Enqueued<S> {
         match pushed {
             Pushed::Start(state, job, mode) => {
@@ -418,6 +419,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Returns how many jobs may be queued beyond the mailbox's capacity.
+    #[inline]
     fn excess(&self, full: WhenFull) -> usize {
         match full {
             WhenFull::Ignore => usize::MAX,

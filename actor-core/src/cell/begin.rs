@@ -136,6 +136,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    #[inline]
     fn end_alone(
         &self,
         mut state: Box<CellState<S>>,
@@ -169,6 +170,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Lets the caller wait for a method that has not returned. Returns where its result goes.
+    #[inline]
     fn let_caller_wait(&self, job: &mut RunningJob, source: &mut impl MethodSource<S>) -> Receiver<S> {
         let (receiver, call) = source.wait(job.frame.header.as_ref());
         if let Some(call) = call {

@@ -71,6 +71,11 @@ impl<S: ActorSystem> Child<S> {
         !has_inputs && (!cell.is_busy() || cell.mailbox.running_methods().pending > 0)
     }
 
+    /// Returns `true` if the child has a task or a turn. Until that begins, its references cannot be told from others.
+    fn is_busy(&self) -> bool {
+        self.actor.upgrade().is_some_and(|child| child.0.is_busy())
+    }
+
     fn stage(&self) -> Stage {
         let Some(AnyLocal(cell)) = self.actor.upgrade() else { return Stage::Ending };
         if cell.mailbox.has_ended() {
@@ -108,7 +113,7 @@ pub(super) async fn await_children<S: ActorSystem>(
         let is_quiet = !children.iter().any(|child| child.is_awaited);
         quiet_looks = if is_quiet { quiet_looks + 1 } else { 0 };
         let is_idle = settings.pool.as_ref().is_none_or(|pool| pool.is_idle());
-        let is_settled = is_quiet && is_idle && children.iter().all(Child::is_settled);
+        let is_settled = is_quiet && is_idle && children.iter().all(|child| child.is_settled() && !child.is_busy());
         settled_looks = if is_settled { settled_looks + 1 } else { 0 };
         if settled_looks >= LOOKS_MIN || quiet_looks >= LOOKS_MAX || now() >= deadline {
             if !may_work && children.iter().any(|child| child.stage() != Stage::Referenced) {

@@ -286,6 +286,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     ///
     /// At most `excess` jobs may be queued beyond the capacity. `descends` returns `true` if the job descends from a
     /// running call.
+    #[inline]
     pub(crate) fn push(
         &self,
         job: J,
@@ -630,6 +631,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Returns `true` if the running method has to be cancelled. Otherwise `waker` is woken when it has to be.
+    #[inline]
     pub(crate) fn poll_stop_now(&self, waker: &Waker) -> bool {
         let mut inner = self.lock();
         if inner.stop == Stop::Now {
@@ -677,6 +679,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Updates the flag `attention` after a change to what it stands for. Frees the memory of a burst that is over.
+    #[inline]
     fn update(&self, inner: &mut MailboxState<J>) {
         if let Some(backlog) = &mut inner.backlog
             && backlog.queue.is_empty()
@@ -688,6 +691,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Returns how many jobs may wait, and how many may interleave.
+    #[inline]
     pub(crate) fn room(&self) -> usize {
         usize::try_from(self.capacity).unwrap_or(usize::MAX)
     }

@@ -198,6 +198,7 @@ impl RunningJob {
     }
 
     /// Keeps what ties the job to a caller on another task: where its reply goes, its span, and whether it still waits.
+    #[inline]
     pub(super) fn follow_caller<S: ActorSystem>(&mut self, cell: &ActorCell<S>, mut call: Box<CallParts>) {
         self.run_in(call.span.take());
         if let Some(given_up) = &call.cancel
@@ -360,6 +361,7 @@ impl RunningJob {
     }
 
     /// Runs `run` as a part of the call.
+    #[inline]
     fn surround(
         &self,
         system: &impl ActorSystem,
@@ -405,6 +407,7 @@ impl RunningJob {
     }
 
     /// Makes a method that waits for something known to tools.
+    #[inline]
     pub(super) fn takes_long<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
         if self.record.as_ref().is_some_and(|record| record.long.is_some()) {
             return;
@@ -426,6 +429,7 @@ impl RunningJob {
         since
     }
 
+    #[inline]
     fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
         if let Some((method, statistics)) = self.frame.method.zip(system.statistics()) {
             statistics.set_waiting(method, is_waiting);
@@ -486,6 +490,7 @@ pub(super) struct PendingJob<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> PendingJob<S> {
+    #[inline]
     pub(super) fn new(cell: Arc<ActorCell<S>>, job: RunningJob, future: Delivering<S>) -> Self {
         if job.frame.is_input {
             cell.input_calls().pending.fetch_add(1, Relaxed);
@@ -500,6 +505,7 @@ impl<S: ActorSystem> PendingJob<S> {
     }
 
     /// Polls the job, and drops its future when it ends.
+    #[inline]
     pub(super) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         let polled = match self.measured {
             Some(measured) if !self.is_up_to_date => self.poll_measured(measured, cx),
@@ -522,6 +528,7 @@ impl<S: ActorSystem> PendingJob<S> {
         polled
     }
 
+    #[inline]
     fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         let Self { cell, job, future, expiry, is_up_to_date, .. } = self;
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
@@ -589,6 +596,7 @@ fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
 }
 
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.
+#[inline]
 fn is_wanted(call: &CallParts, now: Option<Instant>) -> Result<(), Option<SystemError>> {
     match &call.answer {
         // A local caller would give up by itself, but only if its call is polled.

@@ -3,7 +3,7 @@
 //! It is a plain task of the runtime: a wake goes straight to it, and tokio chooses its thread.
 
 use std::{
-    pin::Pin,
+    future::poll_fn,
     sync::{Arc, Mutex},
     task::{Context, Poll},
 };
@@ -57,7 +57,7 @@ impl<S: ActorSystem> ActorTask<S> {
         // Only a task can be on a worker, which keeps the new task for itself.
         let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some();
         if cell.dispatcher().is_some() || !may_be_stranded {
-            return cell.run_task(Box::pin(self));
+            return cell.run_task(Box::pin(self.run()));
         }
         let unstarted = Arc::new(UnstartedTask(Mutex::new(Some(self))));
         note_task(Arc::<UnstartedTask<S>>::downgrade(&unstarted));
@@ -65,9 +65,50 @@ impl<S: ActorSystem> ActorTask<S> {
             let task = unstarted.take();
             drop(unstarted);
             if let Some(task) = task {
-                task.await;
+                task.run().await;
             }
         }));
+    }
+
+    /// Returns the future of the task.
+    pub(super) fn run(self) -> impl Future<Output = ()> + Send {
+        let mut task = Some(self);
+        poll_fn(move |cx| {
+            let Some(this) = &mut task else { return Poll::Ready(()) };
+            let held = this.begin_poll();
+            let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
+            if has_yielded && this.fits_round() {
+                if let Some(task) = task.take() {
+                    task.join_round();
+                }
+                return Poll::Ready(());
+            }
+            match this.rest {
+                Some(Rest::Method(_)) => {}
+                // Continue after timers, sockets and other tasks have had their turn.
+                Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
+                None => {
+                    // Before the callers are woken, so that they do not find this reference to the cell.
+                    task = None;
+                    return Poll::Ready(());
+                }
+            }
+            if let Some(held) = held {
+                held.wake_later();
+            }
+            Poll::Pending
+        })
+    }
+
+    #[inline]
+    fn begin_poll(&self) -> Option<HeldWakes> {
+        // A dispatcher polls this within its own task, which has noted the thread already.
+        if self.cell.dispatcher().is_some() {
+            return None;
+        }
+        let settings = self.cell.system.settings();
+        begin_to_run(settings.pool.as_deref());
+        Some(HeldWakes::begin(settings))
     }
 
     /// Has a method go on that is pending after a poll without a waker.
@@ -88,6 +129,7 @@ impl<S: ActorSystem> ActorTask<S> {
     }
 
     /// Goes on until a method is pending, the turn is over, or nothing is left to do.
+    #[inline]
     fn work(&mut self, runner: Runner<'_>) -> u32 {
         let mut cx = Context::from_waker(runner.waker());
         let mut nanos = 0_u32;
@@ -111,39 +153,6 @@ impl<S: ActorSystem> ActorTask<S> {
             TurnEnd { nanos, rest: self.rest } = turn;
             may_begin_jobs = false;
         }
-    }
-}
-
-impl<S: ActorSystem> Future for ActorTask<S> {
-    type Output = ();
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        let this = &mut *self;
-        let settings = this.cell.system.settings();
-        // A dispatcher polls this within its own task, and has done the same there.
-        let held = if this.cell.dispatcher().is_none() {
-            begin_to_run(settings.pool.as_deref());
-            Some(HeldWakes::begin(settings))
-        } else {
-            None
-        };
-        let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
-        if let Some(held) = held
-            && this.rest.is_some()
-        {
-            held.wake_later();
-        }
-        if has_yielded && this.fits_round() {
-            let rest = this.rest.take();
-            Self { cell: this.cell.clone(), rest, may_join_rounds: true }.join_round();
-        }
-        match this.rest {
-            None => return Poll::Ready(()),
-            Some(Rest::Method(_)) => {}
-            // Continue after timers, sockets and other tasks have had their turn.
-            Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
-        }
-        Poll::Pending
     }
 }
 

@@ -91,6 +91,7 @@ pub(crate) fn has_stack_left() -> bool {
 }
 
 /// Notes that a task begins to run actors on this thread. `pool` is set if that is a task of this pool's system.
+#[inline]
 pub(crate) fn begin_to_run(pool: Option<&Pool>) {
     note_poll();
     wake_watchdog();
@@ -103,6 +104,7 @@ pub(crate) fn begin_to_run(pool: Option<&Pool>) {
 }
 
 impl Thread {
+    #[inline]
     fn set_runtime(&self, runtime: Option<Id>) {
         if self.runtime.replace(runtime) != runtime {
             self.callers.iter().for_each(|caller| caller.set(Caller::NONE));

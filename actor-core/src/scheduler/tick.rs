@@ -7,7 +7,9 @@
 //! come back to it, and threads share a lock only for their first entry after a tick.
 
 use std::{
-    array, mem,
+    array,
+    collections::VecDeque,
+    mem,
     sync::{
         Arc, Mutex, OnceLock,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -24,8 +26,8 @@ use crate::{ActorSystem, Settings};
 pub(crate) const TICK: Duration = Duration::from_millis(20);
 /// The number of lists of a system. Further threads share some.
 const LISTS: usize = 64;
-/// A list removes the entries that have ended when it has grown by this many, or by its own length.
-const GROWTH_MIN: usize = 32;
+/// How many of its oldest entries a list checks for each new one. With two, it is at most about twice as long as necessary.
+const CHECKS: usize = 2;
 
 static THREADS: AtomicUsize = AtomicUsize::new(0);
 
@@ -60,9 +62,7 @@ struct ThreadList(Mutex<Entries>);
 struct Entries {
     /// The time of their tick. `None` while no tick knows of this list.
     due: Option<Instant>,
-    listed: Vec<Arc<dyn Listed>>,
-    /// The length of the list when its ended entries were last removed.
-    kept: usize,
+    listed: VecDeque<Arc<dyn Listed>>,
 }
 
 impl Ticker {
@@ -117,12 +117,17 @@ impl Default for Ticker {
 }
 
 impl Entries {
+    /// Removes ended entries one by one, so that the next call reuses their memory.
+    #[inline]
     fn push(&mut self, entry: Arc<dyn Listed>) {
-        if self.listed.len() >= self.kept + self.kept.max(GROWTH_MIN) {
-            self.listed.retain(|entry| Arc::strong_count(entry) > 1);
-            self.kept = self.listed.len();
+        for _ in 0..CHECKS {
+            if let Some(oldest) = self.listed.pop_front()
+                && Arc::strong_count(&oldest) > 1
+            {
+                self.listed.push_back(oldest);
+            }
         }
-        self.listed.push(entry);
+        self.listed.push_back(entry);
     }
 }
 

@@ -49,6 +49,7 @@ pub const LATENCY_BOUNDS: [u64; 23] = [
 ];
 
 /// Returns the bucket of a latency, which is below [`LATENCY_BUCKETS`].
+#[inline]
 pub(super) fn bucket_of(nanos: u64) -> usize {
     LATENCY_BOUNDS.partition_point(|bound| *bound < nanos)
 }

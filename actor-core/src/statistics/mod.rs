@@ -126,6 +126,7 @@ impl Statistics {
     }
 
     /// Records how long a call took. It has to be [counted](Self::count), too.
+    #[inline]
     pub fn took(&self, method: &'static MethodInfo, side: CallSide, time: Duration, measured: Measured) {
         let (entry, is_own) = self.entry(method, side);
         entry.took(nanos(time), measured, is_own);
@@ -139,6 +140,7 @@ impl Statistics {
     }
 
     /// Notes that a running method has begun to wait for something, or that such a method has ended.
+    #[inline]
     pub(crate) fn set_waiting(&self, method: &'static MethodInfo, is_waiting: bool) {
         let (entry, is_own) = self.entry(method, CallSide::Callee);
         entry.set_waiting(is_waiting, is_own);
@@ -343,6 +345,7 @@ impl Statistics {
     }
 
     /// Records how long a whole method took on this system.
+    #[inline]
     pub(crate) fn method_took(&self, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
         self.took(method, CallSide::Callee, elapsed, measured);
         if measured == Measured::Always
@@ -354,6 +357,7 @@ impl Statistics {
 }
 
 /// Returns the time in nanoseconds, without multiplying 128 bits.
+#[inline]
 fn nanos(time: Duration) -> u64 {
     time.as_secs().saturating_mul(1_000_000_000).saturating_add(time.subsec_nanos().into())
 }

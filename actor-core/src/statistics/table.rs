@@ -174,10 +174,12 @@ impl MethodCounters {
         add(&self.failures, 1, is_own);
     }
 
+    #[inline]
     pub(super) fn set_waiting(&self, is_waiting: bool, is_own: bool) {
         add(&self.waiting, if is_waiting { 1 } else { 1_u64.wrapping_neg() }, is_own);
     }
 
+    #[inline]
     pub(super) fn took(&self, nanos: u64, measured: Measured, is_own: bool) {
         let latencies = self.latencies.get_or_init(Box::default);
         let buckets = match measured {

@@ -71,12 +71,14 @@ pub(super) struct LongRuns {
 }
 
 impl LongRuns {
+    #[inline]
     pub(super) fn add(&mut self, run: LongRun) -> u64 {
         self.latest += 1;
         self.runs.push((self.latest, run));
         self.latest
     }
 
+    #[inline]
     pub(super) fn remove(&mut self, number: u64) -> Option<LongRun> {
         let place = self.runs.iter().position(|(known, _)| *known == number)?;
         let (_, run) = self.runs.swap_remove(place);
@@ -162,10 +164,12 @@ pub(super) struct QueuedJob<J> {
 }
 
 impl<J: MailboxItem> MailboxState<J> {
+    #[inline]
     pub(super) fn needs_attention(&self) -> bool {
         self.stop != Stop::No || self.ended || self.backlog.as_ref().is_some_and(|backlog| !backlog.queue.is_empty())
     }
 
+    #[inline]
     pub(super) fn backlog(&mut self) -> &mut Backlog<J> {
         self.backlog.get_or_insert_with(|| Backlog::after(self.tickets.into()))
     }
@@ -182,6 +186,7 @@ impl<J: MailboxItem> MailboxState<J> {
 
     /// Queues `job` behind the `running` call. Sets `activity` to the waker of the jobs that interleave, if this job may
     /// join them.
+    #[inline]
     pub(super) fn push<S>(
         &mut self,
         job: J,
@@ -292,6 +297,7 @@ impl<J> Backlog<J> {
         !has_jobs && self.admitted.is_empty() && self.runs.is_empty() && self.activity.is_none()
     }
 
+    #[inline]
     pub(super) fn waiting(&mut self, job: J, is_urgent: bool) -> QueuedJob<J> {
         let next = if is_urgent { &mut self.next_urgent } else { &mut self.next_ticket };
         let ticket = *next;

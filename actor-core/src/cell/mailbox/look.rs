@@ -44,11 +44,13 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Adds a running method that waits for something. Returns its number.
+    #[inline]
     pub(crate) fn begin_long(&self, run: LongRun) -> u64 {
         self.lock().backlog().runs.add(run)
     }
 
     /// Removes the running method with this number.
+    #[inline]
     pub(crate) fn end_long(&self, number: u64) {
         // Dropped after the lock.
         let _ended;
