@@ -80,13 +80,14 @@ pub use self::{
 #[doc(hidden)]
 pub use self::{
     call::{
+        blocked::may_block_child,
         frame::in_method,
         header::{Header, Incoming},
         peer::PeerProcess,
     },
     cell::mailbox::KEPT_LENGTH_MAX,
     lifecycle::{
-        draining::{Drain, stop_parents_first},
+        draining::{Drain, await_ready_work, stop_parents_first},
         reserved::reserve,
         worker_pool::{WorkerFactory, cloning::spawn_cloned},
     },

@@ -36,6 +36,11 @@ pub(crate) trait ChildDriver<S>: Send {
     /// Kills the child.
     fn kill(&mut self);
 
+    /// Returns `true` if the child's state is gone, and its end waits for the actors that it has spawned.
+    fn awaits_children(&self) -> bool {
+        false
+    }
+
     /// Makes calls fail until the child has a new state. Called while it has none.
     fn refuse_calls(&mut self) {}
 
@@ -103,6 +108,10 @@ impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for Restar
 
     fn kill(&mut self) {
         Self::kill(self);
+    }
+
+    fn awaits_children(&self) -> bool {
+        Self::awaits_children(self)
     }
 
     fn end(&mut self, reason: &ExitReason) {

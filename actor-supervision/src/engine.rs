@@ -401,6 +401,10 @@ impl<S: SpawnSystem> Engine<S> {
             entry.past().last_exit = Some(ExitReason::new(Exit::Killed, "it did not stop in time"));
         }
         after_kill(system, all_ended(&mut running)).await;
+        // Only a child that blocks its thread is left behind.
+        while running.iter().any(|entry| entry.driver.awaits_children()) {
+            after_kill(system, all_ended(&mut running)).await;
+        }
     }
 
     pub(crate) fn insert(&mut self, child: Child<S>) -> Result<Key, ChildError> {

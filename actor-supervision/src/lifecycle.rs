@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actor_core::{ActorSystem, BoxFuture, Exit, ExitReason, later};
+use actor_core::{ActorSystem, BoxFuture, Exit, ExitReason, later, may_block_child};
 use actor_wire::now;
 use tokio::sync::watch;
 
@@ -61,7 +61,7 @@ impl Lifecycle {
 
     /// Waits until no child or member is left.
     pub(crate) async fn stopped(&self) {
-        let _ = self.stopped.subscribe().wait_for(|stopped| *stopped).await;
+        let _ = may_block_child(self.stopped.subscribe().wait_for(|stopped| *stopped)).await;
     }
 
     pub(crate) fn end(&self, reason: ExitReason) {
@@ -86,7 +86,7 @@ impl Lifecycle {
     pub(crate) fn ended(&self) -> impl Future<Output = ExitReason> + Send + use<> {
         let mut ended = self.ended.subscribe();
         async move {
-            let reason = ended.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
+            let reason = may_block_child(ended.wait_for(Option::is_some)).await.ok().and_then(|reason| reason.clone());
             reason.unwrap_or_else(gone)
         }
     }

@@ -74,6 +74,10 @@ where
         self.restartable.iter().for_each(RestartableActor::kill);
     }
 
+    fn awaits_children(&self) -> bool {
+        self.restartable.as_ref().is_some_and(RestartableActor::awaits_children)
+    }
+
     fn end(&mut self, reason: &ExitReason) {
         self.is_stuck = false;
         if let Some(mut restartable) = self.restartable.take() {

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use actor_core::{BoxFuture, DescribeSupervisor, SupervisorReport};
+use actor_core::{BoxFuture, DescribeSupervisor, SupervisorReport, may_block_child};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -60,7 +60,8 @@ impl<S> Shared<S> {
     pub(crate) async fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command<S>) -> Option<T> {
         let (sender, receiver) = oneshot::channel();
         self.commands.send(command(sender)).await.ok()?;
-        receiver.await.ok()
+        // The supervisor may be waiting for the end of the caller's parent.
+        may_block_child(receiver).await.ok()
     }
 
     /// Sends a command that can fail, and waits for the reply.

@@ -11,6 +11,7 @@ use tracing::Span;
 use super::{
     CallOptions, CallStage,
     any_call::{AnyCall, MethodFacts},
+    blocked::{Wait, keep_wait},
     direct::{Begun, InPlace, Recipient},
     enqueue::{EnqueueMode, Tried},
     header::Header,
@@ -148,9 +149,11 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let encoder = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
         let encoder = encoder.inspect_err(|_| drop(self.options.take_span()))?;
         let entered = self.options.remote_span().map(Span::enter);
+        // This node cannot know what a call to another one waits for.
+        let wait = Wait::begin(header.parent.as_ref(), || true);
         let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
         drop(entered);
-        if self.reply.insert(reply).has_waker() { Poll::Pending } else { self.poll_waiting(cx) }
+        if self.reply.insert(keep_wait(reply, wait)).has_waker() { Poll::Pending } else { self.poll_waiting(cx) }
     }
 
     /// Polls a call that has begun.

@@ -10,6 +10,7 @@ use std::{
 use actor_wire::{Instant, runtime::PanicWatch};
 
 use super::{
+    blocked::Wait,
     deadline::Expiry,
     header::Header,
     parts::CallParts,
@@ -17,7 +18,7 @@ use super::{
     result_to::{Receiver, ResultCell},
 };
 use crate::{
-    ActorSystem, CallError, CancelToken, MethodInfo, Never, Outcome, SystemError,
+    ActorSystem, CallError, CallScope, CancelToken, MethodInfo, Never, Outcome, SystemError,
     cell::{ActorCell, Ticket},
     scheduler::tick::Listed,
     system::any_result::{AnyResult, AwaitedResult},
@@ -31,6 +32,8 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     ticket: Option<Ticket<S>>,
     expiry: Expiry,
     page: PanicWatch,
+    /// Set if a child actor waits for this call.
+    wait: Option<Arc<Wait>>,
     /// `true` once the result was taken.
     is_over: bool,
 }
@@ -84,7 +87,16 @@ impl<S: ActorSystem> PendingReply<S> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
-        Self { reply, actor, ticket, expiry: Expiry::Unset, page: PanicWatch::default(), is_over: false }
+        Self { reply, actor, ticket, expiry: Expiry::Unset, page: PanicWatch::default(), wait: None, is_over: false }
+    }
+
+    /// Records that the call waits for its turn. Most calls end before the next tick, and never get here.
+    #[cold]
+    fn note_wait(&mut self) {
+        if self.wait.is_none() && self.reply.cell.is_queued() {
+            let cell = self.reply.cell.clone();
+            self.wait = Wait::begin(CallScope::current().as_ref(), move || cell.is_queued());
+        }
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
@@ -116,7 +128,10 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
                 Waited::Done(ended) => ended,
             }
         } else {
-            let Some(deadline) = self.reply.deadline else { return Poll::Pending };
+            let Some(deadline) = self.reply.deadline else {
+                self.note_wait();
+                return Poll::Pending;
+            };
             let system = &self.actor.system;
             // The cell has the caller's waker already.
             if let Expiry::Unset = self.expiry {
@@ -125,6 +140,7 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
                     return Poll::Pending;
                 }
             }
+            self.note_wait();
             ready!(self.expiry.poll(system, deadline, cx));
             let after = self.reply.timeout;
             match self.abandon() {

@@ -125,6 +125,11 @@ impl<V, E, F> ReplyCell<V, E, F> {
         }
     }
 
+    /// Returns `true` if the job has not begun.
+    pub(crate) fn is_queued(&self) -> bool {
+        matches!(*lock(&self.state), ReplyState::Queued(_))
+    }
+
     /// Goes back to the state before `hold`, and returns the result that was kept back.
     fn end_hold(&self) -> Option<Result<V, CallError<E, F>>> {
         let mut state = lock(&self.state);

@@ -14,7 +14,7 @@ use super::{
     metadata::Metadata,
     trace::{TRACE_STATE, checked_trace_state},
 };
-use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent};
+use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, TraceParent, cell::children::AsChild};
 
 /// A running call, with the chain of calls that led to it.
 #[derive(Clone)]
@@ -48,9 +48,9 @@ pub(crate) trait Named: Send + Sync {
     /// Reports that a one-way message to the actor has failed.
     fn report_failure(&self, _: &'static MethodInfo, _: SystemError) {}
 
-    /// Returns `true` if the end of the ancestor with these listeners waits for the actor.
-    fn is_awaited_by(&self, _ancestor: &dyn std::any::Any) -> bool {
-        false
+    /// Returns what the actor shares with its parent, if it is a child.
+    fn as_child(&self) -> Option<&AsChild> {
+        None
     }
 }
 
@@ -283,10 +283,13 @@ impl CallScope {
         self.chain().any(|scope| those(scope.0.call))
     }
 
-    /// Returns `true` if the end of the ancestor with these listeners waits for an actor that waits for this call.
-    pub(crate) fn is_awaited_by(&self, ancestor: &dyn std::any::Any) -> bool {
-        let mut scopes = std::iter::successors(Some(self), |scope| scope.waiting_parent());
-        scopes.any(|scope| matches!(&scope.0.actor, ActorName::Here(actor) if actor.is_awaited_by(ancestor)))
+    /// Returns the child actors that wait for this call, including the one that runs it.
+    pub(super) fn waiting_children(&self) -> impl Iterator<Item = &AsChild> {
+        let scopes = std::iter::successors(Some(self), |scope| scope.waiting_parent());
+        scopes.filter_map(|scope| match &scope.0.actor {
+            ActorName::Here(actor) => actor.as_child(),
+            ActorName::Elsewhere(_) => None,
+        })
     }
 
     /// Describes the calls in words, root first.

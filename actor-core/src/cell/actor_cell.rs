@@ -1,7 +1,6 @@
 //! The cell of an actor in this process: its creation, where its actor runs, and its end.
 
 use std::{
-    any::Any,
     ops::Deref,
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
     time::Duration,
@@ -11,6 +10,7 @@ use actor_wire::drop_safely;
 
 use super::{
     ActorType, CellState, Envelope, MessageInfo, StateOwner,
+    children::AsChild,
     input_calls::InputCalls,
     mailbox::Mailbox,
     task::{ActorTask, Rest},
@@ -19,6 +19,7 @@ use crate::{
     ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, Ending, ExitReason, MethodInfo, Outcome, SystemError,
     Terminated, WeakAnyLocal,
     call::{
+        blocked::may_block_child,
         enqueue::Stop,
         frame::{Frame, MethodKind, OpensScope, PanicText},
         parts::Purpose,
@@ -202,10 +203,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Waits for the end of the actor, without keeping it alive.
     pub(crate) fn ended(&self) -> std::pin::Pin<Box<dyn Future<Output = Terminated> + Send + Sync>> {
         let listeners = self.listeners().clone();
-        Box::pin(async move {
-            listeners.note_watcher();
-            listeners.terminated.wait().await.clone()
-        })
+        Box::pin(async move { may_block_child(listeners.terminated.wait()).await.clone() })
     }
 
     /// Asks the actor to stop, without waiting for its clients.
@@ -259,14 +257,22 @@ impl<S: ActorSystem> ActorCell<S> {
         let reason = own_reason.or_else(|| links.as_ref()?.outside_reason());
         let end = ActorEnd::of(how, reason);
         self.note_end(&end.reason);
-        let Some(owner) = self.owner().filter(|owner| owner.may_return()) else {
+        let owner = self.owner().filter(|owner| owner.may_return());
+        let may_return = owner.is_some();
+        let remains = if let Some(owner) = owner {
+            state.iter_mut().for_each(|state| self.return_messages(state));
+            owner.drop_state(state)
+        } else {
             self.refuse_waiting();
-            let cell = self.arc();
-            return CellState::end(state).when_gone(self, None, move || cell.gone(&end, &mut links));
+            CellState::end(state)
         };
-        state.iter_mut().for_each(|state| self.return_messages(state));
+        if let Some(links) = &mut links {
+            self.tell_linked_children(links, &remains.children(), &end);
+        }
         let cell = self.arc();
-        owner.drop_state(state).when_gone(self, Some(self.arc()), move || cell.vacate(&end, &mut links));
+        remains.when_gone(self, Some(self), move || {
+            if may_return { cell.vacate(&end, &mut links) } else { cell.gone(&end, &mut links) }
+        });
     }
 
     /// Ends an actor that is without a state, and gets no other one.
@@ -391,6 +397,12 @@ impl<S: ActorSystem> ActorCell<S> {
         };
         let has_remains = state.actor.shared().get().is_some_and(|it| it.has_tasks() || it.has_children());
         let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
+        let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
+        if is_work && is_plain && !here && self.dispatcher().is_none() && !is_here(&self.system) {
+            // The system finds the state among its ready work, so it needs no count. A state without a cell ends at its turn.
+            submit(&self.system, state);
+            return self.resign_id();
+        }
         // Before the id is given back, so that the system knows of the actor at all times.
         let counted = if is_work { self.system.count_ending(&self.id) } else { None };
         self.resign_id();
@@ -623,8 +635,8 @@ impl<S: ActorSystem> Named for ActorCell<S> {
         self.core.run_beside(rest);
     }
 
-    fn is_awaited_by(&self, ancestor: &dyn Any) -> bool {
-        self.core.is_awaited_by(ancestor)
+    fn as_child(&self) -> Option<&AsChild> {
+        self.core.as_child()
     }
 
     fn report_failure(&self, method: &'static MethodInfo, error: SystemError) {
@@ -637,8 +649,8 @@ impl<S: ActorSystem> Named for CellCore<S> {
         self.id.to_string()
     }
 
-    fn is_awaited_by(&self, ancestor: &dyn Any) -> bool {
-        Self::is_awaited_by(self, ancestor)
+    fn as_child(&self) -> Option<&AsChild> {
+        Self::as_child(self)
     }
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {

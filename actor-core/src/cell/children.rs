@@ -1,20 +1,27 @@
-//! The children of a state that has ended. Its end waits for those that end with it.
+//! The children of a state that has ended. Its end waits for those that end with it, as long as they can go on.
 //!
 //! A child ends with its parent if nothing else refers to it, or if it is stopping anyway. Nothing reports that a child
 //! is left with references, so the parent looks at its children again and again.
+//!
+//! The wait never takes anything from a child. Where it could, it ends: for a child that is [blocked](Wait) by another actor,
+//! in a shutdown, and before the child's hook or a call to the parent would run out of time.
 
 use std::{
-    any::Any,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
-use actor_wire::{Pauses, after, now};
+use actor_wire::{Pauses, after, lock, now, runtime::workers};
 
-use super::{ActorCell, CellCore, Envelope};
+use super::{ActorCell, CellCore};
 use crate::{
     ActorSystem, AnyLocal, WeakAnyLocal,
+    call::blocked::Wait,
     lifecycle::{end_listeners::EndListeners, hooks::within_limit},
+    push_and_tidy, yield_now,
 };
 
 /// Pauses between two looks at the children.
@@ -24,12 +31,35 @@ const LOOK_PAUSES: Pauses = Pauses::new(LOOK_PAUSE_MIN, Duration::from_millis(20
 const LOOKS_MIN: u32 = 10;
 /// That number while the scheduler or an input may have a reference, too. Their thread may have been preempted.
 const LOOKS_MAX: u32 = 100;
-/// Time for the methods of a child during a shutdown, where they have had the drain time already.
-const LEAVING_TIME_MAX: Duration = Duration::from_secs(1);
+/// Time for the methods of a child whose parent was killed. The parent may have hung in one of them.
+const KILLED_TIME_MAX: Duration = Duration::from_millis(500);
+
+/// What an actor from `Context::spawn` shares with the end of its parent.
+#[derive(Default)]
+pub(crate) struct AsChild {
+    /// `true` if the parent has ended, and nothing else refers to the child.
+    is_abandoned: AtomicBool,
+    waits: Mutex<Vec<Weak<Wait>>>,
+}
+
+impl AsChild {
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.is_abandoned.load(Relaxed)
+    }
+
+    pub(crate) fn add_wait(&self, wait: &Arc<Wait>) {
+        push_and_tidy(&mut lock(&self.waits), Arc::downgrade(wait), |known| known.strong_count() > 0);
+    }
+
+    fn is_blocked(&self) -> bool {
+        let waits = lock(&self.waits).clone();
+        waits.iter().filter_map(Weak::upgrade).any(|wait| wait.blocks())
+    }
+}
 
 /// A child that its parent no longer keeps alive.
 pub(crate) struct Child<S: ActorSystem> {
-    actor: WeakAnyLocal<S>,
+    pub(super) actor: WeakAnyLocal<S>,
     listeners: Arc<EndListeners<S>>,
     is_awaited: bool,
 }
@@ -38,8 +68,10 @@ pub(crate) struct Child<S: ActorSystem> {
 #[derive(PartialEq)]
 enum Stage {
     Referenced,
-    /// It ends when its methods have run.
-    Working,
+    /// It has no references, and ends when its methods have run.
+    Abandoned,
+    /// It was asked to stop.
+    Stopping,
     /// It runs its stop hook, or is being dropped.
     Ending,
 }
@@ -50,30 +82,30 @@ impl<S: ActorSystem> Child<S> {
         Self { actor: child.downgrade(), listeners: child.0.listeners().clone(), is_awaited: false }
     }
 
-    /// Finds out whether `parent` has to wait for this child. Returns `false` if the child has ended.
-    fn look(&mut self, parent: &Arc<EndListeners<S>>, may_work: bool) -> bool {
+    /// Finds out whether the parent has to wait for this child. Returns `false` if the child has ended.
+    fn look(&mut self, may_work: bool) -> bool {
         if self.listeners.terminated.initialized() {
             return false;
         }
-        self.is_awaited = match self.stage() {
+        let stage = self.stage();
+        let shared = self.listeners.as_child();
+        let is_abandoned = stage == Stage::Abandoned;
+        let was_abandoned = shared.is_abandoned.swap(is_abandoned, Relaxed);
+        if is_abandoned && !was_abandoned {
+            self.actor.upgrade().iter().for_each(AnyLocal::wake_running);
+        }
+        let ends = match stage {
             Stage::Referenced => false,
-            Stage::Working => may_work,
+            Stage::Abandoned | Stage::Stopping => may_work,
             Stage::Ending => true,
         };
-        self.listeners.link_state().awaited_by = self.is_awaited.then(|| Arc::downgrade(parent));
+        self.is_awaited = ends && !shared.is_blocked();
         true
     }
 
-    /// Returns `true` if the child has no inputs, and is idle or waits in a method. Its references can then be counted.
+    /// Returns `true` if the child is idle and has no inputs. Its references can then be counted.
     fn is_settled(&self) -> bool {
-        let Some(AnyLocal(cell)) = self.actor.upgrade() else { return false };
-        let has_inputs = cell.input_calls().has_any.load(Relaxed);
-        !has_inputs && (!cell.is_busy() || cell.mailbox.running_methods().pending > 0)
-    }
-
-    /// Returns `true` if the child has a task or a turn. Until that begins, its references cannot be told from others.
-    fn is_busy(&self) -> bool {
-        self.actor.upgrade().is_some_and(|child| child.0.is_busy())
+        self.actor.upgrade().is_none_or(|AnyLocal(cell)| !cell.input_calls().has_any.load(Relaxed) && !cell.is_busy())
     }
 
     fn stage(&self) -> Stage {
@@ -81,67 +113,72 @@ impl<S: ActorSystem> Child<S> {
         if cell.mailbox.has_ended() {
             return Stage::Ending;
         }
+        if !cell.mailbox.takes_input() {
+            return Stage::Stopping;
+        }
+        // A method may begin or end meanwhile, and must not hide a reference.
+        let before = cell.references_of_activity();
+        let references = Arc::strong_count(&cell);
+        let of_activity = before.min(cell.references_of_activity());
         // One reference is that of this function.
-        let is_referenced = Arc::strong_count(&cell) > 1 + cell.references_of_activity();
-        if is_referenced && cell.mailbox.takes_input() { Stage::Referenced } else { Stage::Working }
+        if references > 1 + of_activity { Stage::Referenced } else { Stage::Abandoned }
     }
 }
 
-/// Waits for the children that end with `parent`. `cell` is set if the parent's mailbox outlives its state.
-///
-/// The methods of the children get the time of a hook, and their hooks that time again.
+/// Waits for the children that end with `parent`. `cell` is set unless the parent has lost its last reference.
 pub(super) async fn await_children<S: ActorSystem>(
     parent: &CellCore<S>,
     cell: Option<Arc<ActorCell<S>>>,
     mut children: Vec<Child<S>>,
 ) {
     let settings = parent.system.settings();
-    let limit = settings.hook_time_max;
-    let work_until = after(if settings.leaving().is_some() { limit.min(LEAVING_TIME_MAX) } else { limit });
-    let deadline = after(limit.saturating_mul(2));
-    let listeners = parent.listeners();
+    // A child may wait for the parent in a way that is not recorded, as through a channel. Its hook has to outlast that.
+    let limit = settings.hook_time_max / 10 * 9;
+    let deadline = after(limit);
+    let killed_deadline = after(KILLED_TIME_MAX);
     let mut pauses = LOOK_PAUSES;
     let mut quiet_looks = 0;
     let mut settled_looks = 0;
-    loop {
-        let may_work = now() < work_until;
+    parent.listeners().awaits_children.store(true, Relaxed);
+    // A shutdown waits for all actors itself. A supervisor would add up the times of its children's children.
+    while settings.leaving().is_none() {
+        let may_work = now() < killed_deadline || !cell.as_ref().is_some_and(|cell| cell.mailbox.was_killed());
         // A child with references stays on the list, because they may be those of a sibling that is ending.
-        children.retain_mut(|child| child.look(listeners, may_work));
-        if children.is_empty() || listeners.is_watched_by_awaited_child() {
-            break;
-        }
+        children.retain_mut(|child| child.look(may_work));
         let is_quiet = !children.iter().any(|child| child.is_awaited);
         quiet_looks = if is_quiet { quiet_looks + 1 } else { 0 };
         let is_idle = settings.pool.as_ref().is_none_or(|pool| pool.is_idle());
-        let is_settled = is_quiet && is_idle && children.iter().all(|child| child.is_settled() && !child.is_busy());
+        let is_settled = is_quiet && is_idle && children.iter().all(Child::is_settled);
         settled_looks = if is_settled { settled_looks + 1 } else { 0 };
-        if settled_looks >= LOOKS_MIN || quiet_looks >= LOOKS_MAX || now() >= deadline {
-            if !may_work && children.iter().any(|child| child.stage() != Stage::Referenced) {
+        if children.is_empty() || settled_looks >= LOOKS_MIN || quiet_looks >= LOOKS_MAX {
+            break;
+        }
+        if now() >= deadline {
+            if !is_quiet {
                 tracing::warn!(
                     target: "distributed_actor",
-                    "actor {} ends without one of its children, which has not ended in time (see `Limits::hook_time_max`)",
+                    "actor {} ends without one of its children, which has not ended within {limit:?} (see \
+                     `Limits::hook_time_max`)",
                     parent.id
                 );
             }
             break;
         }
-        if is_quiet {
+        if !is_quiet {
+            let all_ended = async {
+                for child in children.iter().filter(|child| child.is_awaited) {
+                    child.listeners.terminated.wait().await;
+                }
+            };
+            within_limit(&parent.system, pauses.take(), all_ended).await;
+        } else if workers() > 1 {
             parent.system.sleep_until(after(LOOK_PAUSE_MIN)).await;
-            continue;
+        } else {
+            // No other thread can be in the middle of a turn.
+            yield_now().await;
         }
-        if let Some(cell) = &cell {
-            cell.refuse_calls_of_children();
-        }
-        let all_ended = async {
-            for child in children.iter().filter(|child| child.is_awaited) {
-                child.listeners.terminated.wait().await;
-            }
-        };
-        within_limit(&parent.system, pauses.take(), all_ended).await;
     }
-    for child in children {
-        child.listeners.link_state().awaited_by = None;
-    }
+    parent.listeners().awaits_children.store(false, Relaxed);
 }
 
 impl<S: ActorSystem> ActorCell<S> {
@@ -155,24 +192,11 @@ impl<S: ActorSystem> ActorCell<S> {
         let scopes = running.scopes.saturating_sub(self.input_calls().pending.load(Relaxed));
         1 + usize::from(running.interleave) + running.pending + scopes
     }
-
-    /// Fails the calls that wait for the next state, while that waits for their callers.
-    fn refuse_calls_of_children(&self) {
-        let listeners = self.listeners();
-        let is_of_child = |job: &Envelope<S>| {
-            job.has_caller() && job.parent().is_some_and(|caller| caller.is_awaited_by(&**listeners))
-        };
-        for job in self.mailbox.remove_all(is_of_child) {
-            self.refuse(job, self.stopped());
-        }
-    }
 }
 
 impl<S: ActorSystem> CellCore<S> {
-    /// Returns `true` if the end of the ancestor with these listeners waits for this actor.
-    pub(super) fn is_awaited_by(&self, ancestor: &dyn Any) -> bool {
-        let awaited_by = |child: &Arc<EndListeners<S>>| child.link_state().awaited_by.as_ref()?.upgrade();
-        let parent = self.listeners.get().and_then(awaited_by);
-        std::iter::successors(parent, awaited_by).any(|known| std::ptr::addr_eq(Arc::as_ptr(&known), ancestor))
+    /// Returns what the actor shares with its parent, if it is a child.
+    pub(crate) fn as_child(&self) -> Option<&AsChild> {
+        self.listeners.get()?.as_child.get().map(Box::as_ref)
     }
 }

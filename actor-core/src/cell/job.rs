@@ -71,11 +71,6 @@ impl<S: ActorSystem> Envelope<S> {
         self.call()?.header.parent.as_ref()
     }
 
-    /// Returns `true` unless this is a one-way message, or work that nothing waits for.
-    pub(super) fn has_caller(&self) -> bool {
-        self.call().is_some_and(|call| call.answer.is_some()) && self.purpose() == Purpose::Work
-    }
-
     /// Returns `true` if a task of this process waits for the result.
     #[inline]
     pub(super) fn has_local_caller(&self) -> bool {

@@ -14,7 +14,7 @@ mod admission;
 pub(crate) mod any_local;
 mod begin;
 pub(crate) mod caller_polled;
-mod children;
+pub(crate) mod children;
 pub(crate) mod delegating;
 pub(crate) mod execute;
 pub(crate) mod implementation;

@@ -13,8 +13,8 @@ use super::{
     children::{Child, await_children},
 };
 use crate::{
-    ActorSystem, BoxFuture, call::cancel::Latch, lifecycle::hooks::within_limit, scheduler::abandon::DropInLoop,
-    system::SharedContext,
+    ActorSystem, AnyLocal, BoxFuture, call::cancel::Latch, lifecycle::hooks::within_limit,
+    scheduler::abandon::DropInLoop, system::SharedContext,
 };
 
 /// The tasks, children or workers that still exist after a state was dropped.
@@ -43,12 +43,19 @@ impl Remains {
         Self::OfContext(Box::new(OfContext { tasks, children: children.into_iter().map(Child::release).collect() }))
     }
 
-    /// Calls `announce` when nothing remains, or when there is no runtime to wait on. `cell` is set if calls wait for the
-    /// actor's next state.
+    /// Returns the children that still have a cell.
+    pub(super) fn children<S: ActorSystem>(&self) -> Vec<AnyLocal<S>> {
+        let Self::OfContext(remains) = self else { return Vec::new() };
+        let Some(remains) = remains.downcast_ref::<OfContext<S>>() else { no_state() };
+        remains.children.iter().filter_map(|child| child.actor.upgrade()).collect()
+    }
+
+    /// Calls `announce` when nothing remains, or when there is no runtime to wait on. `cell` is set unless the actor has lost
+    /// its last reference.
     pub(super) fn when_gone<S: ActorSystem>(
         self,
         actor: &CellCore<S>,
-        cell: Option<Arc<ActorCell<S>>>,
+        cell: Option<&ActorCell<S>>,
         announce: impl FnOnce() + Send + 'static,
     ) {
         let gone: BoxFuture<'static, ()> = match self {
@@ -57,7 +64,7 @@ impl Remains {
                 let Ok(remains) = remains.downcast::<OfContext<S>>() else { no_state() };
                 // A clone that is made earlier would get listeners of its own.
                 actor.listeners();
-                Box::pin(remains.gone(actor.clone(), cell))
+                Box::pin(remains.gone(actor.clone(), cell.map(ActorCell::arc)))
             }
             Self::Workers(ended) => ended,
         };

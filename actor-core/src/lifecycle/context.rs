@@ -174,13 +174,17 @@ impl<A: ?Sized + Callable> Context<A> {
 
     /// Returns `true` if this actor was asked to stop or its node shuts down, so that a long method can end early.
     ///
+    /// It is also `true` in a [child](Self::spawn) whose parent has ended, if nothing else refers to the child.
+    ///
     /// When this changes, a pending `async fn` with `&mut self` is polled again.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         if self.is_detached {
             return self.exit_reason().is_some();
         }
-        self.system.settings().leaving().is_some() || self.me.upgrade().is_none_or(|me| me.0.mailbox.is_stopping())
+        let Some(me) = self.me.upgrade() else { return true };
+        let is_abandoned = me.0.as_child().is_some_and(|child| child.is_abandoned());
+        self.system.settings().leaving().is_some() || me.0.mailbox.is_stopping() || is_abandoned
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.
@@ -246,12 +250,12 @@ impl<S: ActorSystem> Default for SharedContext<S> {
 impl<S: ActorSystem> CellCore<S> {
     /// Makes the children in this context known, so that a shutdown finds them while the actor's state is in use.
     pub(crate) fn show_children(&self, context: &Arc<SharedContext<S>>) {
-        self.listeners().link_state().context = Some(Arc::downgrade(context));
+        self.listeners().link_state().context = Arc::downgrade(context);
     }
 
     /// Returns the children of the actor's present state.
     pub(crate) fn children(&self) -> Vec<AnyLocal<S>> {
-        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.as_ref()?.upgrade());
+        let context = self.listeners.get().and_then(|listeners| listeners.link_state().context.upgrade());
         context.map(|context| lock(&context.children).clone()).unwrap_or_default()
     }
 }
@@ -259,6 +263,7 @@ impl<S: ActorSystem> CellCore<S> {
 impl<S: ActorSystem> SharedContext<S> {
     /// Keeps a child actor alive for as long as this one lives. Returns `true` if there is no other child.
     pub(super) fn keep_child(&self, child: AnyLocal<S>) -> bool {
+        child.0.listeners().as_child();
         let mut children = lock(&self.children);
         push_and_tidy(&mut children, child, |child| !child.0.is_over());
         children.len() == 1

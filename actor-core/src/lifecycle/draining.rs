@@ -24,6 +24,8 @@ const QUICK_TIME: Duration = Duration::from_secs(1);
 const LATER_PASSES_MAX: u32 = 3;
 /// Pause between checks whether a reentrant actor has begun all that it has accepted.
 const TURN_POLL: Duration = Duration::from_millis(5);
+/// Pause between checks whether a system still has ready work.
+const IDLE_POLL: Duration = Duration::from_millis(1);
 
 impl<A: ?Sized + Callable> ActorRef<A> {
     /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
@@ -144,6 +146,18 @@ impl<S: ActorSystem> Drain<S> {
             }
         }
         self.has_given_up = true;
+    }
+}
+
+/// Waits until the system has no ready work, but at most the time of a hook.
+///
+/// That work includes the `Drop` of plain actors without references, which are not counted as [`Ending`](crate::Ending).
+#[doc(hidden)]
+pub async fn await_ready_work<S: ActorSystem>(system: &S) {
+    let Some(pool) = &system.settings().pool else { return };
+    let deadline = after(system.settings().hook_time_max);
+    while !pool.is_idle() && now() < deadline {
+        system.sleep_until(after(IDLE_POLL)).await;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, Weak, atomic::AtomicBool},
     task::{Context, Poll, Waker, ready},
 };
 
@@ -12,10 +12,9 @@ use tokio::sync::SetOnce;
 
 use super::link::{ActorEnd, LinkKind};
 use crate::{
-    ActorSystem, CallScope, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
-    call::{cancel::CancelOnDrop, frame::in_method, scope::CallFrame},
-    cell::{caller_polled::CallerSlot, input_calls::InputCalls},
-    push_and_tidy,
+    ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
+    call::cancel::CancelOnDrop,
+    cell::{caller_polled::CallerSlot, children::AsChild, input_calls::InputCalls},
     system::SharedContext,
 };
 
@@ -28,6 +27,9 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) input_calls: OnceLock<Arc<InputCalls>>,
     /// Created when the first caller polls a method that waits. In the cell, it would make every actor larger.
     pub(crate) caller_slot: OnceLock<Arc<CallerSlot<S>>>,
+    pub(crate) as_child: OnceLock<Box<AsChild>>,
+    /// `true` while only its children keep the actor's end from being announced.
+    pub(crate) awaits_children: AtomicBool,
     link_state: Mutex<LinkState<S>>,
 }
 
@@ -38,11 +40,7 @@ pub(crate) struct LinkState<S: ActorSystem> {
     pub(crate) life: u64,
     pub(crate) links: Links<S>,
     /// The shared part of the context, if that has children.
-    pub(crate) context: Option<Weak<SharedContext<S>>>,
-    /// The listeners of the parent, while its end waits for this actor.
-    pub(crate) awaited_by: Option<Weak<EndListeners<S>>>,
-    /// The methods and hooks that wait for the end of this actor, if it has had children.
-    watchers: Vec<Weak<CallFrame>>,
+    pub(crate) context: Weak<SharedContext<S>>,
 }
 
 /// The links of an actor's current state.
@@ -102,24 +100,9 @@ impl<S: ActorSystem> EndListeners<S> {
         lock(&self.link_state)
     }
 
-    /// Notes that the running method or hook waits for this actor's end. It may be that of a child.
-    pub(crate) fn note_watcher(&self) {
-        if in_method()
-            && self.has_had_children()
-            && let Some(CallScope(watcher)) = CallScope::current()
-        {
-            push_and_tidy(&mut self.link_state().watchers, Arc::downgrade(&watcher), |known| known.strong_count() > 0);
-        }
-    }
-
-    fn has_had_children(&self) -> bool {
-        self.link_state().context.is_some()
-    }
-
-    /// Returns `true` if this actor's end and one of its descendants wait for each other.
-    pub(crate) fn is_watched_by_awaited_child(&self) -> bool {
-        let watchers = self.link_state().watchers.clone();
-        watchers.iter().filter_map(Weak::upgrade).any(|watcher| CallScope(watcher).is_awaited_by(self))
+    /// Makes the actor a child, and returns what it shares with its parent.
+    pub(crate) fn as_child(&self) -> &AsChild {
+        self.as_child.get_or_init(Box::default)
     }
 
     /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
@@ -224,19 +207,14 @@ impl<S: ActorSystem> Links<S> {
 
 impl<S: ActorSystem> Default for EndListeners<S> {
     fn default() -> Self {
-        let link_state = Mutex::new(LinkState {
-            over: None,
-            life: 0,
-            links: Links::default(),
-            context: None,
-            awaited_by: None,
-            watchers: Vec::new(),
-        });
+        let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: Weak::new() });
         Self {
             terminated: SetOnce::new(),
             start_failure: OnceLock::new(),
             input_calls: OnceLock::new(),
             caller_slot: OnceLock::new(),
+            as_child: OnceLock::new(),
+            awaits_children: AtomicBool::new(false),
             link_state,
         }
     }

@@ -140,7 +140,7 @@ pub(crate) async fn stop<S: ActorSystem>(
         return;
     };
     let mut hook = on_stop(&mut *state.actor, &reason);
-    // Lets a parent that waits for this actor recognize the hook's calls. The clone has to share the listeners.
+    // Lets a parent that waits for this actor see what blocks the hook. The clone has to share the listeners.
     actor.listeners();
     let mut frame = Frame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
     let contained = poll_fn(|cx| {

@@ -4,7 +4,7 @@ use std::future::pending;
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, CancelToken, FailureOf, SystemError, Terminated,
-    call::{cancel::CancelOnDrop, enqueue::Stop},
+    call::{blocked::may_block_child, cancel::CancelOnDrop, enqueue::Stop},
     push_and_tidy,
 };
 
@@ -17,7 +17,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// reason is [`Killed`](crate::Exit::Killed), which counts as a failure for linked actors and for supervisors.
     ///
     /// The request takes effect even if the result is dropped. Await the result to wait until the actor's state, inputs and tasks
-    /// are gone, and the [children](crate::Context::spawn) that end with it. A method that blocks its thread has no next await, and is waited for.
+    /// are gone, and the [children](crate::Context::spawn) that end with it. Their methods are not killed, but are waited for
+    /// only half a second. A method that blocks its thread has no next await, and is waited for.
     ///
     /// - **A pool** ends with all its workers.
     /// - **A supervised actor** is restarted as after a crash, and keeps its queued calls.
@@ -46,10 +47,8 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// [`SystemError::UnknownActor`] if the actor has ended already.
     pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
         let gone = self.begin_kill().map(CancelOnDrop);
-        let listeners = self.0.listeners().clone();
         async move {
-            listeners.note_watcher();
-            gone?.0.or_cancelled(pending::<()>()).await;
+            may_block_child(gone?.0.or_cancelled(pending::<()>())).await;
             Ok(())
         }
     }

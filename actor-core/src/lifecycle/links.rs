@@ -104,6 +104,15 @@ impl<S: ActorSystem> CellCore<S> {
         }
     }
 
+    /// Notifies the linked actors among `children` ahead of the others, because the end waits for those that it stops.
+    pub(crate) fn tell_linked_children(&self, links: &mut Links<S>, children: &[AnyLocal<S>], end: &ActorEnd) {
+        for AnyLocal(child) in children {
+            if let Some(entry) = links.entries.remove(&child.id) {
+                self.signal(&child.id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));
+            }
+        }
+    }
+
     /// Sends a signal to `peer`, whose id is `to`. `me` is needed for signals that add a link.
     fn signal(&self, to: &S::ActorId, peer: &LinkedActor<S>, me: Option<WeakAnyLocal<S>>, signal: LinkSignal) {
         match peer {

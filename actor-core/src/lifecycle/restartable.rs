@@ -4,7 +4,7 @@ use std::{
     fmt,
     future::poll_fn,
     marker::PhantomData,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll},
 };
 
@@ -252,6 +252,13 @@ where
     #[must_use]
     pub fn wants_restart(&self) -> Option<bool> {
         self.restart_state.wants_restart()
+    }
+
+    /// Returns `true` if the state has been dropped, and its end waits for its children. That wait has its own limit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaits_children(&self) -> bool {
+        self.cell.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
     }
 
     /// Polls for the same event as [`vacant`](Self::vacant). Only the task that polled last is woken.

@@ -127,10 +127,13 @@ impl<A: ?Sized + Callable> Context<A> {
     ///
     /// For an actor that is independent of this one, use the usual `Node::spawn`: `ctx.system().spawn(actor)`.
     ///
-    /// The child ends with its parent's state, unless there are other references to it. It first runs its pending calls and its
-    /// method under `#[on_stop]`, each within `hook_time_max` (10 s). Only then has the parent ended, and does a supervisor
-    /// restart it. Meanwhile, the child's calls to its parent fail with `ActorStopped`. The parent also waits for a child that
-    /// is stopping anyway, but not for one that waits for the parent's end.
+    /// The child ends with its parent's state, unless another reference or its [main work](Self::spawn_main) keeps it alive.
+    /// [`is_stopping`](Self::is_stopping) then returns `true` in the child, which runs its pending calls and its method under
+    /// `#[on_stop]`. To end a child that is kept alive, [`link`](Self::link) to it, and stop it under `#[on_stop]`.
+    ///
+    /// The parent's end, and so its restart, waits for a child that ends, for at most nine tenths of `hook_time_max` (9 s). It
+    /// stops waiting if the child has waited 0.1 s for a queued call, a call to another node or the end of a local actor. So a
+    /// child can call the next state of its parent.
     ///
     /// When the node shuts down, the child serves its parent's method under `#[on_stop]`, and stops afterwards.
     ///

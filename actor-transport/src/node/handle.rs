@@ -337,7 +337,14 @@ impl Node {
     /// That includes the method under `#[on_stop]` and the `Drop` of an actor that has lost its last reference, although
     /// [`actor_count`](Self::actor_count) no longer counts it.
     pub async fn all_actors_ended(&self) {
-        self.inner.actors.all_ended().await;
+        loop {
+            self.inner.actors.all_ended().await;
+            actor_core::await_ready_work(self).await;
+            // A `Drop` may have spawned an actor.
+            if self.inner.actors.is_empty() {
+                return;
+            }
+        }
     }
 
     /// Returns the number of one-way calls that have failed so far.

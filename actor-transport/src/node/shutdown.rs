@@ -9,7 +9,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, CallScope, Drain, Ending, WeakAnyLocal, in_method, later, stop_parents_first,
+    ActorId, AnyLocal, BoxFuture, CallScope, Drain, Ending, WeakAnyLocal, await_ready_work, in_method, later,
+    stop_parents_first,
 };
 use actor_wire::{
     Instant, now,
@@ -48,6 +49,7 @@ impl Inner {
     pub(crate) async fn shutdown(self: &Arc<Self>, handle: &Node) {
         let (running, draining) = (NodeStage::Running as u8, NodeStage::Draining as u8);
         let _ = self.state.compare_exchange(running, draining, Ordering::AcqRel, Ordering::Acquire);
+        self.actors.note_shutdown();
         let node = handle.clone();
         let actors = Drain::new(Node::without_guard(self.clone()), &|| self.actors.all());
         let stages = Box::pin(async move { node.inner.shut_down_in_stages(actors).await });
@@ -129,6 +131,7 @@ impl Inner {
         Box::pin(async move {
             let _ = runtime::timeout_at(deadline.into(), ended).await;
             let _ = runtime::timeout_at(deadline.into(), inner.await_unreferenced()).await;
+            let _ = runtime::timeout_at(deadline.into(), await_ready_work(&Node::without_guard(inner))).await;
         })
     }
 
@@ -161,8 +164,6 @@ impl Inner {
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
     async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) -> Instant {
         let _ = runtime::timeout_at(deadline.into(), await_promises(self)).await;
-        // A watch that arrives after its actor's end would report that there is no such actor.
-        let _ = runtime::timeout_at(deadline.into(), leaving::await_watches(&self.peers.links())).await;
         self.drain(deadline, actors, Link::serves_calls).await;
         let time = self.limits.drain_time_max;
         if now() >= deadline && !time.is_zero() {

@@ -7,6 +7,7 @@ use actor_wire::now;
 use super::backlog::LongRun;
 use crate::{
     ActorState, CallScope, MethodInfo, MethodTypes, RunningCall, WaitingJob,
+    call::enqueue::Stop,
     cell::mailbox::{Mailbox, MailboxItem},
     scheduler::coarse_clock,
 };
@@ -68,6 +69,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             scopes: sharing.map_or(usize::from(self.running.load(Relaxed) != 0), |sharing| sharing.calls.len()),
             interleave: sharing.is_some(),
         }
+    }
+
+    /// Returns `true` if the present or last state was asked to stop at its next await.
+    pub(crate) fn was_killed(&self) -> bool {
+        self.lock().stop == Stop::Now
     }
 
     /// Returns `true` if jobs wait, or a running method waits for something or blocks.

@@ -2,10 +2,10 @@
 
 use std::{
     cell::Cell,
-    collections::{BTreeMap, HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, HashSet, VecDeque},
     hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hasher},
     sync::{
-        Arc, Mutex, MutexGuard, Weak,
+        Arc, Mutex, MutexGuard, OnceLock, Weak,
         atomic::{AtomicU64, Ordering},
     },
     thread,
@@ -40,6 +40,8 @@ pub(crate) struct Actors {
     emptied: Arc<Notify>,
     /// Knows the numbers that stand for names.
     kept: Arc<KeptActors>,
+    /// The actors that were open to peers when the shutdown began.
+    at_shutdown: OnceLock<HashSet<u64>>,
 }
 
 /// Alone on its cache line, because one thread writes to it.
@@ -157,6 +159,18 @@ impl Actors {
         self.get(instance).filter(|actor| !actor.is_local_only())
     }
 
+    /// Remembers the actors that the shutdown will end.
+    pub(crate) fn note_shutdown(&self) {
+        let is_open = |actor: &WeakAnyLocal<Node>| actor.upgrade().is_some_and(|actor| !actor.is_local_only());
+        let open = self.steps().flatten().filter(|(_, actor)| is_open(actor)).map(|(instance, _)| instance).collect();
+        let _ = self.at_shutdown.set(open);
+    }
+
+    /// Returns `true` if the actor was running and open to peers when the shutdown began.
+    pub(crate) fn was_open_at_shutdown(&self, instance: u64) -> bool {
+        self.at_shutdown.get().is_some_and(|open| open.contains(&instance))
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.shards.iter().map(|part| lock(part).actors.len()).sum()
     }
@@ -205,7 +219,7 @@ impl Actors {
         wait_for(&self.emptied, || self.is_empty().then_some(())).await;
     }
 
-    fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         // All parts are locked together, because an actor that ends in one may spawn an actor in another.
         let mut parts = self.shards.each_ref().map(lock);
         parts.iter().all(|part| part.actors.is_empty()) && parts.iter_mut().all(|part| part.endings().is_empty())

@@ -152,10 +152,17 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
     }
     let is_known = || link.may_reach(instance) || lock(&link.state::<LinkingActors>().0).contains(&instance);
     // A peer that may not watch does not learn whether the actor exists.
-    let actor = link.inner.actors.open_to_peers(instance).filter(|_| is_known() && WATCH.check(link).is_ok());
-    let how = match actor.map(|actor| Box::pin(actor.terminated())) {
-        Some(end) => link.watches.serve(instance, end, &end_waker(link, instance)),
-        None => Some(Terminated::NoSuchActor),
+    let may_watch = || is_known() && WATCH.check(link).is_ok();
+    let actors = &link.inner.actors;
+    let how = match actors.open_to_peers(instance) {
+        Some(actor) if may_watch() => {
+            let end = Box::pin(actor.terminated());
+            drop(actor);
+            link.watches.serve(instance, end, &end_waker(link, instance))
+        }
+        // The watch has crossed the shutdown, and reports the same as one that came earlier.
+        None if actors.was_open_at_shutdown(instance) && may_watch() => Some(Terminated::Stopped),
+        _ => Some(Terminated::NoSuchActor),
     };
     if let Some(how) = how {
         link.with(|session| session.terminated(instance, how));

@@ -23,8 +23,6 @@ const GOODBYE_POLL: Duration = Duration::from_millis(1);
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 /// After the goodbye, the node stops waiting for peers that send nothing for this long.
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
-/// Time for the watches that are under way when the shutdown begins.
-const WATCHES_TIME_MAX: Duration = Duration::from_millis(50);
 /// Time for the tasks of messages that never left to report the next one.
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
 
@@ -36,20 +34,6 @@ impl Link {
         while !self.is_closed() && !self.with(|session| session.has_receipt(number)) {
             sleep(pauses.take()).await;
         }
-    }
-}
-
-/// Waits for the watches and links that the peers have sent so far, but not for a peer that is slow or silent.
-pub(crate) async fn await_watches(links: &[Arc<Link>]) {
-    let deadline = later(now(), WATCHES_TIME_MAX);
-    let attached = links.iter().filter(|link| link.is_attached());
-    let mut pending: Vec<_> = attached.map(|link| (link, link.session.peek(Session::next_receipt))).collect();
-    loop {
-        pending.retain(|(link, number)| !link.is_closed() && !link.with(|session| session.has_receipt(*number)));
-        if pending.is_empty() || now() >= deadline {
-            return;
-        }
-        sleep(GOODBYE_POLL).await;
     }
 }
 
