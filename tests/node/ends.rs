@@ -9,7 +9,10 @@ use std::{
 use actor_testkit::Network;
 use distributed_actor::{ActorRef, Context, Dispatcher, Limits, Node, SpawnOptions, Terminated, distributed_actor};
 use futures::future::BoxFuture;
-use tokio::time::sleep;
+use tokio::{
+    sync::Notify,
+    time::{sleep, timeout},
+};
 
 use crate::support::{TRANSPORTS, Worker, now, pair, until_in_time};
 
@@ -64,7 +67,7 @@ impl Writer {
         other.stop().await;
     }
 
-    /// Nothing but the shutdown wakes this.
+    /// Nothing but a change of `is_stopping` wakes this.
     #[distributed]
     async fn serve(&mut self, #[ctx] ctx: &Context<Self>) {
         std::future::poll_fn(|_| if ctx.is_stopping() { ().into() } else { std::task::Poll::Pending }).await;
@@ -244,6 +247,65 @@ async fn a_child_can_wait_for_the_end_of_its_parent() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_child_can_call_the_actor_that_waits_for_the_end_of_its_parent() {
+    let (node, disk) = start().await;
+    let manager = node.spawn(disk.writer("manager"));
+    let parent = node.spawn(disk.writer("parent"));
+    let of_hook = manager.clone();
+    let at_stop: AtStop = Arc::new(move |_| {
+        let manager = of_hook.clone();
+        Box::pin(async move { manager.write().await.unwrap() })
+    });
+    parent.bear(Writer { at_stop: Some(at_stop), ..disk.writer("child") }).await.unwrap();
+    let began = now();
+    manager.stop_other(parent).await.unwrap();
+    assert!(now() - began < SECOND, "{:?}", now() - began);
+    until_in_time(|| disk.flushed() == ["parent", "child"]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hook_that_waits_for_the_parents_end_through_a_channel_is_not_cut_short() {
+    let (node, disk) = start().await;
+    let parent = node.spawn(disk.writer("parent"));
+    let ended = Arc::new(Notify::new());
+    let of_hook = ended.clone();
+    let at_stop: AtStop = Arc::new(move |_| {
+        let ended = of_hook.clone();
+        Box::pin(async move { ended.notified().await })
+    });
+    parent.bear(Writer { at_stop: Some(at_stop), ..disk.writer("child") }).await.unwrap();
+    parent.stop().await;
+    ended.notify_one();
+    node.all_actors_ended().await;
+    assert_eq!(disk.flushed(), ["parent", "child"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_kill_neither_waits_for_a_long_method_of_a_child_nor_cuts_it_short() {
+    let (node, disk) = start().await;
+    let parent = node.spawn(disk.writer("parent"));
+    parent.bear(disk.writer("child")).await.unwrap().take(60 * SECOND).send().unwrap();
+    let began = now();
+    ActorRef::kill(&parent).await.unwrap();
+    assert!(now() - began < SECOND, "{:?}", now() - began);
+    node.all_actors_ended().await;
+    assert_eq!((now() - began).as_secs(), 60);
+    assert_eq!(disk.flushed(), ["child"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn is_stopping_is_true_in_a_child_that_only_its_ended_parent_has_referred_to() {
+    let (node, disk) = start().await;
+    let parent = node.spawn(disk.writer("parent"));
+    parent.bear(disk.writer("abandoned")).await.unwrap().serve().send().unwrap();
+    let kept = parent.bear(disk.writer("kept")).await.unwrap();
+    kept.serve().send().unwrap();
+    parent.stop().await;
+    assert_eq!(disk.flushed(), ["parent", "abandoned"]);
+    assert!(timeout(SECOND, kept.write()).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
 async fn is_stopping_is_true_from_the_beginning_of_a_shutdown() {
     let network = Network::seeded(1);
     let [server, client] = network.nodes().await;
@@ -304,15 +366,26 @@ async fn watchers_and_linked_actors_see_an_orderly_shutdown_as_a_stop() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_that_is_under_way_when_the_shutdown_begins_reports_a_stop() {
-    let network = Network::seeded(1);
-    network.latency(FLUSH);
-    let [server, client] = network.nodes().await;
-    let pool = server.spawn_pool(1, Worker::default);
-    let remote: ActorRef<Worker> = client.resolve(pool.id()).unwrap();
-    remote.seen().await.unwrap();
-    sleep(10 * SECOND).await;
-    let end = remote.terminated();
-    server.shutdown().await;
-    assert_eq!(end.await, Terminated::Stopped);
+async fn a_watch_or_link_that_is_under_way_when_the_shutdown_begins_sees_a_stop() {
+    for latency in [FLUSH, 5 * FLUSH] {
+        for rest in [Duration::ZERO, 10 * SECOND] {
+            let network = Network::seeded(1);
+            network.latency(latency);
+            let [server, client] = network.nodes().await;
+            let pool = server.spawn_pool(1, Worker::default);
+            let hooked = server.spawn(Disk::default().writer("hooked"));
+            let remote: ActorRef<Worker> = client.resolve(pool.id()).unwrap();
+            remote.seen().await.unwrap();
+            sleep(rest).await;
+            let linked = client.spawn(Disk::default().writer("linked"));
+            linked.link(remote.clone()).await.unwrap();
+            let ends = [remote.terminated(), client.resolve::<Writer>(hooked.id()).unwrap().terminated()];
+            server.shutdown().await;
+            for end in ends {
+                assert_eq!(end.await, Terminated::Stopped, "{latency:?}, {rest:?}");
+            }
+            sleep(SECOND).await;
+            assert!(ActorRef::is_alive(&linked));
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! A shutdown does not load an entity again that is ending already.
+//! Entities that are ending. A shutdown does not load them again, but the call of a child does.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -78,4 +78,46 @@ async fn a_message_that_waits_behind_the_hook_still_runs_in_a_shutdown() {
     diary.write().send().unwrap();
     node.shutdown().await;
     assert_eq!(LOG.take(), ["start", "write", "stop", "start", "write", "stop"]);
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Employer(u64);
+
+#[distributed_actor]
+impl Employer {
+    #[distributed]
+    fn begin_job_and_rest(&mut self, #[ctx] ctx: &Context<Self>) {
+        ctx.spawn(Job).run(ctx.actor_ref()).send().unwrap();
+        ctx.stop();
+    }
+
+    #[distributed]
+    fn done(&mut self) {
+        self.0 += 1;
+    }
+
+    #[distributed]
+    fn jobs(&self) -> u64 {
+        self.0
+    }
+}
+
+struct Job;
+
+#[distributed_actor]
+impl Job {
+    #[distributed]
+    async fn run(&mut self, employer: ActorRef<Employer>) {
+        sleep(5 * SECOND).await;
+        employer.done().await.unwrap();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_child_reports_to_an_entity_whose_state_ends_meanwhile() {
+    let node = Node::builder().entities::<Employer>(MemoryStore::new()).start().await.unwrap();
+    let employer = node.entity::<Employer>("a");
+    employer.begin_job_and_rest().await.unwrap();
+    sleep(6 * SECOND).await;
+    assert_eq!(employer.jobs().await.unwrap(), 1);
 }

@@ -18,14 +18,19 @@ pub(super) struct Pages {
     /// The number of roots that have started. Each founds a family with this number.
     pub(super) families: usize,
     pub(super) is_looping: bool,
+    /// In a shutdown, only the node waits for children.
+    pub(super) is_shutting_down: bool,
     pub(super) broken: Option<String>,
 }
 
 struct State {
     /// `None` for an actor that has no parent, and is no root.
     family: Option<usize>,
+    is_root: bool,
     is_dropped: bool,
     owes_hook: bool,
+    /// `true` if its hook waits for the root, or has done so for long. Its ancestors may then end without it.
+    is_blocked: bool,
 }
 
 impl Books {
@@ -42,24 +47,30 @@ impl Books {
         let mut pages = self.pages();
         let family = pages.families;
         pages.families += 1;
-        let living = (0..family).filter(|earlier| pages.any_left(|state| state.family == Some(*earlier))).count();
+        let living = (0..family)
+            .filter(|earlier| pages.any_left(|state| state.family == Some(*earlier) && pages.is_awaited(state)))
+            .count();
         if living >= self.plan.roots() {
             pages.note("a root has started beside the children of the last one");
         }
         drop(pages);
-        self.open(Some(family))
+        let port = self.open(Some(family));
+        self.pages().states[port.number].is_root = true;
+        port
     }
 
     pub(super) fn open(self: &Arc<Self>, family: Option<usize>) -> Port {
         let mut pages = self.pages();
-        pages.states.push(State { family, is_dropped: false, owes_hook: false });
+        pages.states.push(State { family, is_root: false, is_dropped: false, owes_hook: false, is_blocked: false });
         Port { books: self.clone(), family, number: pages.states.len() - 1 }
     }
 
     /// Checks that nothing is left of the first `families` when `event` happens.
     pub(super) fn expect_families_gone(&self, families: usize, event: &str) {
         let mut pages = self.pages();
-        let is_left = |state: &State| !state.is_dropped && state.family.is_some_and(|family| family < families);
+        let is_left = |state: &State| {
+            !state.is_dropped && pages.is_awaited(state) && state.family.is_some_and(|family| family < families)
+        };
         if let Some(number) = pages.states.iter().position(is_left) {
             pages.note(&format!("member {number} of the family was left when {event}"));
         }
@@ -82,6 +93,12 @@ impl Pages {
         self.broken.get_or_insert_with(|| rule.into());
     }
 
+    /// Returns `true` if the end of the root has to wait for this member of its family.
+    fn is_awaited(&self, member: &State) -> bool {
+        let is_blocked = self.states.iter().any(|state| state.is_blocked && state.family == member.family);
+        member.is_root || !(self.is_shutting_down || is_blocked)
+    }
+
     fn any_left(&self, is_meant: impl Fn(&State) -> bool) -> bool {
         self.states.iter().any(|state| !state.is_dropped && is_meant(state))
     }
@@ -95,6 +112,10 @@ pub(super) struct Port {
 }
 
 impl Port {
+    pub(super) fn set_blocked(&self, is_blocked: bool) {
+        self.books.pages().states[self.number].is_blocked = is_blocked;
+    }
+
     pub(super) fn set_owes_hook(&self, owes_hook: bool) {
         self.books.pages().states[self.number].owes_hook = owes_hook;
     }

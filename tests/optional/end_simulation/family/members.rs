@@ -1,10 +1,10 @@
 //! The actors of a run.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use distributed_actor::{ActorRef, Context, DistributedActor, Node, distributed_actor};
 use futures::{FutureExt, future::BoxFuture};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{
     books::{Books, Port},
@@ -13,6 +13,8 @@ use super::{
 
 /// The generation of an actor that a hook spawns. It has no children, and its hook only takes time.
 const LAST: usize = usize::MAX;
+/// An end does not wait for a child whose call has been queued for this long.
+const BLOCKED_MIN: Duration = Duration::from_millis(100);
 
 /// What a run does with a member of either type.
 pub(super) trait Member: DistributedActor<System = Node> + Default + Clone {
@@ -62,7 +64,12 @@ impl State {
         match books.plan.generations.get(self.generation).and_then(|generation| generation.hook) {
             Some(Hook::SpawnsChild) => drop(ctx.spawn(last(port.family))),
             Some(Hook::SpawnsStranger) => drop(ctx.system().spawn(last(None))),
-            Some(Hook::CallsRoot) if self.generation > 0 => self.call_root.as_ref().unwrap()().await,
+            Some(Hook::CallsRoot) if self.generation > 0 => {
+                let began = Instant::now();
+                port.set_blocked(true);
+                self.call_root.as_ref().unwrap()().await;
+                port.set_blocked(began.elapsed() >= BLOCKED_MIN);
+            }
             _ => {}
         }
         sleep(books.plan.time(3)).await;

@@ -38,7 +38,7 @@ async fn run_with<A: Member>(books: &Arc<Books>) {
     let check_peer = start_peer(books, &node, &root).await;
     sleep(plan.time(plan.run_time)).await;
 
-    let terminated = root.terminated();
+    let terminated = root.terminated().shared();
     let scene = Scene { books, node, root: RefCell::new(Some(root)), owner };
     let ends = async {
         let second = async {
@@ -52,10 +52,12 @@ async fn run_with<A: Member>(books: &Arc<Books>) {
         tokio::join!(biased; scene.end(plan.first), second);
         check_peer.await;
         scene.end(End::Release).await;
+        terminated.clone().await;
+        books.expect_families_gone(usize::MAX, "`terminated` returned");
         scene.end(End::Shutdown).await;
     };
     let watches = async {
-        terminated.await;
+        terminated.clone().await;
         books.expect_families_gone(usize::MAX, "`terminated` returned");
     };
     let waits_for_all = async {
@@ -168,6 +170,7 @@ impl<A: Member> Scene<'_, A> {
             }
             (End::Shutdown, root) => {
                 drop(root);
+                books.pages().is_shutting_down = true;
                 self.node.shutdown().await;
                 books.expect_all_gone("`shutdown` returned");
             }
