@@ -298,10 +298,14 @@ async fn is_stopping_is_true_in_a_child_that_only_its_ended_parent_has_referred_
     let (node, disk) = start().await;
     let parent = node.spawn(disk.writer("parent"));
     parent.bear(disk.writer("abandoned")).await.unwrap().serve().send().unwrap();
+    let closed = parent.bear(disk.writer("abandoned")).await.unwrap();
+    closed.serve().send().unwrap();
+    drop(ActorRef::stop_after_queue(&closed));
+    drop(closed);
     let kept = parent.bear(disk.writer("kept")).await.unwrap();
     kept.serve().send().unwrap();
     parent.stop().await;
-    assert_eq!(disk.flushed(), ["parent", "abandoned"]);
+    assert_eq!(disk.flushed(), ["parent", "abandoned", "abandoned"]);
     assert!(timeout(SECOND, kept.write()).await.is_err());
 }
 

@@ -70,7 +70,7 @@ enum Stage {
     Referenced,
     /// It has no references, and ends when its methods have run.
     Abandoned,
-    /// It was asked to stop.
+    /// It has references, but was asked to stop.
     Stopping,
     /// It runs its stop hook, or is being dropped.
     Ending,
@@ -113,15 +113,15 @@ impl<S: ActorSystem> Child<S> {
         if cell.mailbox.has_ended() {
             return Stage::Ending;
         }
-        if !cell.mailbox.takes_input() {
-            return Stage::Stopping;
-        }
         // A method may begin or end meanwhile, and must not hide a reference.
         let before = cell.references_of_activity();
         let references = Arc::strong_count(&cell);
         let of_activity = before.min(cell.references_of_activity());
         // One reference is that of this function.
-        if references > 1 + of_activity { Stage::Referenced } else { Stage::Abandoned }
+        if references <= 1 + of_activity {
+            return Stage::Abandoned;
+        }
+        if cell.mailbox.takes_input() { Stage::Referenced } else { Stage::Stopping }
     }
 }
 
