@@ -12,9 +12,10 @@ use std::{
 
 use actor_testkit::in_own_process;
 use distributed_actor::{
-    ActorRef, CallError, Context, Delegated, Limits, Node, Outcome, SystemError, distributed_actor,
+    ActorRef, CallError, Context, Delegated, Limits, Node, Outcome, Publisher, SpawnOptions, SystemError,
+    distributed_actor,
 };
-use futures::{FutureExt, future::join_all, poll};
+use futures::{FutureExt, StreamExt, future::join_all, poll};
 use tokio::{
     runtime::Builder,
     sync::{mpsc::unbounded_channel, oneshot},
@@ -104,6 +105,18 @@ impl Clerk {
         let _ = gate.await;
     }
 
+    /// Is never short.
+    #[local]
+    fn run_slowly(&mut self, run: Box<dyn FnOnce() + Send>) {
+        thread::sleep(MS);
+        run();
+    }
+
+    #[local]
+    fn runs(&self) -> usize {
+        self.runs.load(SeqCst)
+    }
+
     #[local]
     fn compute(&mut self) {
         thread::sleep(MS);
@@ -141,6 +154,13 @@ impl Reader {
     #[local]
     fn drain(&self) -> usize {
         drain()
+    }
+
+    /// Is never short.
+    #[local]
+    fn run_slowly(&self, run: Box<dyn FnOnce() + Send>) {
+        thread::sleep(MS);
+        run();
     }
 }
 
@@ -205,6 +225,136 @@ fn a_cloned_server_goes_on_while_one_of_its_senders_blocks() {
             });
             release.begun().await;
             make_quick_calls(&server).await;
+        }
+    });
+}
+
+#[test]
+fn a_cloned_server_goes_on_whatever_becomes_of_the_runtime_of_a_sender() {
+    let of_sender = Builder::new_multi_thread().worker_threads(2).build().unwrap();
+    let sender = of_sender.handle().clone();
+    on_workers(4, async move {
+        let node = node().await;
+        let server = node.spawn_cloned(Clerk::default());
+        let _open = occupy(&server);
+        make_quick_calls(&server).await;
+
+        let to = server.clone();
+        let short_lived =
+            move || Builder::new_current_thread().build().unwrap().block_on(async { to.work(None).send() });
+        task::spawn_blocking(short_lived).await.unwrap().unwrap();
+        make_quick_calls(&server).await;
+
+        let (block, mut release) = block();
+        let to = server.clone();
+        sender.spawn(async move {
+            to.work(None).send().unwrap();
+            wait_at(block);
+        });
+        release.begun().await;
+        make_quick_calls(&server).await;
+    });
+}
+
+#[test]
+fn an_actor_whose_method_waits_gets_messages_and_a_kill_from_a_method_that_then_blocks() {
+    on_workers(4, async {
+        let node = node().await;
+        for round in 0..ROUNDS {
+            let reader = node.spawn(Reader);
+            let (_open, gate) = oneshot::channel();
+            reader.wait(gate).send().unwrap();
+            reader.drain().await.unwrap();
+            let kills = round % 2 == 0;
+            let (block, mut release) = block();
+            let to = reader.clone();
+            let run = move || {
+                if kills {
+                    ActorRef::kill(&to).now_or_never();
+                } else {
+                    to.drain().send().unwrap();
+                }
+                wait_at(block);
+            };
+            node.spawn(Clerk::default()).run_slowly(Box::new(run)).send().unwrap();
+            release.begun().await;
+            if kills {
+                timeout(LONG / 2, reader.terminated()).await.unwrap();
+            } else {
+                assert_eq!(reader.drain().await, Ok(1000));
+            }
+        }
+    });
+}
+
+#[test]
+fn a_message_that_has_waited_for_room_is_accepted_while_the_method_before_it_blocks() {
+    on_workers(4, async {
+        let node = node().await;
+        for _ in 0..ROUNDS {
+            let clerk = node.spawn_with(Clerk::default(), SpawnOptions::new().mailbox(1));
+            make_quick_calls(&clerk).await;
+            let open = occupy(&clerk);
+            let (block, mut release) = block();
+            clerk.work(block).cast().await.unwrap();
+            let mut waits_for_room = clerk.work(None).cast();
+            assert!(poll!(&mut waits_for_room).is_pending());
+            let began = Instant::now();
+            tokio::spawn(async { drop(open) });
+            waits_for_room.await.unwrap();
+            assert!(began.elapsed() < LONG / 2, "the sender has waited for the method that blocks");
+            release.begun().await;
+        }
+    });
+}
+
+/// Runs a closure in each of its hooks, after an await.
+struct Hooked {
+    on_start: Option<Box<dyn FnOnce() + Send>>,
+    on_stop: Option<Box<dyn FnOnce() + Send>>,
+}
+
+#[distributed_actor]
+impl Hooked {
+    #[on_start]
+    async fn start(&mut self) {
+        sleep(MS).await;
+        self.on_start.take().into_iter().for_each(|run| run());
+    }
+
+    #[on_stop]
+    async fn end(&mut self) {
+        sleep(MS).await;
+        self.on_stop.take().into_iter().for_each(|run| run());
+    }
+}
+
+#[test]
+fn a_subscriber_gets_an_item_while_a_hook_or_a_slow_method_of_a_reentrant_actor_blocks() {
+    on_workers(4, async {
+        let node = node().await;
+        for round in 0..ROUNDS {
+            let publisher = Publisher::<u8>::new();
+            let mut items = publisher.subscribe();
+            let (block, mut release) = block();
+            let run = Box::new(move || {
+                publisher.publish(7);
+                wait_at(block);
+            });
+            let (_open, gate) = oneshot::channel();
+            match round % 3 {
+                0 => drop(node.spawn(Hooked { on_start: Some(run), on_stop: None })),
+                1 => drop(node.spawn(Hooked { on_start: None, on_stop: Some(run) })),
+                _ => {
+                    let reader = node.spawn(Reader);
+                    reader.wait(gate).send().unwrap();
+                    reader.run_slowly(run).send().unwrap();
+                }
+            }
+            let began = Instant::now();
+            assert!(items.next().await.is_some());
+            assert!(began.elapsed() < LONG / 2, "the subscriber has waited for its publisher");
+            release.begun().await;
         }
     });
 }
@@ -426,4 +576,29 @@ async fn a_hook_that_spends_every_budget_ends_at_its_time_limit() {
     let started = node.spawn(Greedy { starts: true });
     started.ping().await.unwrap();
     timeout(LONG, started.stop()).await.unwrap();
+}
+
+/// Starts when the clerk has worked, and asks it again and again until then.
+struct Impatient(ActorRef<Clerk>);
+
+#[distributed_actor]
+impl Impatient {
+    #[on_start]
+    async fn start(&mut self) {
+        while self.0.runs().await == Ok(0) {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_hook_that_only_makes_short_calls_ends_at_its_time_limit() {
+    let node = node().await;
+    let clerk = node.spawn(Clerk::default());
+    clerk.runs().await.unwrap();
+    let impatient = node.spawn(Impatient(clerk));
+    let mut ended = impatient.terminated();
+    // The hook is never idle, so the clock does not advance by itself.
+    for _ in 0..15 {
+        tokio::time::advance(SECOND).await;
+    }
+    assert!(poll!(&mut ended).is_ready());
 }

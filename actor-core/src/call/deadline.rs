@@ -5,7 +5,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use actor_wire::{Instant, lock, wake};
+use actor_wire::{Instant, lock, now, wake};
 
 use crate::{
     ActorSystem, BoxFuture,
@@ -40,8 +40,10 @@ impl Expiry {
     /// Waits until `deadline`.
     pub(crate) fn poll(&mut self, system: &impl ActorSystem, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
         match self {
-            // A method in a round is polled without a waker, and again with one if it waits.
-            Self::Unset if cx.waker().will_wake(Waker::noop()) => return Poll::Pending,
+            // A method in a round is polled without a waker. It gets one if it waits, but not if it only yields.
+            Self::Unset if cx.waker().will_wake(Waker::noop()) => {
+                return if now() < deadline { Poll::Pending } else { Poll::Ready(()) };
+            }
             Self::Unset => {
                 let waker = TickWaker(Arc::new(Mutex::new(Some(cx.waker().clone()))));
                 if self.list(system, deadline, waker.0.clone()) {

@@ -26,7 +26,7 @@ use crate::{
     lifecycle::hooks,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
-        next_task::{begin_long_method, free_thread, has_other_workers, release_stranded},
+        next_task::{begin_long_method, free_thread, has_other_workers, note_possible_wake, release_stranded},
         round::keep_order,
         turns::{THREAD_BUSY_MAX, TURN_MAX},
     },
@@ -310,21 +310,33 @@ impl<S: ActorSystem> ActorCell<S> {
         estimate: Estimate,
         runner: Runner<'_>,
     ) -> Ran<S> {
-        if estimate.may_be_long() && self.dispatcher().is_none() {
-            let is_new_method = estimate.nanos == 0 && first.method().is_some();
-            if is_new_method || estimate.nanos > THREAD_BUSY_MAX {
-                free_thread(&self.system);
-            } else {
-                release_stranded(&self.system);
-            }
-        }
-        let _method = (estimate.mode == RunMode::Schedule).then(begin_long_method);
+        let _method = self.prepare_thread(first.method(), estimate);
         match first {
             Envelope::Message(message) => {
                 self.run_message(state, message, self.mode_of(Some(message.method), estimate), runner)
             }
             Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner),
         }
+    }
+
+    /// Keeps a job that may take long from holding up other tasks of this thread. Keep the result while the job runs.
+    #[inline]
+    pub(super) fn prepare_thread(
+        &self,
+        method: Option<&MethodInfo>,
+        estimate: Estimate,
+    ) -> Option<impl Sized + use<S>> {
+        if estimate.may_be_long() && self.dispatcher().is_none() {
+            let is_new_method = estimate.nanos == 0 && method.is_some();
+            if is_new_method || estimate.nanos > THREAD_BUSY_MAX {
+                free_thread(&self.system);
+                // For the next long job, which has to release what this one wakes.
+                note_possible_wake();
+            } else {
+                release_stranded(&self.system);
+            }
+        }
+        (estimate.mode == RunMode::Schedule).then(begin_long_method)
     }
 
     #[inline(always)]

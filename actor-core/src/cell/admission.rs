@@ -191,7 +191,8 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt, Runner::Caller) {
                 Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-                Err(rest) => ActorTask::new(self.arc(), Rest::Method(rest)).spawn(),
+                Err(rest) if caller.is_some() => ActorTask::new(self.arc(), Rest::Method(rest)).spawn(),
+                Err(rest) => ActorTask::new(self.arc(), Rest::Method(rest)).go_on_after_reader(),
             },
         }
         Some(attempt.begun)

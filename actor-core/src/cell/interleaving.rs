@@ -21,7 +21,9 @@ use super::{
 };
 use crate::{
     ActorSystem,
-    scheduler::{budget::has_budget_remaining, future_set::FutureSet, pool::note_use},
+    scheduler::{
+        budget::has_budget_remaining, estimate::Estimate, future_set::FutureSet, next_task::wake_actor, pool::note_use,
+    },
 };
 
 /// The state of a reentrant actor, and the methods that share it.
@@ -65,17 +67,16 @@ impl<S: ActorSystem> PendingSet<S> {
 
     /// Wakes the activity, which has to poll `job`, or else to end the actor.
     pub(super) fn add(&mut self, job: Option<PendingJob<S>>) {
-        let (place, waker) = self.jobs.reserve();
-        self.jobs.settle(place, job);
-        waker.wake();
+        wake_actor(self.jobs.add_woken(job));
     }
 
     /// Begins a job from the mailbox.
     fn begin(&mut self, cell: &ActorCell<S>, queued: Envelope<S>) {
         let Envelope::Job(mut queued) = queued else { return };
         let mut job = RunningJob::new(queued.head.method, queued.head.kind);
-        let measured = queued.head.method.and_then(|method| cell.estimate(method).mode.measured());
-        if job.begin_queued(cell, &mut queued.head, measured) {
+        let estimate = queued.head.method.map_or(Estimate::UNKNOWN, |method| cell.estimate(method));
+        let _method = cell.prepare_thread(queued.head.method, estimate);
+        if job.begin_queued(cell, &mut queued.head, estimate.mode.measured()) {
             return cell.begin_shared(self, &mut job, &mut Some(queued));
         }
         drop_safely(queued);

@@ -16,20 +16,25 @@ use std::{
 };
 
 mod backlog;
+mod batch;
 mod look;
 mod shared;
 
 use self::backlog::{Backlog, MailboxState, NO_TICKET, QueuedJob, find};
 pub(crate) use self::{
     backlog::{LongRun, MailboxItem, PackedMessages, Pushed},
+    batch::Batch,
     shared::NextShared,
 };
 use super::sync::{AtomicBool, Mutex, MutexGuard, Ordering, Slot, lock};
 use crate::{
     call::enqueue::Stop,
-    scheduler::estimate::{Estimates, RunMode},
+    scheduler::{
+        estimate::{Estimates, RunMode},
+        next_task::{wake_actor, wake_after_methods},
+    },
 };
-use actor_wire::{store_waker, wake};
+use actor_wire::store_waker;
 
 /// How often a caller tries to take a state that another caller has. The pauses between the attempts double up to a
 /// limit. The first one takes about 0.5 us, and all of them together about 40 us.
@@ -73,29 +78,6 @@ pub(crate) struct Mailbox<S, J> {
 /// jobs share that cost.
 #[doc(hidden)]
 pub const KEPT_LENGTH_MAX: usize = 128;
-
-/// The smallest and the largest number of messages that are taken out together.
-const MORE_MIN: usize = if cfg!(loom) { 1 } else { 4 };
-const MORE_MAX: usize = if cfg!(loom) { 2 } else { 16 };
-
-/// Messages that were taken out together, so that the mailbox is locked only once for all of them.
-pub(crate) struct Batch<J> {
-    waiting: [Option<QueuedJob<J>>; MORE_MAX],
-    next: usize,
-}
-
-impl<J> Batch<J> {
-    fn new() -> Self {
-        Self { waiting: [const { None }; MORE_MAX], next: MORE_MAX }
-    }
-
-    #[inline]
-    pub(crate) fn next(&mut self) -> Option<J> {
-        let waiting = self.waiting.get_mut(self.next)?.take()?;
-        self.next += 1;
-        Some(waiting.job)
-    }
-}
 
 /// The result of sending a message.
 pub(crate) enum Sent<S, J> {
@@ -314,7 +296,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let pushed = inner.push(job, excess, self.room(), self.running.load(Relaxed), descends, &mut activity);
         self.update(&mut inner);
         drop(inner);
-        wake(activity);
+        wake_actor(activity);
         pushed
     }
 
@@ -356,8 +338,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.update(&mut inner);
         let activity = inner.more_to_share();
         drop(inner);
-        wake(admitted);
-        wake(activity);
+        wake_after_methods(admitted);
+        wake_actor(activity);
         Some(job)
     }
 
@@ -398,8 +380,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 }
             }
         };
-        wake(admitted);
-        wake(activity);
+        wake_after_methods(admitted);
+        wake_actor(activity);
         Some(job)
     }
 
@@ -443,55 +425,6 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Calls `run` with the arguments of the queued messages, under the lock.
     pub(crate) fn with_packed<R>(&self, run: impl FnOnce(&mut PackedMessages) -> R) -> R {
         run(&mut self.lock().backlog().packed)
-    }
-
-    /// Takes more messages, which can run one after the other behind the current one.
-    #[inline]
-    pub(crate) fn take_more(&self, more: &mut Option<Batch<J>>) {
-        if self.attention.load(Relaxed) {
-            self.take_all(more);
-        }
-    }
-
-    fn take_all(&self, more: &mut Option<Batch<J>>) {
-        let mut inner = self.lock();
-        let room = self.room();
-        if inner.stop != Stop::No {
-            return;
-        }
-        let Some(backlog) = &mut inner.backlog else { return };
-        // A few messages are taken one by one, and so are those that others wait behind for room.
-        let waiting = backlog.queue.len();
-        if waiting < MORE_MIN || waiting > room && !backlog.admitted.is_empty() {
-            return;
-        }
-        let more = more.get_or_insert_with(Batch::new);
-        more.next = 0;
-        for place in &mut more.waiting {
-            if !backlog.queue.front().is_some_and(|first| first.job.is_plain()) {
-                break;
-            }
-            *place = backlog.queue.pop_front();
-        }
-        self.update(&mut inner);
-    }
-
-    /// Puts back the messages that were taken and did not run.
-    pub(crate) fn put_back(&self, more: &mut Option<Batch<J>>) {
-        let Some(Batch { waiting, next }) = more else { return };
-        if waiting.get(*next).is_none_or(Option::is_none) {
-            return;
-        }
-        let mut inner = self.lock();
-        let backlog = inner.backlog();
-        // Urgent jobs may have come meanwhile.
-        let urgent = backlog.urgent();
-        for place in (0..MORE_MAX).rev() {
-            if let Some(waiting) = waiting[place].take() {
-                backlog.queue.insert(urgent, waiting);
-            }
-        }
-        self.update(&mut inner);
     }
 
     /// Puts back a job that was about to run, ahead of all others.
@@ -553,7 +486,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             Some((job, admitted)) => {
                 self.update(&mut inner);
                 drop(inner);
-                wake(admitted);
+                wake_after_methods(admitted);
                 Next::Job(state, job)
             }
             None => {
@@ -626,7 +559,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 None => (None, inner.told_to_stop()),
             }
         };
-        wake(activity);
+        wake_actor(activity);
         state
     }
 
@@ -644,7 +577,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Has the running methods polled again.
     pub(crate) fn wake_running(&self) {
         let activity = self.lock().backlog.as_mut().and_then(|backlog| backlog.activity.take());
-        wake(activity);
+        wake_actor(activity);
     }
 
     /// Prepares the mailbox for another state. Requests to stop the old state no longer count.

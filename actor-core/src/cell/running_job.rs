@@ -495,7 +495,11 @@ impl<S: ActorSystem> PendingJob<S> {
         if job.frame.is_input {
             cell.input_calls().pending.fetch_add(1, Relaxed);
         }
-        let measured = job.record.as_ref().filter(|record| !record.has_waited).and_then(|record| record.measured);
+        let measured = match job.frame.method {
+            Some(_) => job.record.as_ref().filter(|record| !record.has_waited).and_then(|record| record.measured),
+            // A hook has no estimate, and so never proves short.
+            None => Some(Measured::Always),
+        };
         Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured, is_up_to_date: false }
     }
 

@@ -54,8 +54,8 @@ impl<S: ActorSystem> ActorTask<S> {
     /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
     pub(super) fn spawn(self) {
         let cell = self.cell.clone();
-        // Only a task can be on a worker, which keeps the new task for itself.
-        let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some();
+        // Only a task can be on a worker, which keeps the new task for itself. The front of a cloned server runs no method afterwards.
+        let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some() && !cell.is_part();
         if cell.dispatcher().is_some() || !may_be_stranded {
             return cell.run_task(Box::pin(self.run()));
         }
@@ -117,6 +117,14 @@ impl<S: ActorSystem> ActorTask<S> {
     /// it calls, so they all stay on one thread.
     pub(super) fn go_on_later(self, has_yielded: bool) {
         if has_yielded && self.fits_round() { self.join_round() } else { self.spawn() }
+    }
+
+    /// Has a method go on that a connection's reader has begun, beside the other calls that have arrived with it.
+    ///
+    /// They have shared the reader's budget, so the method may only have yielded. If a round finishes such methods, their replies
+    /// leave in one write. One that still waits there gets its task then.
+    pub(super) fn go_on_after_reader(self) {
+        self.go_on_later(true);
     }
 
     fn fits_round(&self) -> bool {

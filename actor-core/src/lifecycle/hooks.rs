@@ -24,6 +24,7 @@ use crate::{
     },
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
+    scheduler::next_task::begin_long_method,
 };
 
 /// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.
@@ -148,6 +149,7 @@ pub(crate) async fn stop<S: ActorSystem>(
         // The panic hook has reported a panic; the actor ends all the same.
         let mut polled = Poll::Ready(());
         if mem::take(&mut has_to_begin) || !is_given_up {
+            let _hook = begin_long_method();
             drop(within(&mut frame, || catch_panic(|| polled = hook.as_mut().poll(cx))));
         }
         if is_given_up { Poll::Ready(()) } else { polled }

@@ -58,6 +58,15 @@ impl<T> FutureSet<T> {
         }
     }
 
+    /// Adds a member that has to be polled. Returns the waker of the task that does this, which the caller has to wake.
+    pub(crate) fn add_woken(&mut self, member: Option<T>) -> Option<Waker> {
+        let task = self.queue.take_task();
+        let (place, waker) = self.reserve();
+        self.settle(place, member);
+        waker.wake();
+        task
+    }
+
     /// Takes out the next member that was woken. Give it back with `settle`.
     pub(crate) fn next_woken(&mut self) -> Option<(T, SlotIndex, Waker)> {
         loop {

@@ -17,7 +17,7 @@ use std::{
 
 use actor_wire::{
     OnDrop, lock,
-    runtime::{self, Handle, Id, workers},
+    runtime::{self, try_id, workers},
 };
 
 use super::coarse_clock::wake_watchdog;
@@ -29,14 +29,14 @@ thread_local! {
     static HOLDS_WAKES: Cell<bool> = const { Cell::new(false) };
     /// Set if it has held back such a wake.
     static HAS_HELD: Cell<bool> = const { Cell::new(false) };
-    /// Set if the running task has spawned a round or an actor's task, which may be the next task of this thread.
-    static HAS_SPAWNED: Cell<bool> = const { Cell::new(false) };
+    /// Set if the running task may have made another one the next task of this thread.
+    static MAY_HAVE_NEXT: Cell<bool> = const { Cell::new(false) };
     /// Set while this thread runs a method that has not proved short.
     static MAY_BE_LONG: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The lists of all threads whose runtimes have several workers, each with its runtime.
-static OF_WORKERS: Mutex<Vec<(Id, Weak<StrandedTasks>)>> = Mutex::new(Vec::new());
+/// The lists of all threads whose runtimes have several workers.
+static OF_WORKERS: Mutex<Vec<Weak<StrandedTasks>>> = Mutex::new(Vec::new());
 
 struct ThreadTasks {
     stranded: Arc<StrandedTasks>,
@@ -104,6 +104,34 @@ pub(crate) fn wake_after_methods(task: Option<Waker>) {
     wake_watchdog();
 }
 
+/// Wakes the task of a busy actor, from code that may block next. As the next task of this thread, it would stop the whole actor.
+#[inline]
+pub(crate) fn wake_actor(task: Option<Waker>) {
+    if let Some(task) = task {
+        wake_within_reach(task);
+    }
+}
+
+#[inline(never)]
+fn wake_within_reach(task: Waker) {
+    if MAY_BE_LONG.get() {
+        task.wake();
+        release_woken_task();
+    } else if HOLDS_WAKES.get() {
+        wake_after_methods(Some(task));
+    } else if is_one_of_several_workers() {
+        wake_later([task]);
+        wake_watchdog();
+    } else {
+        // Only a worker keeps the task for itself. And a `block_on` that returns would forget a later wake.
+        task.wake();
+    }
+}
+
+fn is_one_of_several_workers() -> bool {
+    try_id().is_some() && workers() > 1
+}
+
 /// Wakes tasks when everything that is ready on this thread has run. The last task is woken first.
 pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
     let mut tasks = tasks.into_iter();
@@ -127,17 +155,17 @@ pub(crate) fn has_other_workers(settings: &Settings) -> bool {
 /// Notes that a task of actors begins a poll. tokio runs the next task of a thread first, so there is none now.
 #[inline]
 pub(super) fn note_poll() {
-    HAS_SPAWNED.set(false);
+    MAY_HAVE_NEXT.set(false);
 }
 
-/// Notes that this thread has spawned a round. The watchdog finds the actors of a stranded round in their pool.
-pub(super) fn note_round() {
-    HAS_SPAWNED.set(true);
+/// Notes that the running task may have woken or spawned another one.
+pub(crate) fn note_possible_wake() {
+    MAY_HAVE_NEXT.set(true);
 }
 
 /// Notes the task of an actor that this thread has spawned. That has displaced any earlier task, which is then free to move.
 pub(crate) fn note_task(task: Weak<dyn SpawnedTask>) {
-    HAS_SPAWNED.set(true);
+    MAY_HAVE_NEXT.set(true);
     let _ = THREAD.try_with(|thread| lock(&thread.stranded.spawned).replace(task));
 }
 
@@ -162,7 +190,7 @@ pub(crate) fn free_thread(system: &impl ActorSystem) {
 fn wake_stranded() -> bool {
     HAS_HELD.set(false);
     let has_woken = THREAD.with(|thread| thread.stranded.wake_all());
-    HAS_SPAWNED.replace(false) || has_woken
+    MAY_HAVE_NEXT.replace(false) || has_woken
 }
 
 /// Lets other threads have the task that tokio would run next on this thread. An empty task takes its place.
@@ -170,14 +198,13 @@ pub(super) fn free_next_task(system: &impl ActorSystem) {
     drop(system.execute(Box::pin(async {})));
 }
 
-/// Wakes or spawns the tasks that are stranded on any thread of these runtimes. Called by the watchdog, at intervals.
+/// Wakes or spawns the tasks that are stranded on any thread. Called by the watchdog, at intervals.
 ///
 /// That does no harm if their thread is not blocked: they only run a little earlier.
 #[doc(hidden)]
-pub fn rescue_stranded(is_watched: &dyn Fn(Id) -> bool) {
-    let mut threads = lock(&OF_WORKERS).clone();
-    threads.retain(|(runtime, _)| is_watched(*runtime));
-    for stranded in threads.iter().filter_map(|(_, thread)| thread.upgrade()) {
+pub fn rescue_stranded() {
+    let threads: Vec<_> = lock(&OF_WORKERS).iter().filter_map(Weak::upgrade).collect();
+    for stranded in threads {
         stranded.wake_all();
         let spawned = lock(&stranded.spawned).take();
         if let Some(task) = spawned.as_ref().and_then(Weak::upgrade) {
@@ -187,7 +214,7 @@ pub fn rescue_stranded(is_watched: &dyn Fn(Id) -> bool) {
 }
 
 /// Notes that this thread runs a method that has not proved short, until the result is dropped.
-pub(crate) fn begin_long_method() -> OnDrop<impl FnMut()> {
+pub(crate) fn begin_long_method() -> OnDrop<impl FnMut() + use<>> {
     let outer = MAY_BE_LONG.replace(true);
     OnDrop(move || MAY_BE_LONG.set(outer))
 }
@@ -204,10 +231,10 @@ impl ThreadTasks {
     fn new() -> Self {
         let stranded = Arc::<StrandedTasks>::default();
         // The watchdog leaves a single thread alone, so that a simulated run depends on no real clock.
-        if workers() > 1 {
+        if is_one_of_several_workers() {
             let mut threads = lock(&OF_WORKERS);
-            threads.retain(|(_, thread)| thread.strong_count() > 0);
-            threads.push((Handle::current().id(), Arc::downgrade(&stranded)));
+            threads.retain(|thread| thread.strong_count() > 0);
+            threads.push(Arc::downgrade(&stranded));
         }
         Self { wakes_all: stranded.clone().into(), stranded }
     }

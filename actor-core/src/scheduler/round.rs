@@ -30,7 +30,7 @@ use super::{
     abandon::abandon,
     budget::has_budget_remaining,
     inline::{begin_to_run, is_worker},
-    next_task::{HeldWakes, free_next_task, note_round, wake_later},
+    next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
     pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
@@ -233,7 +233,7 @@ impl Pool {
             };
             // Without a runtime the round is dropped, and abandons all work that waits here.
             drop(system.execute(Box::pin(round)));
-            note_round();
+            note_possible_wake();
         } else if waiting == COMING_MAX {
             free_next_task(system);
         }

@@ -41,6 +41,11 @@ impl WokenQueue {
         lock(&self.0).keys.pop_front()
     }
 
+    /// Takes the waker of the task, for a caller that wakes it itself.
+    pub(crate) fn take_task(&self) -> Option<Waker> {
+        lock(&self.0).task.take()
+    }
+
     /// Has `task` woken when a future is, or no task. Returns how many futures were woken already.
     pub fn listen(&self, task: Option<&Waker>) -> usize {
         // Dropped after the lock.

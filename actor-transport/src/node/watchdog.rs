@@ -6,7 +6,6 @@
 //! The thread sleeps while no node has a connection, nothing runs, and no deadline is near. It ends with the last node.
 
 use std::{
-    collections::HashSet,
     mem, process,
     sync::{Arc, Mutex, MutexGuard, Weak},
     thread::{self, JoinHandle},
@@ -166,12 +165,10 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Work that this look misses reads the clock afterwards.
     let (mut is_needed, mut is_busy, mut rest) = (expire_coarse_clock(), false, FOR_EVER);
     let (mut stalled, mut nodes) = (Vec::new(), Vec::new());
-    let mut watched = HashSet::new();
     for WatchedNode { inner, runtimes } in &mut watchdog.nodes {
         let has_workers = runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread);
         nodes.push((inner.clone(), has_workers));
         for runtime in runtimes {
-            watched.insert(runtime.handle.id());
             let look = runtime.look();
             is_busy |= look.is_busy;
             // A runtime without workers also looks busy while the program does not drive it.
@@ -185,7 +182,7 @@ fn look_at_nodes(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Wakers and destructors of the program run here.
     let has_looked = catch_panic(|| {
         takeover::take_blocked().for_each(reader::take_over);
-        rescue_stranded(&|runtime| watched.contains(&runtime));
+        rescue_stranded();
         for (inner, has_workers) in
             nodes.iter().filter_map(|(inner, has_workers)| Some((inner.upgrade()?, *has_workers)))
         {

@@ -2,10 +2,13 @@
 
 use std::{any::Any, task::Waker};
 
-use actor_wire::{store_waker, wake};
+use actor_wire::store_waker;
 
 use super::{Mailbox, MailboxItem, backlog::Sharing};
-use crate::call::enqueue::Stop;
+use crate::{
+    call::enqueue::Stop,
+    scheduler::next_task::{wake_actor, wake_after_methods},
+};
 
 /// What an activity does next beside the jobs that interleave.
 pub(crate) enum NextShared<J> {
@@ -65,7 +68,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         sharing.pending = Some(pending);
         let activity = sharing.wants_pending.take();
         drop(inner);
-        wake(activity);
+        wake_actor(activity);
     }
 
     /// Returns a job that may run beside the `pending` jobs that interleave. If there is none, `waker` is woken when
@@ -86,7 +89,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         {
             self.update(&mut inner);
             drop(inner);
-            wake(admitted);
+            wake_after_methods(admitted);
             return NextShared::Job(job);
         }
         let activity = &mut inner.backlog().activity;

@@ -12,7 +12,7 @@ use crate::{
     cell::{AnyActor, AnyWork, Job, JobHead, access::Access, nothing},
     scheduler::{
         budget::without_budget,
-        next_task::{begin_long_method, release_stranded},
+        next_task::{begin_long_method, note_possible_wake, release_stranded},
     },
 };
 
@@ -72,6 +72,7 @@ pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
     release_stranded(system);
     let _method = begin_long_method();
     system.compute(run);
+    note_possible_wake();
 }
 
 struct Handed<S: ActorSystem> {

@@ -10,12 +10,7 @@ use std::{
 
 use actor_wire::{lock, store_waker};
 
-use crate::{
-    ActorSystem,
-    call::parts::Purpose,
-    cell::ActorCell,
-    scheduler::next_task::{wake_after_methods, wake_later},
-};
+use crate::{ActorSystem, call::parts::Purpose, cell::ActorCell, scheduler::next_task::wake_actor};
 
 /// Maximum number of calls that run at the same time. Further ones wait in the mailbox.
 const RUNNING_MAX: usize = 65_536;
@@ -77,18 +72,9 @@ impl<S: ActorSystem> Calls<S> {
         state.has_failed
     }
 
-    /// Wakes the front for a job that this thread has queued.
-    pub(super) fn wake_front_for_job(&self) {
+    pub(super) fn wake_front(&self) {
         let front = lock(&self.0).front.take();
-        // The sender may block next. As the next task of its thread, the front would then stop the whole server.
-        if let Some(front) = front {
-            wake_later([front]);
-        }
-    }
-
-    fn wake_front(&self) {
-        let front = lock(&self.0).front.take();
-        wake_after_methods(front);
+        wake_actor(front);
     }
 
     /// Returns the number of the oldest running call.
@@ -196,6 +182,6 @@ impl<S: ActorSystem> Drop for Turn<S> {
         let is_news = state.is_each_end_needed || frees_room || state.has_failed || state.running.is_empty();
         let front = state.front.take_if(|_| is_news);
         drop(state);
-        wake_after_methods(front);
+        wake_actor(front);
     }
 }

@@ -94,7 +94,7 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
     }
 
     fn state_is_needed(&self, _: &ActorCell<S>) {
-        self.calls.wake_front_for_job();
+        self.calls.wake_front();
     }
 
     fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
