@@ -15,7 +15,7 @@ use distributed_actor::{
     ActorRef, CallError, Context, Delegated, Limits, Node, Outcome, Publisher, SpawnOptions, SystemError,
     distributed_actor,
 };
-use futures::{FutureExt, StreamExt, future::join_all, poll};
+use futures::{FutureExt, future::join_all, poll};
 use tokio::{
     runtime::Builder,
     sync::{mpsc::unbounded_channel, oneshot},

@@ -116,7 +116,7 @@ async fn a_panic_before_or_after_an_await_fails_the_call_and_ends_the_actor() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn deadlines_of_a_parked_method_are_exact_on_both_sides_of_a_tick() {
+async fn deadlines_of_a_waiting_method_are_exact_on_both_sides_of_a_tick() {
     let node = node().await;
     let caller = clerk(&node).await;
     for ms in [1, 2, 19, 20, 21, 39, 40, 41, 3000] {
@@ -135,7 +135,7 @@ async fn calls_that_begin_on_one_stack_keep_their_chain_and_deadline() {
 }
 
 #[test]
-fn a_parked_method_ends_with_its_runtime() {
+fn a_waiting_method_ends_with_its_runtime() {
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     let (first, second) = (runtime(), runtime());
     let node = first.block_on(node());

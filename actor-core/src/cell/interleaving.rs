@@ -5,6 +5,7 @@
 
 use std::{
     any::Any,
+    mem,
     pin::Pin,
     sync::Arc,
     task::{Context as TaskContext, Poll, Waker},
@@ -147,7 +148,8 @@ pub(super) fn interleave<S: ActorSystem>(
         return Ok(set.finish(state));
     }
     cell.mailbox.leave_pending(Box::new(set));
-    Err(Box::pin(Interleaving { cell, state: Some(state), jobs_max }))
+    let has_to_yield = cell.belongs_to_pool();
+    Err(Box::pin(Interleaving { cell, state: Some(state), jobs_max, has_to_yield }))
 }
 
 /// The activity of an actor whose methods interleave. If it is dropped early, their callers learn that the actor was stopped.
@@ -156,12 +158,18 @@ struct Interleaving<S: ActorSystem> {
     /// The empty box of the state, until it is returned.
     state: Option<Box<CellState<S>>>,
     jobs_max: usize,
+    /// A worker of a pool lets the other workers begin their first jobs before its second, so that they share a burst evenly.
+    has_to_yield: bool,
 }
 
 impl<S: ActorSystem> Future for Interleaving<S> {
     type Output = (Box<CellState<S>>, JobEnd);
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut TaskContext<'_>) -> Poll<Self::Output> {
+        if mem::take(&mut self.has_to_yield) {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
         let taken = self.cell.mailbox.take_pending(cx.waker()).map(<Box<dyn Any + Send>>::downcast::<PendingSet<S>>);
         let Some(Ok(mut set)) = taken else { return Poll::Pending };
         set.poll(&self.cell, self.jobs_max, cx.waker());
