@@ -549,7 +549,10 @@ struct Greedy {
 impl Greedy {
     #[on_start]
     async fn start(&mut self) {
-        while !self.starts {
+        if self.starts {
+            return;
+        }
+        loop {
             consume_budget().await;
         }
     }

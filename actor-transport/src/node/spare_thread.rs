@@ -37,12 +37,12 @@ impl SpareThread {
             return run();
         }
         let mut began = None;
-        // A single worker is always the last one, so there is nothing to wait for.
-        while self.threads > 1 {
+        loop {
             if let Some(_taken) = count(&self.taken, self.threads - 1) {
                 return run();
             }
-            if began.get_or_insert_with(Instant::now).elapsed() > WAIT_TIME_MAX {
+            // A single worker is always the last one, so there is nothing to wait for.
+            if self.threads == 1 || began.get_or_insert_with(Instant::now).elapsed() > WAIT_TIME_MAX {
                 break;
             }
             spin_loop();
