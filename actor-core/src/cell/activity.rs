@@ -26,7 +26,7 @@ use crate::{
     lifecycle::hooks,
     scheduler::{
         estimate::{Estimate, RunMode, is_sample},
-        next_task::{begin_long_method, free_thread, has_other_workers, note_possible_wake, release_stranded},
+        next_task::{begin_long_method, free_thread, has_other_workers, release_stranded},
         round::keep_order,
         turns::{THREAD_BUSY_MAX, TURN_MAX},
     },
@@ -327,13 +327,10 @@ impl<S: ActorSystem> ActorCell<S> {
         estimate: Estimate,
     ) -> Option<impl Sized + use<S>> {
         if estimate.may_be_long() && self.dispatcher().is_none() {
-            let is_new_method = estimate.nanos == 0 && method.is_some();
-            if is_new_method || estimate.nanos > THREAD_BUSY_MAX {
-                free_thread(&self.system);
-                // For the next long job, which has to release what this one wakes.
-                note_possible_wake();
-            } else {
+            if method.is_none() {
                 release_stranded(&self.system);
+            } else if estimate.nanos == 0 || estimate.nanos > THREAD_BUSY_MAX {
+                free_thread(&self.system);
             }
         }
         (estimate.mode == RunMode::Schedule).then(begin_long_method)

@@ -25,7 +25,10 @@ use crate::{
         spans::{JobSpans, callee_span, note_failure, span_of_caller},
         trace::spans_are_wanted,
     },
-    scheduler::{estimate::RunMode, next_task::begin_long_method},
+    scheduler::{
+        estimate::RunMode,
+        next_task::{begin_long_method, note_long_wait},
+    },
     statistics::Calling,
 };
 
@@ -452,6 +455,9 @@ impl RunningJob {
             Time::Since(since) => now().saturating_duration_since(since),
             Time::Took(elapsed) => elapsed,
         };
+        if record.has_waited && elapsed > cell.system.settings().inline_time_max {
+            note_long_wait();
+        }
         if let Some(statistics) = cell.system.statistics() {
             statistics.method_took(method, elapsed, measured);
         }

@@ -94,7 +94,7 @@ impl<S: ActorSystem> ActorTask<S> {
                 }
             }
             if let Some(held) = held {
-                held.wake_later();
+                held.wake_beside_actor();
             }
             Poll::Pending
         })

@@ -29,6 +29,8 @@ thread_local! {
     static HOLDS_WAKES: Cell<bool> = const { Cell::new(false) };
     /// Set if it has held back such a wake.
     static HAS_HELD: Cell<bool> = const { Cell::new(false) };
+    /// Set if a method has ended meanwhile that has waited for long.
+    static HAS_WAITED_LONG: Cell<bool> = const { Cell::new(false) };
     /// Set if the running task may have made another one the next task of this thread.
     static MAY_HAVE_NEXT: Cell<bool> = const { Cell::new(false) };
     /// Set while this thread runs a method that has not proved short.
@@ -67,16 +69,17 @@ impl HeldWakes {
     pub(crate) fn begin(settings: &Settings) -> Self {
         // The tick wakes a caller if there is no watchdog to rescue it, and only a system with a pool has a tick.
         let holds = settings.pool.is_some() && has_other_workers(settings);
+        HAS_WAITED_LONG.set(false);
         Self { outer: HOLDS_WAKES.replace(holds) }
     }
 
-    /// Wakes the callers only when everything that is ready on this thread has run.
+    /// Wakes the callers of an actor that goes on. After brief waits, they are woken when all that is ready on this thread has run.
     ///
-    /// A method that waits has often just woken the task that it waits for. A caller would displace that task to another thread,
-    /// and the actor would follow it there at each call.
+    /// A method that waits briefly has often just woken the task that it waits for. A caller would displace that task to another
+    /// thread, and the actor would follow it there at each call. After a long wait, that costs less than the delay would.
     #[inline]
-    pub(crate) fn wake_later(self) {
-        if HAS_HELD.replace(false) {
+    pub(crate) fn wake_beside_actor(self) {
+        if !HAS_WAITED_LONG.get() && HAS_HELD.replace(false) {
             THREAD.with(ThreadTasks::wake_all_later);
         }
     }
@@ -90,6 +93,12 @@ impl Drop for HeldWakes {
             THREAD.with(|thread| thread.stranded.wake_all());
         }
     }
+}
+
+/// Notes the end of a method that has waited for long: see [`HeldWakes::wake_beside_actor`].
+#[inline]
+pub(crate) fn note_long_wait() {
+    HAS_WAITED_LONG.set(true);
 }
 
 /// Wakes a task that waits for a method. If further methods may run on this thread first, the wake is held back.

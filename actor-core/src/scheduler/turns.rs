@@ -7,9 +7,9 @@ pub(crate) const STRETCH: u32 = 50_000;
 /// An actor pauses after this much estimated work, however few messages that were. In nanoseconds. A count of
 /// messages would let a backlog of slow methods starve timers and sockets.
 pub(crate) const TURN_MAX: u32 = 100_000;
-/// Before a method that takes longer than this, another thread is woken to wait for sockets and timers. In nanoseconds. For a
-/// shorter method, that would be a noticeable part of its time.
-pub(crate) const THREAD_BUSY_MAX: u32 = 500_000;
+/// Before a method that takes longer than this, another thread is woken for the other tasks, sockets and timers. In nanoseconds.
+/// For a shorter method, that would be a noticeable part of its time.
+pub(crate) const THREAD_BUSY_MAX: u32 = 200_000;
 /// The time that is assumed for work without an estimate, in nanoseconds.
 pub(crate) const UNKNOWN_NANOS: u32 = 1000;
 /// The cost of running an actor, beside its methods, in nanoseconds.
