@@ -460,9 +460,17 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if an actor that begins with `job` gets a task at once, instead of a turn in a round.
     #[inline]
     fn needs_task(&self, job: Option<&Envelope<S>>) -> bool {
-        // A local call comes alone, so a new round would only add a step, and the lock of the system's pool.
-        let is_lone_call = job.is_some_and(Envelope::has_local_caller) && !is_here(&self.system);
+        let is_lone_call = job.is_some_and(|job| self.is_lone_call(job));
         (is_lone_call || self.belongs_to_pool()) && self.dispatcher().is_none()
+    }
+
+    /// Returns `true` for a local call that a new round would only cost a step, and the lock of the system's pool.
+    ///
+    /// The first call of a method is none. Many actors get no other, and a round ends them without a further task.
+    #[inline]
+    fn is_lone_call(&self, job: &Envelope<S>) -> bool {
+        let has_run = |method: &MethodInfo| self.estimates(method).knows(method.place());
+        job.has_local_caller() && !is_here(&self.system) && job.method().is_none_or(has_run)
     }
 
     /// Schedules an idle actor for a message whose arguments it has.

@@ -124,7 +124,7 @@ impl<S: ActorSystem> ActorTask<S> {
     /// They have shared the reader's budget, so the method may only have yielded. If a round finishes such methods, their replies
     /// leave in one write. One that still waits there gets its task then.
     pub(super) fn go_on_after_reader(self) {
-        self.go_on_later(true);
+        if self.fits_round() { self.join_round() } else { self.spawn() }
     }
 
     fn fits_round(&self) -> bool {

@@ -134,7 +134,7 @@ impl Estimate {
 
 impl Estimates {
     /// Returns what is known of the method at `place`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn estimate(&self, place: usize, limit: Duration) -> Estimate {
         let Some(known) = self.get(place) else { return Estimate::UNKNOWN };
         let nanos = known.nanos.load(Ordering::Relaxed);
@@ -150,9 +150,15 @@ impl Estimates {
     }
 
     /// Returns how the method at `place` should run.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn judge(&self, place: usize, limit: Duration) -> RunMode {
         self.estimate(place, limit).mode
+    }
+
+    /// Returns `true` if the method at `place` has run before.
+    #[inline]
+    pub(crate) fn knows(&self, place: usize) -> bool {
+        self.get(place).is_some_and(|known| known.nanos.load(Ordering::Relaxed) > 0)
     }
 
     /// Records a measurement. After one slow run, the next runs are scheduled; several fast runs are needed to run

@@ -73,15 +73,8 @@ pub(crate) fn may_run_inline(settings: &Settings) -> bool {
         return false;
     }
     let caller = Caller { task: runtime::try_id(), depth: stack_address() };
-    THREAD.with(|thread| {
-        // A system without a pool runs its actors on the runtime of their callers.
-        if let Some(pool) = &settings.pool
-            && pool.runtime.get().is_none_or(|runtime| runtime.id != thread.runtime.get())
-        {
-            return false;
-        }
-        thread.callers[caller.index()].get() == caller || thread.qualifies(settings, caller)
-    })
+    // Unlike `with`, `try_with` is inlined.
+    THREAD.try_with(|thread| thread.admits(settings, caller)) == Ok(true)
 }
 
 /// Returns `true` if a method that begins here has about as much stack as it has from the mailbox.
@@ -104,6 +97,17 @@ pub(crate) fn begin_to_run(pool: Option<&Pool>) {
 }
 
 impl Thread {
+    #[inline(always)]
+    fn admits(&self, settings: &Settings, caller: Caller) -> bool {
+        // A system without a pool runs its actors on the runtime of their callers.
+        if let Some(pool) = &settings.pool
+            && pool.runtime.get().is_none_or(|runtime| runtime.id != self.runtime.get())
+        {
+            return false;
+        }
+        self.callers[caller.index()].get() == caller || self.qualifies(settings, caller)
+    }
+
     #[inline]
     fn set_runtime(&self, runtime: Option<Id>) {
         if self.runtime.replace(runtime) != runtime {

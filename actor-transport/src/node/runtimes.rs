@@ -105,7 +105,8 @@ impl Runtimes {
             return Box::pin(runtime::sleep_until_or_end(deadline.into()));
         }
         let _runtime = (!is_on_runtime).then(|| self.actors.enter());
-        let (sleep, stalls) = (runtime::sleep_until_or_end(deadline.into()), self.stalls.clone());
+        let sleep = runtime::sleep_until_or_end(deadline.into());
+        let stalls = self.stalls.clone();
         Box::pin(async move {
             before(pin!(stalls.backstop(deadline)), sleep).await;
         })
