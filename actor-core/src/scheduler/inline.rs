@@ -73,8 +73,17 @@ pub(crate) fn may_run_inline(settings: &Settings) -> bool {
         return false;
     }
     let caller = Caller { task: runtime::try_id(), depth: stack_address() };
-    // Unlike `with`, `try_with` is inlined.
-    THREAD.try_with(|thread| thread.admits(settings, caller)) == Ok(true)
+    // A system without a pool runs its actors on the runtime of their callers.
+    if let Some(pool) = &settings.pool {
+        let own = THREAD.with(|thread| thread.runtime.get());
+        if pool.runtime.get().is_none_or(|runtime| runtime.id != own) {
+            return false;
+        }
+    }
+    // Only small closures are inlined.
+    let index = caller.index();
+    let known = THREAD.with(|thread| thread.callers[index].get());
+    known == caller || THREAD.with(|thread| thread.qualifies(settings, caller))
 }
 
 /// Returns `true` if a method that begins here has about as much stack as it has from the mailbox.
@@ -97,17 +106,6 @@ pub(crate) fn begin_to_run(pool: Option<&Pool>) {
 }
 
 impl Thread {
-    #[inline(always)]
-    fn admits(&self, settings: &Settings, caller: Caller) -> bool {
-        // A system without a pool runs its actors on the runtime of their callers.
-        if let Some(pool) = &settings.pool
-            && pool.runtime.get().is_none_or(|runtime| runtime.id != self.runtime.get())
-        {
-            return false;
-        }
-        self.callers[caller.index()].get() == caller || self.qualifies(settings, caller)
-    }
-
     #[inline]
     fn set_runtime(&self, runtime: Option<Id>) {
         if self.runtime.replace(runtime) != runtime {
