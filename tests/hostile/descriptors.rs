@@ -127,7 +127,15 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
         starved.go_on();
         let freed = Instant::now();
         let late = Node::builder().start().await.unwrap();
-        let found: ActorRef<Worker> = late.lookup(&*address, "worker").await.unwrap();
+        let found: ActorRef<Worker> = loop {
+            match late.lookup(&*address, "worker").await {
+                // The closed connections are accepted first, and count against this address until they are read.
+                Err(error)
+                    if error.to_string().contains("too many connections")
+                        && freed.elapsed() < Duration::from_secs(1) => {}
+                found => break found.unwrap(),
+            }
+        };
         assert_eq!(found.halve(4).await.unwrap(), 2);
         let took = freed.elapsed();
         assert!(took < Duration::from_secs(1), "{took:?}");
