@@ -119,7 +119,7 @@ impl Thread {
         if caller.depth < self.floor.get() {
             return false;
         }
-        let Ok(runtime) = Handle::try_current() else { return false };
+        let Some(runtime) = Handle::try_current().ok() else { return false };
         let is_own_runtime = self.runtime.get() == Some(runtime.id());
         if settings.pool.is_some() && !is_own_runtime {
             return false;
