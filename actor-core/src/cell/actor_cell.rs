@@ -1,23 +1,21 @@
-//! The cell of an actor in this process: its creation, where its actor runs, and its end.
+//! The cell of an actor in this process: its creation and its end.
 
 use std::{
     ops::Deref,
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
-    time::Duration,
 };
 
 use actor_wire::drop_safely;
 
 use super::{
-    ActorType, CellState, Envelope, MessageInfo, StateOwner,
+    ActorType, CellState, Envelope, StateOwner,
     children::AsChild,
     input_calls::InputCalls,
     mailbox::Mailbox,
     task::{ActorTask, Rest},
 };
 use crate::{
-    ActorSystem, BoxFuture, CallSide, DeadLetter, Dispatcher, Ending, ExitReason, MethodInfo, Outcome, SystemError,
-    Terminated, WeakAnyLocal,
+    ActorSystem, BoxFuture, DeadLetter, Ending, ExitReason, MethodInfo, Outcome, SystemError, Terminated, WeakAnyLocal,
     call::{
         blocked::may_block_child,
         enqueue::Stop,
@@ -33,8 +31,8 @@ use crate::{
     },
     scheduler::{
         abandon::DropInLoop,
-        estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
-        pool::{Ready, RunOnce},
+        estimate::Estimates,
+        pool::RunOnce,
         round::{is_here, submit},
     },
     system::report,
@@ -445,43 +443,6 @@ impl<S: ActorSystem> ActorCell<S> {
         drop_safely(job);
     }
 
-    /// Schedules the actor: when its turn comes, it runs `job` and what is in its mailbox.
-    #[inline]
-    pub(crate) fn schedule(&self, mut state: Box<CellState<S>>, job: Option<Envelope<S>>) {
-        let Some(cell) = self.me.upgrade() else { return };
-        state.first = job;
-        if self.needs_task(state.first.as_ref()) {
-            return ActorTask::new(cell, Rest::Jobs(state)).spawn();
-        }
-        state.cell = Some(cell);
-        self.run_soon(state);
-    }
-
-    /// Returns `true` if an actor that begins with `job` gets a task at once, instead of a turn in a round.
-    #[inline]
-    fn needs_task(&self, job: Option<&Envelope<S>>) -> bool {
-        let is_lone_call = job.is_some_and(|job| self.is_lone_call(job));
-        (is_lone_call || self.belongs_to_pool()) && self.dispatcher().is_none()
-    }
-
-    /// Returns `true` for a local call that a new round would only cost a step, and the lock of the system's pool.
-    ///
-    /// The first call of a method is none. Many actors get no other, and a round ends them without a further task.
-    #[inline]
-    fn is_lone_call(&self, job: &Envelope<S>) -> bool {
-        let has_run = |method: &MethodInfo| self.estimates(method).knows(method.place());
-        job.has_local_caller() && !is_here(&self.system) && job.method().is_none_or(has_run)
-    }
-
-    /// Schedules an idle actor for a message whose arguments it has.
-    pub(super) fn schedule_message(self: &Arc<Self>, mut state: Box<CellState<S>>, message: &'static MessageInfo) {
-        // Unlike assignments, these have nothing to drop.
-        state.first.get_or_insert_with(|| Envelope::Message(message));
-        state.cell.get_or_insert_with(|| self.clone());
-        state.packed = 1;
-        self.run_soon(state);
-    }
-
     /// Returns the error for jobs that will not run, because the actor stops.
     #[cold]
     pub(crate) fn stopped(&self) -> SystemError {
@@ -523,100 +484,6 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the actor may get another state.
     pub(crate) fn may_return(&self) -> bool {
         self.owner().is_some_and(|owner| owner.may_return())
-    }
-
-    #[cfg_attr(not(debug_assertions), inline(always))]
-    pub(crate) fn give_back(&self, state: Box<CellState<S>>) {
-        if let Some(state) = self.mailbox.restore(state) {
-            self.go_on_later(state);
-        }
-    }
-
-    /// Schedules an actor for which work has arrived while a caller had its state.
-    #[inline(never)]
-    fn go_on_later(&self, state: Box<CellState<S>>) {
-        if self.dispatcher().is_some() || is_here(&self.system) {
-            self.schedule(state, None);
-        } else if let Some(cell) = self.me.upgrade() {
-            ActorTask::new(cell, Rest::Jobs(state)).spawn();
-        }
-    }
-}
-
-/// Where the actor runs, and what is known of its methods.
-impl<S: ActorSystem> ActorCell<S> {
-    pub(crate) fn dispatcher(&self) -> Option<&Dispatcher> {
-        self.rare.as_ref()?.options.dispatcher.as_ref()
-    }
-
-    /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
-    pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
-        match self.dispatcher() {
-            Some(dispatcher) => dispatcher.execute(&self.system, task),
-            None => drop(self.system.execute(task)),
-        }
-    }
-
-    /// Runs `ready` soon, on the actor's dispatcher if it has one.
-    pub(super) fn run_soon(&self, ready: Box<dyn Ready>) {
-        match self.dispatcher() {
-            Some(dispatcher) => dispatcher.submit(&self.system, ready),
-            None => submit(&self.system, ready),
-        }
-    }
-
-    /// Returns what is known of a method's run time.
-    #[inline(always)]
-    pub(super) fn estimate(&self, method: &'static MethodInfo) -> Estimate {
-        let (place, limit) = (method.place(), self.system.settings().inline_time_max);
-        let estimate = self.estimates(method).estimate(place, limit);
-        if estimate.nanos > 0 {
-            return estimate;
-        }
-        match nanos_elsewhere(method.hash()) {
-            Some(nanos) => Estimate { nanos, is_of_others: true, ..estimate },
-            None => estimate,
-        }
-    }
-
-    /// Returns the estimates that `method` is in. Callers see only those of the mailbox, which leaves out the methods that
-    /// they may not simply run: those on a dispatcher, and those that the owner guards.
-    #[inline]
-    pub(super) fn estimates(&self, method: &MethodInfo) -> &Estimates {
-        match &self.rare {
-            Some(rare)
-                if rare.options.dispatcher.is_some()
-                    || self.owner_of_jobs().is_some_and(|owner| owner.guards(method)) =>
-            {
-                &rare.estimates
-            }
-            _ => self.mailbox.estimates(),
-        }
-    }
-
-    /// Records how long the method took, for this actor and others.
-    pub(super) fn measured(&self, method: &'static MethodInfo, elapsed: Duration) {
-        tell_others(method.hash(), (elapsed <= self.system.settings().inline_time_max).then_some(elapsed));
-        self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
-    }
-
-    /// Records a poll of the method after an await. Returns `true` if that was long, so that its next runs are not short.
-    pub(super) fn measured_after_await(&self, method: &'static MethodInfo, elapsed: Duration) -> bool {
-        // Many short polls must not make up for a long one.
-        let is_long = elapsed > self.system.settings().inline_time_max;
-        if is_long {
-            self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
-        }
-        is_long
-    }
-
-    /// Counts a method that begins. That is before its reply, so that its caller finds the call counted.
-    #[inline(always)]
-    pub(super) fn count_begun(&self, method: &'static MethodInfo) {
-        self.mailbox.set_latest(method);
-        if let Some(statistics) = self.system.statistics() {
-            statistics.count(method, CallSide::Callee);
-        }
     }
 }
 

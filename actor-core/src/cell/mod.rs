@@ -28,6 +28,7 @@ pub(crate) mod mailbox;
 pub(crate) mod ready;
 mod remains;
 pub(crate) mod running_job;
+mod scheduling;
 pub(crate) mod spare;
 mod state;
 pub(crate) mod sync;
