@@ -151,7 +151,7 @@
 //!
 //! # Deadlines and one-way messages
 //!
-//! No call waits forever: it has 10 s unless you choose another [`timeout`](Call::timeout). Calls that a method makes
+//! A call has a deadline of 10 s unless you choose another [`timeout`](Call::timeout). Calls that a method makes
 //! never get more time than the method has left. To cancel a call, drop it. If the caller is on another node, an `async fn`
 //! then ends at its next await, unless it is marked `#[distributed(complete)]`.
 //!
