@@ -186,7 +186,8 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
         reports.retain(|report| report.node != member.node || report.snapshot.is_some());
         if reports.iter().all(|report| report.node != member.node) {
             let error = format!("it died at {}, and no node has taken its place", member.addresses.join(", "));
-            let (node, name) = (member.node, member.name);
+            let node = member.node;
+            let name = member.name;
             reports.push(NodeReport { node, name, error, snapshot: None, diagnosis: None, gateway: None, dead: true });
         }
     }

@@ -141,7 +141,8 @@ mod tests {
     #[test]
     fn a_histogram_counts_the_calls_up_to_each_bound() {
         let mut method = DurationSnapshot::default();
-        (method.actor_type, method.method) = ("bank::Vault<\"x\">".into(), "open".into());
+        method.actor_type = "bank::Vault<\"x\">".into();
+        method.method = "open".into();
         method.latency.counts = vec![3, 4];
         method.latency.sum_seconds = 0.5;
         let mut diagnosis = Diagnosis::default();

@@ -24,8 +24,10 @@ const BODY_TIME_MAX: Duration = Duration::from_secs(120);
 pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
     check(permissions.may_read_entities, "read")?;
     let entities = node.stored_entities(&required(request, "type")?);
-    let (prefix, after) = (parameter(request, "prefix")?.unwrap_or_default(), parameter(request, "after")?);
-    let (mut all, mut keys) = (entities.keys_after(&prefix, after.as_deref()), Vec::new());
+    let prefix = parameter(request, "prefix")?.unwrap_or_default();
+    let after = parameter(request, "after")?;
+    let mut all = entities.keys_after(&prefix, after.as_deref());
+    let mut keys = Vec::new();
     while let Some(key) = all.next().await.transpose()? {
         if keys.len() == KEYS_MAX {
             return json(StatusCode::OK, &json!({ "keys": keys, "more": true }));
@@ -45,7 +47,8 @@ pub(crate) async fn state(
     body: Incoming,
 ) -> Result<Answer, Answer> {
     check_method(permissions, request.method())?;
-    let (entities, key) = (node.stored_entities(&required(request, "type")?), required(request, "key")?);
+    let entities = node.stored_entities(&required(request, "type")?);
+    let key = required(request, "key")?;
     let done = match *request.method() {
         Method::PUT => entities.import(&key, &text(body).await?).await.map(|()| json!({ "imported": key })),
         Method::DELETE => {
@@ -65,7 +68,8 @@ pub(crate) async fn state(
 /// Without a key, it lists the entities that have posts under way.
 pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
     check_method(permissions, request.method())?;
-    let (entities, key) = (node.stored_entities(&required(request, "type")?), || required(request, "key"));
+    let entities = node.stored_entities(&required(request, "type")?);
+    let key = || required(request, "key");
     let answer = match *request.method() {
         Method::PUT => entities.retry_posts(&key()?).await.map(|()| json!({ "retried": true })),
         Method::DELETE => {

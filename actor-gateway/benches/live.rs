@@ -93,7 +93,10 @@ async fn main() {
         return serve(&kind).await;
     }
     let share = if std::env::args().any(|argument| argument == "--bench") { 1 } else { 10 };
-    let (many, some, calls, rounds) = (10_000 / share, 1000 / share, 20_000 / share, 200 / share);
+    let many = 10_000 / share;
+    let some = 1000 / share;
+    let calls = 20_000 / share;
+    let rounds = 200 / share;
 
     compare_ways(many, rounds / 20).await;
     if std::env::args().any(|argument| argument == "ways") {
@@ -101,7 +104,8 @@ async fn main() {
     }
 
     println!("\n| | gateway | axum with a broadcast channel | ratio |\n|---|---:|---:|---:|");
-    let (gateway, axum) = (Server::start("gateway"), Server::start("axum"));
+    let gateway = Server::start("gateway");
+    let axum = Server::start("axum");
     let mut subscribers = [Subscribers::open(&gateway, some).await, Subscribers::open(&axum, some).await];
     Client::connect(&gateway).await.post("counts").await;
     let mut times = [Vec::new(), Vec::new()];
@@ -156,20 +160,23 @@ async fn compare_ways(count: usize, rounds: usize) {
     for (name, uses_socket) in [("server-sent events", false), ("WebSocket", true)] {
         let mut gateway = Server::start("gateway");
         gateway.uses_socket = uses_socket;
-        let (mut subscribers, mut times) = (Subscribers::open(&gateway, count).await, Vec::new());
+        let mut subscribers = Subscribers::open(&gateway, count).await;
+        let mut times = Vec::new();
         subscribers.changer.post("counts").await;
         for _ in 0..rounds {
             times.push(subscribers.change().await);
         }
         let counts: [f64; 2] = serde_json::from_str(&subscribers.changer.post("counts").await).unwrap();
-        let ([evaluations, encodings], time) = (counts.map(|count| count / rounds as f64), percentile(times, 50) * 1e3);
+        let [evaluations, encodings] = counts.map(|count| count / rounds as f64);
+        let time = percentile(times, 50) * 1e3;
         println!("| {name} | {:.0} | {time:.2} | {evaluations} | {encodings} |", gateway.megabytes());
     }
 }
 
 /// Returns the 99th percentiles of calls to another entity, and to that of the subscribers, in seconds.
 async fn plain_calls(server: &Server, count: usize) -> [f64; 2] {
-    let (mut client, mut times) = (Client::connect(server).await, [Vec::new(), Vec::new()]);
+    let mut client = Client::connect(server).await;
+    let mut times = [Vec::new(), Vec::new()];
     for (room, times) in ["other", "lobby"].into_iter().zip(&mut times) {
         client.room = room;
         for _ in 0..count + count / 10 {
@@ -317,7 +324,8 @@ impl Subscribers {
     async fn open(server: &Server, count: usize) -> Self {
         let (arrived, mut arrivals) = mpsc::unbounded_channel();
         for _ in 0..count {
-            let (client, arrived) = (Client::connect(server).await, arrived.clone());
+            let client = Client::connect(server).await;
+            let arrived = arrived.clone();
             if server.uses_socket {
                 tokio::spawn(client.listen_by_socket(arrived));
             } else {
@@ -332,7 +340,8 @@ impl Subscribers {
 
     /// Changes the value, and returns the time until the last subscriber has it.
     async fn change(&mut self) -> Duration {
-        let (began, mut arrivals) = (Instant::now(), Vec::with_capacity(self.count));
+        let began = Instant::now();
+        let mut arrivals = Vec::with_capacity(self.count);
         self.changer.post("change").await;
         while arrivals.len() < self.count {
             assert_ne!(self.arrivals.recv_many(&mut arrivals, self.count).await, 0);

@@ -52,7 +52,8 @@ pub(crate) async fn call(
     form: Form,
     options: &Options,
 ) -> Result<Encoded, Failure> {
-    let (is_open, is_json) = (!arguments.streams.is_empty(), matches!(form, Form::Json));
+    let is_open = !arguments.streams.is_empty();
+    let is_json = matches!(form, Form::Json);
     let called = try_call(shared, actor, method, arguments, form, options);
     let result = if is_open {
         let until_end = Box::pin(async {
@@ -101,7 +102,8 @@ pub(crate) fn try_call(
         Form::Json => (None, Some(&FORMS)),
     };
     let call = options.to_call(shared);
-    let (after, called) = (call.timeout, actor.call_with(method, arguments, written, call, json, shared.judge.clone()));
+    let after = call.timeout;
+    let called = actor.call_with(method, arguments, written, call, json, shared.judge.clone());
     let late = move |_| Err(SystemError::Deadline { after, outcome: Outcome::Unknown }.into());
     async move { within(after, called).await.unwrap_or_else(late) }
 }

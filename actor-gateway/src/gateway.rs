@@ -148,7 +148,8 @@ impl Gateway {
     where
         A: actor_core::DistributedActor<System = Node> + MethodList,
     {
-        let (name, node) = (name.into(), self.node.clone());
+        let name = name.into();
+        let node = self.node.clone();
         let any = node.entity::<A>("");
         let mut gateway = self.expose_found(name.clone(), move || Some(any.clone()));
         let entities = crate::catalog::entities::Entities {
@@ -204,7 +205,8 @@ impl Gateway {
     /// ```
     #[must_use]
     pub fn admit(mut self, admit: impl AsyncFn(&mut Admission) -> Result<(), Denied> + Send + Sync + 'static) -> Self {
-        (self.settings.hook, self.settings.access.has_hook) = (Some(hook(admit)), true);
+        self.settings.hook = Some(hook(admit));
+        self.settings.access.has_hook = true;
         self
     }
 
@@ -439,7 +441,8 @@ impl Gateway {
         let listener = TcpListener::bind(address).await.map_err(GatewayError::Listen)?;
         let address = listener.local_addr().map_err(GatewayError::Listen)?;
         let shared = self.start(address)?;
-        let ((stop, stopping), leases) = (watch::channel(false), shared.leases.clone());
+        let (stop, stopping) = watch::channel(false);
+        let leases = shared.leases.clone();
         let task = tokio::spawn(server::serve(listener, tls.clone(), shared, stopping));
         Ok(GatewayHandle { address, stop, task, leases, tls })
     }
@@ -484,7 +487,8 @@ impl Gateway {
 
     /// Checks the settings of a gateway at this address.
     fn start(self, address: SocketAddr) -> Result<Arc<Shared>, GatewayError> {
-        let (Self { node, settings, .. }, is_public) = (self, !address.ip().is_loopback());
+        let Self { node, settings, .. } = self;
+        let is_public = !address.ip().is_loopback();
         if settings.access.tokens.iter().any(|token| token.is_empty()) {
             return Err(GatewayError::EmptyToken);
         }

@@ -35,8 +35,10 @@ fn encode<T: DeserializeOwned + Serialize + 'static>(value: &T, is_json: bool) -
 
 /// Returns the value that an actor gets for this JSON, and checks that both protocols carry it.
 async fn through<T: DeserializeOwned + Serialize + 'static>(value: Value) -> T {
-    let (ty, read) = (type_of::<T>(), from_json::<T>(&value).unwrap());
-    let (encoded, json) = (encode(&read, false), (FORMS.text)(&encode(&read, true)).unwrap());
+    let ty = type_of::<T>();
+    let read = from_json::<T>(&value).unwrap();
+    let encoded = encode(&read, false);
+    let json = (FORMS.text)(&encode(&read, true)).unwrap();
     assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), value);
 
     let again = ty.to_value(&ty.to_message(&encoded).unwrap()).unwrap();
@@ -192,7 +194,8 @@ fn a_result_with_a_skipped_field_or_variant_is_translated_by_its_names() {
         address: std::net::Ipv4Addr,
     }
     let basket = Basket { discount: None, items: vec![1, -7], access: Access::Write, address: [1, 2, 3, 4].into() };
-    let (ty, encoded) = (type_of::<Basket>(), encode(&basket, false));
+    let ty = type_of::<Basket>();
+    let encoded = encode(&basket, false);
     let json = (FORMS.text)(&encode(&basket, true)).unwrap();
     assert_eq!(json, r#"{"items":[1,-7],"access":"Write","address":"1.2.3.4"}"#);
     let compact = ty.to_value(&ty.to_message(&encoded).unwrap()).unwrap();

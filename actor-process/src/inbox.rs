@@ -133,14 +133,16 @@ mod tests {
 
     #[test]
     fn bytes_from_other_nodes_fill_a_process_too() {
-        let (inbox, mailbox) = (Inbox::new(1000), Mailbox::<u8>::local());
+        let inbox = Inbox::new(1000);
+        let mailbox = Mailbox::<u8>::local();
         let deliver = || inbox.deliver(Letter { length: LENGTH_MAX / 4, ..Letter::new(mailbox.key, 7_u8) });
         for _ in 0..3 {
             assert!(matches!(deliver(), Delivered::HasRoom));
         }
         assert!(matches!(deliver(), Delivered::Full));
         assert!(inbox.poll_room(Waker::noop()).is_pending());
-        let (mut arrived, mut queues) = (Vec::new(), Queues::default());
+        let mut arrived = Vec::new();
+        let mut queues = Queues::default();
         assert!(inbox.collect(&mut arrived, None));
         arrived.drain(..).for_each(|letter| queues.add(letter));
         let (message, length) = queues.take(mailbox, 0).expect("it has arrived");

@@ -33,7 +33,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwn
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let node = Node::builder().start().await?;
-/// let (words, numbers) = (Mailbox::<&str>::local(), Mailbox::<u32>::local());
+/// let words = Mailbox::<&str>::local();
+/// let numbers = Mailbox::<u32>::local();
 /// let pid = process::spawn(&node, move |mut me| async move {
 ///     assert_eq!(me.next(numbers).await, 7);
 ///     assert_eq!(me.next(words).await, "seven");
@@ -202,7 +203,8 @@ impl GlobalMailbox {
     #[must_use]
     pub const fn of<T: Serialize + DeserializeOwned + Send + 'static>(name: &'static str) -> Self {
         let schema = || <Postcard as Codec<T>>::schema(false);
-        let (encode, decode) = (encode::<T>, decode::<T>);
+        let encode = encode::<T>;
+        let decode = decode::<T>;
         Self { name, message: TypeId::of::<T>, encode, decode, schema, structure: OnceLock::new() }
     }
 

@@ -136,7 +136,8 @@ impl Handle {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// let node = Node::builder().start().await?;
-    /// let (numbers, stop) = (Mailbox::<u32>::local(), Mailbox::<()>::local());
+    /// let numbers = Mailbox::<u32>::local();
+    /// let stop = Mailbox::<()>::local();
     /// let pid = process::spawn(&node, move |mut me| async move {
     ///     let large = me
     ///         .receive()

@@ -45,7 +45,8 @@ impl<'a> Command<'a> {
     }
 
     pub(super) async fn run(self, node: &Node) -> Result<(), Box<dyn Error>> {
-        let (entities, mut out) = (node.stored_entities(self.kind), BufWriter::new(io::stdout()));
+        let entities = node.stored_entities(self.kind);
+        let mut out = BufWriter::new(io::stdout());
         let name = |key: &str| format!("{} {}", self.kind, quoted(key));
         let mut written = Ok(());
         match self.action {

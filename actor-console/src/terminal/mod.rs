@@ -77,7 +77,8 @@ async fn collect(node: &Node, contact: NodeId, view: &View) -> Result<Vec<NodeRe
     let first = node.snapshot_of(contact, &request).await?;
     let mut all = vec![(contact, first.name)];
     for peer in first.connections {
-        let (Ok(id), Ok(address)) = (peer.peer.parse::<NodeId>(), peer.address.parse::<Address>()) else { continue };
+        let Ok(id) = peer.peer.parse::<NodeId>() else { continue };
+        let Ok(address) = peer.address.parse::<Address>() else { continue };
         if id != node.id() {
             node.introduce(id, &[address]);
             all.push((id, peer.name));

@@ -48,7 +48,8 @@ const OPTIONS: [(&str, &str); 6] = [
 
 /// Returns the builder of the terminal's node, and the arguments that are no options.
 pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Box<dyn Error>> {
-    let (mut options, mut rest) = (BTreeMap::new(), Vec::new());
+    let mut options = BTreeMap::new();
+    let mut rest = Vec::new();
     let mut arguments = arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
         if argument == "--" {

@@ -37,7 +37,8 @@ const HELPERS: &str = "
 
 impl Tab {
     async fn open(url: &str) -> Self {
-        let (profile, mut browser) = (tempfile::tempdir().unwrap(), Command::new("sh"));
+        let profile = tempfile::tempdir().unwrap();
+        let mut browser = Command::new("sh");
         // The protocol uses the descriptors 3 and 4.
         browser.args(["-c", r#"exec "${CHROMIUM:-chromium}" "$@" 3<&0 4>&1 < /dev/null > /dev/null 2>&1"#, "sh"]);
         browser.args(["--headless=new", "--no-sandbox", "--disable-gpu", "--remote-debugging-pipe"]);
@@ -84,7 +85,8 @@ impl Tab {
 #[ignore = "needs Chromium: see `.ci/servers`"]
 async fn a_user_finds_edits_and_deletes_an_entity_and_sees_failing_posts() {
     let [one, two] = notes(|builder| builder).await;
-    let (note, text) = (two.entity::<Note>(ODD_KEY), "</textarea><b id=owned>, {\"\\");
+    let note = two.entity::<Note>(ODD_KEY);
+    let text = "</textarea><b id=owned>, {\"\\";
     note.write(text.into(), u64::MAX).await.unwrap();
     one.entity::<Note>("<s id=owned>sender").post_in_vain().await.unwrap();
     let console = Console::builder().allow_changing_entities().serve(&one, "127.0.0.1:0").await.unwrap();

@@ -29,7 +29,8 @@ fn vacant() -> Address {
 async fn probe(node: &Node) -> (u16, String) {
     let gateway = Gateway::new(node).serve("127.0.0.1:0").await.unwrap();
     let console = Console::builder().token("not needed for probes").serve(node, "127.0.0.1:0").await.unwrap();
-    let (first, second) = (get(gateway.address(), "/readyz").await, get(console.address(), "/readyz").await);
+    let first = get(gateway.address(), "/readyz").await;
+    let second = get(console.address(), "/readyz").await;
     assert_eq!((first.status, &first.body), (second.status, &second.body));
     assert_eq!(get(console.address(), "/livez").await.status, 200);
     (first.status, first.body)
@@ -86,10 +87,13 @@ fn a_wrong_secret_certificate_or_cluster_name_is_a_warning_and_not_ready() {
         let secure = |name, ca: &DevelopmentCa| {
             Node::builder().transport(TlsTransport::new(ca.tls(name).unwrap())).listen("tls://127.0.0.1:0")
         };
-        let (ca, other_ca) = (DevelopmentCa::new().unwrap(), DevelopmentCa::new().unwrap());
+        let ca = DevelopmentCa::new().unwrap();
+        let other_ca = DevelopmentCa::new().unwrap();
         let first = plain("first", "shop", 1).join(None::<&str>).start().await.unwrap();
         let first_secure = secure("first", &ca).join(None::<&str>).start().await.unwrap();
-        let (at, at_secure, own) = (first.address().clone(), first_secure.address().clone(), vacant());
+        let at = first.address().clone();
+        let at_secure = first_secure.address().clone();
+        let own = vacant();
         let among_contacts = Node::builder().name("n6").cluster_name("shop").listen(&own).join([&own, &at]);
         for (builder, cause) in [
             (plain("n1", "shop", 2).join([&at]), "secret"),
@@ -126,7 +130,8 @@ impl Discovery for UnknownName {
 #[test]
 fn a_node_whose_contact_is_wrong_is_not_ready_until_it_answers() {
     with_log(false, async |log| {
-        let (at, outsider) = (vacant(), listening("outsider").start().await.unwrap());
+        let at = vacant();
+        let outsider = listening("outsider").start().await.unwrap();
         let by_contact = listening("n1").join([&at]).start().await.unwrap();
         let by_discovery = listening("n2").discover(vec![at.clone()]).start().await.unwrap();
         let by_name = listening("n3").discover(UnknownName).start().await.unwrap();
@@ -146,7 +151,9 @@ fn a_node_whose_contact_is_wrong_is_not_ready_until_it_answers() {
 
 #[tokio::test]
 async fn the_first_node_of_a_cluster_is_ready_before_its_other_contacts_are_up() {
-    let (one, two, absent) = (vacant(), vacant(), vacant());
+    let one = vacant();
+    let two = vacant();
+    let absent = vacant();
     let by_name = |address: &Address| address.as_str().replace("127.0.0.1", "localhost").parse::<Address>().unwrap();
     for builder in [
         Node::builder().listen(&one).join([&one, &absent]),
@@ -205,7 +212,8 @@ fn a_store_that_is_down_is_noticed_without_calls() {
 fn two_clusters_in_one_store_are_a_warning() {
     with_log(false, async |log| {
         let store = Switched::default();
-        let (one, other) = (member("one", &store, None).await, member("other", &store, None).await);
+        let one = member("one", &store, None).await;
+        let other = member("other", &store, None).await;
         let add = async |node: &Node| node.entity::<Order>("7").add("tea".into()).await;
         add(&one).await.unwrap();
         add(&other).await.unwrap();
@@ -247,7 +255,8 @@ fn a_state_that_cannot_be_read_is_an_error_with_its_type_and_key() {
         }
         newer.shutdown().await;
 
-        let (node, client) = (member("older", &store, None).await, Node::builder().start().await.unwrap());
+        let node = member("older", &store, None).await;
+        let client = Node::builder().start().await.unwrap();
         client.connect(node.address()).await.unwrap();
         for key in keys.iter().flat_map(|key| [key; 3]) {
             client.entity::<Order>(key).add("milk".into()).await.unwrap_err();

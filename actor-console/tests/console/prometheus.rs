@@ -38,7 +38,8 @@ async fn each_query_of_the_dashboard_has_an_answer() {
     let remote: ActorRef<Till> = client.lookup(server.address(), "till").await.unwrap();
     let consoles = [&server, &client].map(|node| Console::serve(node, "127.0.0.1:0"));
     let [first, second] = consoles.map(|starting| async { starting.await.unwrap() });
-    let (first, second) = (first.await, second.await);
+    let first = first.await;
+    let second = second.await;
 
     let folder = tempfile::tempdir().unwrap();
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();

@@ -113,7 +113,8 @@ async fn foreign_names_and_foreign_pages_are_refused() {
 
 #[tokio::test]
 async fn actors_are_stopped_only_if_that_was_allowed() {
-    let (node, other) = (node().await, Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap());
+    let node = node().await;
+    let other = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
     node.connect(other.address()).await.unwrap();
     for node_of_actor in [&node, &other] {
         let actor: ActorRef<Counter> = node_of_actor.spawn(Counter(0));

@@ -106,7 +106,8 @@ pub(crate) fn kinds(node: &Node) -> Vec<ProblemKind> {
 
 #[track_caller]
 pub(crate) fn until(condition: impl Fn() -> bool) -> impl Future<Output = ()> {
-    let (caller, end) = (std::panic::Location::caller(), Instant::now() + IN_THE_END);
+    let caller = std::panic::Location::caller();
+    let end = Instant::now() + IN_THE_END;
     async move {
         while !condition() {
             assert!(Instant::now() < end, "the condition at {caller} was not met");

@@ -116,7 +116,8 @@ async fn entities_are_safe_from_a_console_without_permission_from_other_sites_an
         format!("PUT {POSTS}"),
         format!("DELETE {POSTS}&id=1"),
     ];
-    let (all, open) = ([&reads[..], &changes].concat(), Console::builder().allow_changing_entities());
+    let all = [&reads[..], &changes].concat();
+    let open = Console::builder().allow_changing_entities();
     for (builder, node, header, lines, cause) in [
         (Console::builder().allow_stopping(), &one, "Accept: */*", &reads[..], "allow_reading_entities"),
         (Console::builder().allow_stopping(), &one, "Accept: */*", &changes, "allow_changing_entities"),

@@ -72,7 +72,8 @@ impl Hop {
 
 #[tokio::test]
 async fn the_console_and_the_metrics_show_the_sockets_subscribers_and_refusals_of_a_gateway() {
-    let (front, other) = (listening("front").start().await.unwrap(), listening("other").start().await.unwrap());
+    let front = listening("front").start().await.unwrap();
+    let other = listening("other").start().await.unwrap();
     other.connect(front.address()).await.unwrap();
     front.register("ticker", &front.spawn(Ticker)).unwrap();
     let gateway = Gateway::new(&front).bearer_token("secret").streams_max(1).serve("127.0.0.1:0").await.unwrap();
@@ -91,7 +92,8 @@ async fn the_console_and_the_metrics_show_the_sockets_subscribers_and_refusals_o
     }
 
     let [own, remote] = [&front, &other].map(|node| async { Console::serve(node, "127.0.0.1:0").await.unwrap() });
-    let (own, remote) = (own.await, remote.await);
+    let own = own.await;
+    let remote = remote.await;
     let metrics = get(own.address(), "/metrics").await.body;
     for line in [
         r#"actor_gateway_sockets{node="front"} 1"#,
@@ -119,7 +121,8 @@ async fn the_console_and_the_metrics_show_the_sockets_subscribers_and_refusals_o
 
 #[tokio::test]
 async fn trace_headers_are_read_as_w3c_requires_and_reach_other_nodes() {
-    let (back, front) = (listening("back").start().await.unwrap(), Node::builder().start().await.unwrap());
+    let back = listening("back").start().await.unwrap();
+    let front = Node::builder().start().await.unwrap();
     back.register("last", &back.spawn(Hop::default())).unwrap();
     let first = front.spawn(Hop { next: Some(front.lookup(back.address(), "last").await.unwrap()), ..Hop::default() });
     front.register("first", &first).unwrap();
@@ -182,8 +185,8 @@ async fn durations(node: &Node, side: Side, method: &str) -> Vec<(String, u64, u
 
 #[tokio::test(start_paused = true)]
 async fn the_durations_of_failed_calls_are_apart_by_their_type_of_error() {
-    let (server, client) =
-        (Node::builder().listen("mem://hop").start().await.unwrap(), Node::builder().start().await.unwrap());
+    let server = Node::builder().listen("mem://hop").start().await.unwrap();
+    let client = Node::builder().start().await.unwrap();
     let hop = Hop::default();
     let begun = hop.begun.clone();
     let local = server.spawn(hop);
@@ -232,19 +235,23 @@ async fn metrics_label_the_durations_of_failed_calls() {
 #[tokio::test]
 async fn random_text_stays_on_one_line_and_a_state_is_changed_only_by_its_first_hop() {
     let node = Node::builder().start().await.unwrap();
-    let (hop, parent) = (node.spawn(Hop::default()), TraceParent::new(1, 1, 0).unwrap());
+    let hop = node.spawn(Hop::default());
+    let parent = TraceParent::new(1, 1, 0).unwrap();
     let state_of = async |text: &str| hop.trace().trace_parent(parent).trace_state(text).await.unwrap()[4..].to_owned();
     let long = format!(",l={}", "x".repeat(250));
     let pieces = [",a=1", ",b=2", ",k@t=v", &long, ",", " ", "\t", "=", "\n", "\r", "\x1b", "\u{85}", "\u{2029}", "ü"];
-    let (mut seed, mut kept) = (1_u64, 0);
+    let mut seed = 1_u64;
+    let mut kept = 0;
     let mut random = |below: usize| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
         (seed >> 33) as usize % below
     };
     for _ in 0..2000 {
-        let (count, choice) = (random(20), 1 + random(pieces.len()));
+        let count = random(20);
+        let choice = 1 + random(pieces.len());
         let text: String = (0..count).map(|_| pieces[random(choice)]).collect();
-        let (line, state) = (OneLine(&text).to_string(), state_of(&text).await);
+        let line = OneLine(&text).to_string();
+        let state = state_of(&text).await;
         assert!(
             line.chars().count() < 2100 && !line.contains(|one: char| one.is_control() || one == '\u{2029}'),
             "{line:?}"

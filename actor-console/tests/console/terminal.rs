@@ -57,7 +57,8 @@ async fn any_member_shows_the_whole_cluster_in_a_terminal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_terminal_lists_exports_imports_and_deletes_entities_and_shows_failing_posts() {
-    let ([one, two], folder) = (notes(|builder| builder).await, tempfile::tempdir().unwrap());
+    let [one, two] = notes(|builder| builder).await;
+    let folder = tempfile::tempdir().unwrap();
     let run = async |words: &[&str]| console(&[&[one.address().as_str()], words].concat()).await;
     for key in ["--a b", ODD_KEY, "\x1b[2J\n\u{9b}"] {
         one.entity::<Note>(key).write(key.into(), u64::MAX).await.unwrap();
@@ -67,7 +68,8 @@ async fn the_terminal_lists_exports_imports_and_deletes_entities_and_shows_faili
     assert_eq!(run(&["keys", "Note", "--", "--"]).await.unwrap(), "--a b\n");
     assert!(run(&["export", "Note", "\x1b[2J\n\u{9b}"]).await.unwrap().contains(escaped));
 
-    let (json, file) = (run(&["export", "Note", ODD_KEY]).await.unwrap(), folder.path().join("note.json"));
+    let json = run(&["export", "Note", ODD_KEY]).await.unwrap();
+    let file = folder.path().join("note.json");
     std::fs::write(&file, &json).unwrap();
     assert_eq!(run(&["import", "Note", "copy", file.to_str().unwrap()]).await.unwrap(), "imported Note \"copy\"\n");
     let mut piped = Command::new(env!("CARGO_BIN_EXE_actor-console"));
@@ -117,7 +119,9 @@ async fn wrong_arguments_are_answered_with_the_right_ones() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_terminal_enters_a_cluster_with_certificates_and_a_secret() {
-    let (ca, folder, store) = (DevelopmentCa::new().unwrap(), tempfile::tempdir().unwrap(), Switched::default());
+    let ca = DevelopmentCa::new().unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let store = Switched::default();
     ca.write_to(&folder).unwrap();
     ca.issue("operator").unwrap().write_to(&folder).unwrap();
     std::fs::write(folder.path().join("secret"), [7; 32]).unwrap();

@@ -67,7 +67,8 @@ pub(crate) struct OwnError {
 impl Failure {
     /// Creates the error of a request that did not reach its method.
     pub(crate) fn new(code: Code, message: impl ToString) -> Self {
-        let (message, outcome) = (message.to_string(), Outcome::NotExecuted);
+        let message = message.to_string();
+        let outcome = Outcome::NotExecuted;
         Self { code, http: None, name: None, message, outcome, headers: Vec::new(), own: None }
     }
 
@@ -218,7 +219,8 @@ impl Failure {
     }
 
     pub(crate) fn to_response(&self) -> Response<Body> {
-        let (status, mut response) = (self.status(), Response::new(Body::from(self.to_json())));
+        let status = self.status();
+        let mut response = Response::new(Body::from(self.to_json()));
         *response.status_mut() = status;
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
         // A browser would keep a 410 for its next user.

@@ -120,7 +120,8 @@ impl Method {
 
     /// Returns the item that is in a message of a request.
     pub(crate) fn to_item(&self, message: &[u8]) -> Result<Vec<u8>, Invalid> {
-        let (fields, mut item) = (Fields::read(message)?, Vec::new());
+        let fields = Fields::read(message)?;
+        let mut item = Vec::new();
         if let Some(stream) = self.stream() {
             if !stream.ty.is_foreign && !stream.is_in(&fields) {
                 check_strays(stream.members(), &fields, true)?;
@@ -132,7 +133,8 @@ impl Method {
 
     /// Returns the first message of a request.
     pub(crate) fn to_request(&self, arguments: &[u8]) -> Result<Vec<u8>, Invalid> {
-        let (mut input, mut message) = (Reader(arguments), Vec::new());
+        let mut input = Reader(arguments);
+        let mut message = Vec::new();
         for parameter in &self.parameters {
             if parameter.ty.is_stream {
                 input.varint()?;

@@ -171,7 +171,8 @@ impl Catalog {
 
     /// Returns the names of the actors by the full names of their services.
     fn service_names(&self) -> BTreeMap<String, String> {
-        let (contracts, names) = (self.settings.contracts.iter(), self.names());
+        let contracts = self.settings.contracts.iter();
+        let names = self.names();
         let mut all: BTreeMap<_, _> =
             contracts.clone().map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
         let mut claims = actor_wire::lock(&self.claims);
@@ -232,7 +233,8 @@ impl Service {
         all.sort_by_key(|(info, _)| info.method());
         all.dedup_by_key(|(info, _)| info.method());
         let mut methods = contract.map_or(Ok(Vec::new()), |contract| contract.bind(&all))?;
-        let (mut refused, mut taken) = (Vec::new(), HashSet::new());
+        let mut refused = Vec::new();
+        let mut taken = HashSet::new();
         for (info, schema) in all.iter().filter(|_| contract.is_none()) {
             // `get_v2` and `get_v_2` would have the same name.
             let mut rpc = pascal(info.method());
@@ -249,7 +251,8 @@ impl Service {
                 }
             }
         }
-        let (contract, generated) = (contract.map(GrpcContract::service).transpose()?, OnceLock::new());
+        let contract = contract.map(GrpcContract::service).transpose()?;
+        let generated = OnceLock::new();
         Ok(Self {
             name: name.into(),
             id: actor.id(),
@@ -286,7 +289,9 @@ impl Service {
             }
             pool::service(files, &self.full_name)
         });
-        let (name, full_name, contract) = (self.name.clone(), self.full_name.clone(), contract.transpose().ok()?);
+        let name = self.name.clone();
+        let full_name = self.full_name.clone();
+        let contract = contract.transpose().ok()?;
         Some(Self { name, id: self.id, full_name, methods, refused: Vec::new(), contract, generated: OnceLock::new() })
     }
 }

@@ -67,7 +67,8 @@ impl Options {
         (headers, extensions): (&HeaderMap, &Extensions),
         called: &Called<'_>,
     ) -> Result<Self, Failure> {
-        let (mut options, has_hook) = (Self::new(shared, client), shared.hook.is_some());
+        let mut options = Self::new(shared, client);
+        let has_hook = shared.hook.is_some();
         if let Some(text) = header(headers, "grpc-timeout")? {
             options.timeout = Some(timeout(&text).ok_or_else(|| invalid(format!("`{text}` is not a `grpc-timeout`")))?);
         }
@@ -131,7 +132,8 @@ impl Options {
         if let Some((hook, mut request)) = shared.hook.as_ref().zip(self.admission.take()) {
             request.key = key.into();
             let time = self.timeout(shared).min(shared.node_settings().call_timeout);
-            let (ends, mut admitted) = (shared.leases.ends(), Box::pin(hook.ask(request, time)).await?);
+            let ends = shared.leases.ends();
+            let mut admitted = Box::pin(hook.ask(request, time)).await?;
             if admitted.expires.is_some_and(|expires| expires <= Instant::now()) {
                 return Err(Failure::expired());
             }
@@ -226,7 +228,8 @@ impl Options {
 
     pub(crate) fn to_call(&self, shared: &Shared) -> IncomingCall {
         let mut call = IncomingCall::new(self.timeout(shared));
-        (call.trace, call.parent) = (self.trace, Some(self.scope.clone()));
+        call.trace = self.trace;
+        call.parent = Some(self.scope.clone());
         call.repeat = self.repeat.map(Box::new);
         call
     }

@@ -26,14 +26,16 @@ pub(crate) fn may_hold(schema: &Schema) -> bool {
 /// Returns the system's error that a method's error is, or has as its variant: as in `CallError`, or with `#[from]`.
 pub(crate) fn find(schema: &Schema, json: &str) -> Option<SystemError> {
     let whole: Value = serde_json::from_str(json).ok()?;
-    let (mut at, mut value) = (0, &whole);
+    let mut at = 0;
+    let mut value = &whole;
     for _ in schema.shapes() {
         match schema.shape(at) {
             _ if is_system_error(schema, at) => return SystemError::deserialize(value).ok(),
             Shape::Newtype(_, inner) => at = *inner,
             Shape::Enum(_, variants) => {
                 let (name, content) = value.as_object()?.iter().next()?;
-                (at, value) = (variants.iter().find(|variant| variant.name() == name)?.node(), content);
+                at = variants.iter().find(|variant| variant.name() == name)?.node();
+                value = content;
             }
             _ => return None,
         }

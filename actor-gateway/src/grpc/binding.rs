@@ -37,7 +37,9 @@ pub(crate) fn bind(
     is_served: bool,
 ) -> Result<Method, String> {
     let (request, response) = if is_served { (Use::Serves, Use::Sends) } else { (Use::Sends, Use::Receives) };
-    let (signature, input, output) = (Signature::new(schema)?, rpc.input(), rpc.output());
+    let signature = Signature::new(schema)?;
+    let input = rpc.input();
+    let output = rpc.output();
     match (signature.parameters.iter().any(|(_, ty)| ty.is_stream), signature.value.is_stream) {
         (false, _) if rpc.is_client_streaming() => Err("the service expects one `Streaming` among the parameters"),
         (true, _) if !rpc.is_client_streaming() => Err("the service takes no stream"),
@@ -153,7 +155,8 @@ impl Binder {
         let mut at = self.place(inner.as_ref().map_or(0, |inner| inner.node), "value", message, true)?;
         self.check(at, message)?;
         if let Some(inner) = inner {
-            (inner.node, inner.absent) = (at, Absent::Zero);
+            inner.node = at;
+            inner.absent = Absent::Zero;
             at = self.ty.push(outer);
         }
         Ok(Part { ty: self.ty, message: at, envelope })
@@ -345,7 +348,8 @@ impl Binder {
 
     /// Matches a value that is there once.
     fn single(&mut self, at: u32, field: &FieldDescriptor) -> Result<u32, String> {
-        let (node, name) = (self.ty.node(at).clone(), field.name());
+        let node = self.ty.node(at).clone();
+        let name = field.name();
         let integer = |is_signed: bool, limit: u32, format| match node {
             Node::Integer(integer, _) if integer.is_signed == is_signed && integer.bits <= limit => {
                 Ok(Node::Integer(integer, format))

@@ -107,7 +107,8 @@ pub(super) fn once(message: Bytes) -> Response<Answers> {
 
 /// Returns the items that a client sends. `first` is the message with the other parameters, if it has an item, too.
 fn items(method: &Arc<Method>, first: Option<Bytes>, messages: Box<Streaming<Bytes>>) -> (EncodedItems, BadItem) {
-    let (method, bad_item) = (method.clone(), BadItem::default());
+    let method = method.clone();
+    let bad_item = BadItem::default();
     let noted = bad_item.clone();
     let items = stream::iter(first.map(Ok)).chain(messages).map(move |message| {
         let item = message

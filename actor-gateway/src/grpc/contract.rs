@@ -60,7 +60,9 @@ impl GrpcContract {
 
     /// Matches the methods of the service with those of an actor. Fails with all that does not fit.
     pub(crate) fn bind(&self, methods: &[(&'static MethodInfo, MethodSchema)]) -> Result<Vec<Arc<Method>>, String> {
-        let (service, mut bound, mut whys) = (self.service()?, Vec::new(), Vec::new());
+        let service = self.service()?;
+        let mut bound = Vec::new();
+        let mut whys = Vec::new();
         let unknown = self.unimplemented.iter().filter(|name| service.methods().all(|rpc| rpc.name() != *name));
         whys.extend(unknown.map(|name| format!("`{name}` is left out, but the service has no such method")));
         for rpc in service.methods().filter(|rpc| self.unimplemented.iter().all(|name| name != rpc.name())) {

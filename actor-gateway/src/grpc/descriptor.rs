@@ -27,7 +27,8 @@ use crate::{
 pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<ServiceDescriptor, String> {
     let (package, service) = full_name.rsplit_once('.').unwrap_or_default();
     let mut file = FileBuilder { taken: HashSet::from([service.into()]), ..FileBuilder::default() };
-    (file.file.name, file.file.package) = (Some(format!("{}.proto", package.replace('.', "/"))), Some(package.into()));
+    file.file.name = Some(format!("{}.proto", package.replace('.', "/")));
+    file.file.package = Some(package.into());
     file.file.syntax = Some("proto3".into());
     // The messages of the methods keep their names, whatever the types are called.
     let mut messages = Vec::new();
@@ -121,7 +122,8 @@ impl FileBuilder {
             // protoc refuses such JSON names.
             let is_odd = member.name().is_empty() || member.name().contains('\0') || member.name().starts_with('[');
             field.json_name = Some(if is_odd { field_name } else { member.name() }.into());
-            (field.name, field.number) = (Some(field_name.clone()), Some(member.number().cast_signed()));
+            field.name = Some(field_name.clone());
+            field.number = Some(member.number().cast_signed());
             message.field.push(field);
         }
         self.file.message_type[position] = message;
@@ -184,7 +186,8 @@ impl FileBuilder {
     fn add_type(&mut self, ty: &Type, at: u32, context: &str) -> String {
         let (key, wanted) = match ty.node(at) {
             Node::Struct(named) | Node::Enum(named) if !named.name.is_empty() => {
-                let (name, members) = (type_name(named), named.members.iter().map(Member::name));
+                let name = type_name(named);
+                let members = named.members.iter().map(Member::name);
                 // No type gets a name that would mean another one in a version with fewer types.
                 let module = named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1));
                 let module = module.filter(|_| self.paths.get(&name).is_some_and(|paths| paths.len() > 1));
@@ -225,14 +228,16 @@ impl FileBuilder {
             let is_corrected = styled(upper, variant) != styled(former_upper, variant);
             (if number == 0 { 2 } else { is_corrected.into() }, number, styled(upper, variant))
         });
-        let (mut values, mut aliases) = (Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut aliases = Vec::new();
         let value = |name, number: u32| EnumValueDescriptorProto {
             name: Some(name),
             number: Some(number.cast_signed()),
             options: None,
         };
         for (wanted, (variant, number)) in distinct(wanted.collect()).into_iter().zip(variants()) {
-            let (name, former) = (self.unused(&wanted), styled(former_upper, variant));
+            let name = self.unused(&wanted);
+            let former = styled(former_upper, variant);
             if plain(&former) == plain(&name) && self.taken.insert(former.clone()) {
                 aliases.push(value(former, number));
             }
@@ -266,7 +271,8 @@ fn type_name(named: &Named) -> String {
 /// Makes names differ in more than case and underscores, as protoc demands. Each comes with a rank and its number. Of two
 /// that are alike, the later one in that order gets its number appended.
 fn distinct(mut wanted: Vec<(u8, u32, String)>) -> Vec<String> {
-    let (mut order, mut seen) = (wanted.iter_mut().collect::<Vec<_>>(), HashSet::new());
+    let mut order = wanted.iter_mut().collect::<Vec<_>>();
+    let mut seen = HashSet::new();
     order.sort();
     for (_, number, name) in order {
         while !seen.insert(plain(name)) {

@@ -14,7 +14,8 @@ const DELIMITED: i32 = 2;
 
 /// Decodes a file. One of an edition becomes proto2, with the same meaning where [`has_presence`] is asked.
 pub(crate) fn decode_file(encoded: &[u8]) -> Result<FileDescriptorProto, DecodeError> {
-    let (mut file, view) = (FileDescriptorProto::decode(encoded)?, FileView::decode(encoded)?);
+    let mut file = FileDescriptorProto::decode(encoded)?;
+    let view = FileView::decode(encoded)?;
     let is_edition = file.syntax.take_if(|syntax| syntax == "editions").is_some();
     let features = view.options.and_then(|options| options.features).unwrap_or_default();
     for (message, view) in file.message_type.iter_mut().zip(&view.messages) {

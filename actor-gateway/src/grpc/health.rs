@@ -32,7 +32,8 @@ pub(super) async fn watch(
     messages: Box<Streaming<Bytes>>,
     permit: OwnedSemaphorePermit,
 ) -> Result<Response<Answers>, Status> {
-    let (service, stopping) = (service(messages).await?, shared.stopping());
+    let service = service(messages).await?;
+    let stopping = shared.stopping();
     let changes = stream::unfold((None, (shared, client, service, permit)), |(last, watched)| async move {
         loop {
             match status(&watched.0, &watched.1, &watched.2) {

@@ -17,7 +17,8 @@ pub(crate) const REFLECTION: [&str; 2] = [
 pub(crate) static STANDARD: LazyLock<DescriptorPool> = LazyLock::new(|| {
     use tonic_reflection::pb::{v1, v1alpha};
     let mut pool = DescriptorPool::global();
-    let (details, health) = (tonic_types::pb::FILE_DESCRIPTOR_SET, tonic_health::pb::FILE_DESCRIPTOR_SET);
+    let details = tonic_types::pb::FILE_DESCRIPTOR_SET;
+    let health = tonic_health::pb::FILE_DESCRIPTOR_SET;
     for set in [details, health, v1::FILE_DESCRIPTOR_SET, v1alpha::FILE_DESCRIPTOR_SET] {
         // It fails only if the program has put the same types into the global pool.
         let _ = pool.decode_file_descriptor_set(set);
@@ -47,7 +48,8 @@ pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<Ser
         let count = file.dependency.len();
         file.dependency.retain(|import| files.contains_key(import));
         if file.dependency.len() < count {
-            (file.public_dependency, file.weak_dependency) = ((0..file.dependency.len() as i32).collect(), Vec::new());
+            file.public_dependency = (0..file.dependency.len() as i32).collect();
+            file.weak_dependency = Vec::new();
         }
         file
     });

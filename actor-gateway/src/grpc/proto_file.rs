@@ -23,10 +23,11 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
             .iter()
             .map(|(name, _)| format!("Fails with {}, as a detail of the status.", short(name, service)));
         text.extend(method.info.docs().lines().map(String::from).chain(errors).map(|line| comment("  ", line.trim())));
-        let [takes, returns] = [(rpc.is_client_streaming(), rpc.input()), (rpc.is_server_streaming(), rpc.output())]
-            .map(|(is_stream, message)| {
-                format!("{}{}", if is_stream { "stream " } else { "" }, short(message.full_name(), service))
-            });
+        let typed = |is_stream: bool, full_name: &str| {
+            format!("{}{}", if is_stream { "stream " } else { "" }, short(full_name, service))
+        };
+        let takes = typed(rpc.is_client_streaming(), rpc.input().full_name());
+        let returns = typed(rpc.is_server_streaming(), rpc.output().full_name());
         let _ = writeln!(text, "  rpc {}({takes}) returns ({returns});", rpc.name());
     }
     text.push_str("}\n");
@@ -43,8 +44,10 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
                 None if field.is_list() => "repeated ",
                 None => "",
             };
-            let (kind, name, number, json) =
-                (kind(&field, service), field.name(), field.number(), escape(field.json_name(), "\"\\"));
+            let kind = kind(&field, service);
+            let name = field.name();
+            let number = field.number();
+            let json = escape(field.json_name(), "\"\\");
             let _ = writeln!(text, "  {label}{kind} {name} = {number} [json_name = \"{json}\"];");
         }
         text.push_str(if choice.is_some() { "  }\n}\n" } else { "}\n" });

@@ -59,7 +59,8 @@ fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Resu
     let (mut status, metadata) = decode_status(status)?;
     status.details.extend(detail);
     if failure.code == Code::FailedPrecondition && (1..=16).contains(&status.code) {
-        (failure.code, failure.message) = (status.code.into(), status.message);
+        failure.code = status.code.into();
+        failure.message = status.message;
     }
     failure.headers.extend(metadata.into_headers().iter().map(|(name, value)| (name.clone(), value.clone())));
     Ok(with_details(failure, status.details))
@@ -67,7 +68,8 @@ fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Resu
 
 /// Makes a status that clients accept: if it is too long, its message is cut, and then its details are left out.
 fn with_details(failure: Failure, details: Vec<Any>) -> Status {
-    let (outcome, Failure { code, message, headers, .. }) = (failure.outcome(), failure);
+    let outcome = failure.outcome();
+    let Failure { code, message, headers, .. } = failure;
     let encode = |message: &str| match &details[..] {
         [] => Vec::new(),
         _ => {

@@ -83,7 +83,8 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     fn new(node: &Node, info: &'static MethodInfo, types: MethodTypes) -> Self {
-        let (compact, schema) = (node.schema(types), node.json_schema(types, &FORMS));
+        let compact = node.schema(types);
+        let schema = node.json_schema(types, &FORMS);
         let both = || compact.parameters().zip(schema.parameters()).map(|((_, compact), (_, json))| (compact, json));
         let items_in = both().map(|(compact, json)| item(compact, json)).collect();
         let is_optional = |schema| matches!(whole(schema), Shape::Option(_) | Shape::Unit);
@@ -114,8 +115,8 @@ impl Endpoint {
             (streams.count() > item_out.iter().len()).then_some("its result contains a stream inside another value")
         };
         let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
-        let [hidden_value, hidden_error] =
-            [schema.value(), schema.error()].map(|schema| Arc::new(Hidden::find(schema, &context)));
+        let hidden_value = Arc::new(Hidden::find(schema.value(), &context));
+        let hidden_error = Arc::new(Hidden::find(schema.error(), &context));
         let error = ErrorForm::new(compact.error(), Layout::new(schema.error(), 0).with_hidden(&hidden_error));
         let value = Layout::new(schema.value(), item_out.unwrap_or(0)).with_hidden(&hidden_value);
         Self {

@@ -49,7 +49,8 @@ impl HookThreads {
         let count = std::thread::available_parallelism().map_or(1, usize::from).clamp(2, THREADS_MAX);
         let threads = (0..count).map(|_| {
             let (queue, mut questions) = mpsc::unbounded_channel();
-            let (hook, runtime) = (hook.clone(), Handle::current());
+            let hook = hook.clone();
+            let runtime = Handle::current();
             std::thread::Builder::new().name("gateway-admit".into()).spawn(move || {
                 let questions = stream::poll_fn(|cx| questions.poll_recv(cx));
                 runtime.block_on(questions.for_each_concurrent(None, |question| answer(&hook, question)));

@@ -33,7 +33,8 @@ impl Idempotency {
         }
         let Some(oldest) = headers.get("idempotency-oldest") else { return Ok(Some(Self::Key(key.into()))) };
         let numbered = key.rsplit_once('.').and_then(|(client, number)| {
-            let (number, oldest) = (number.parse().ok()?, oldest.to_str().ok()?.parse().ok()?);
+            let number = number.parse().ok()?;
+            let oldest = oldest.to_str().ok()?.parse().ok()?;
             (oldest <= number).then(|| Self::Numbered { client: client.into(), number, oldest })
         });
         numbered.map(Some).ok_or_else(|| invalid("has to end with a number that is not below `Idempotency-Oldest`"))

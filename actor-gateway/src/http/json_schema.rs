@@ -179,9 +179,11 @@ impl Components {
 
     fn fields(&mut self, ty: &mut Sampled<'_>, at: u32, fields: &[Member]) -> Value {
         let samples: Vec<_> = ty.fitting[at as usize].iter().copied().filter_map(Value::as_object).collect();
-        let (mut properties, mut required) = (Map::new(), Vec::new());
+        let mut properties = Map::new();
+        let mut required = Vec::new();
         for field in fields {
-            let (name, mut schema) = (ty.schema.own_name(at, field), self.reference(ty, field.node()));
+            let name = ty.schema.own_name(at, field);
+            let mut schema = self.reference(ty, field.node());
             let written = samples.iter().filter(|sample| sample.contains_key(name)).count();
             if (field.is_required() || ty.hidden.is_required(at, name)) && written == samples.len() {
                 required.push(name);

@@ -29,13 +29,15 @@ pub(crate) async fn subscribe(
     seen: Option<&str>,
     goes_on: bool,
 ) -> Result<Frames, Failure> {
-    let (timeout, user) = (options.timeout(shared), options.user().map(Into::into));
+    let timeout = options.timeout(shared);
+    let user = options.user().map(Into::into);
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
     let request =
         LiveRequest { entity, method: endpoint.info, key: [form.as_bytes(), &arguments].concat(), user, timeout };
     let query = Arc::new(Query { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
-    let (by_id, node) = (entities.by_id, shared.node.clone());
+    let by_id = entities.by_id;
+    let node = shared.node.clone();
     let evaluate = move |place: &Place<_>| -> BoxFuture<'static, _> {
         let actor = match place {
             Place::Here(local) => node.local_actor(entity, local.clone()),
@@ -77,8 +79,10 @@ struct Query {
 impl Query {
     async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
-        let (arguments, form) = (Encoded::new(arguments.clone(), Vec::new()), Form::Json);
-        let (style, layout) = (options.style, &endpoint.value);
+        let arguments = Encoded::new(arguments.clone(), Vec::new());
+        let form = Form::Json;
+        let style = options.style;
+        let layout = &endpoint.value;
         let printed = match try_call(shared, &actor, endpoint.info, arguments, form, options).await {
             Ok(result) => (layout.print(&result.body, style))
                 .map(|json| (id(layout.print_sorted(&result.body, style).as_ref().unwrap_or(&json)), json))

@@ -31,14 +31,16 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         "required": ["message", "outcome"],
     });
     let mut components = Components::new(settings.style, Map::from_iter([("Failure".into(), failure)]));
-    let (mut paths, mut ids) = (Map::new(), HashSet::new());
+    let mut paths = Map::new();
+    let mut ids = HashSet::new();
     for Listed { name: actor, is_keyed, is_entity, endpoint } in listed {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
         let mut operation = operation(endpoint, !settings.statuses.is_empty(), takes_key, &mut components);
-        (operation["operationId"], operation["tags"]) = (json!(id), json!([actor]));
+        operation["operationId"] = json!(id);
+        operation["tags"] = json!([actor]);
         ids.insert(id.clone());
         let text = |name, place| json!({ "name": name, "in": place, "required": place == "path", "schema": { "type": "string" } });
         if takes_key {
@@ -87,7 +89,8 @@ pub(crate) fn path(actor: &str) -> String {
 fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
     let request = &post["requestBody"]["content"]["application/json"]["schema"];
     let parameters = endpoint.parameters.iter().zip(endpoint.schema.parameters()).map(|(parameter, (name, ty))| {
-        let (schema, is_required) = (&request["properties"][name], parameter.is_required());
+        let schema = &request["properties"][name];
+        let is_required = parameter.is_required();
         let mut described = json!({ "name": name, "in": "query", "required": is_required });
         match query::is_text(ty, "") {
             true => described["schema"] = schema.clone(),

@@ -50,7 +50,8 @@ struct Target<'a> {
 pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Request<Body>) -> Response<Body> {
     let (head, body) = request.into_parts();
     let sent = head.uri.path().strip_prefix('/').unwrap_or_default();
-    let (path, is_get) = (percent_decode_str(sent).decode_utf8_lossy(), matches!(head.method, Verb::GET | Verb::HEAD));
+    let path = percent_decode_str(sent).decode_utf8_lossy();
+    let is_get = matches!(head.method, Verb::GET | Verb::HEAD);
     let is_document = matches!(&*path, "openapi.json" | "client.ts" | "client.js" | "livez" | "readyz");
     let mut notes = HeaderMap::new();
     let answer = if is_document || path.ends_with(".proto") {
@@ -101,7 +102,8 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
     let mut listed = Vec::new();
     for name in shared.catalog.names() {
         let Some(actor) = shared.catalog.actor(&name) else { continue };
-        let (is_keyed, is_entity) = (shared.settings.entities.contains_key(&name), actor.id().is_entity());
+        let is_keyed = shared.settings.entities.contains_key(&name);
+        let is_entity = actor.id().is_entity();
         for method in actor.methods().iter().map(|(info, _)| info.method()).collect::<BTreeSet<_>>() {
             let endpoint = endpoint(shared, client, (&name, &actor), method).ok();
             listed.extend(endpoint.map(|endpoint| Listed { name: name.clone(), is_keyed, is_entity, endpoint }));
@@ -115,7 +117,8 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
 fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> Result<Target<'a>, Failure> {
     let expected = || Failure::new(Code::NotFound, "expected a path such as /actor/method");
     let (mut name, method) = path.rsplit_once('/').ok_or_else(expected)?;
-    let (all, mut entity) = (&shared.settings.entities, None);
+    let all = &shared.settings.entities;
+    let mut entity = None;
     // Split before it is decoded, so that a slash in a key cannot lead to another name.
     let before_method = sent.rsplit_once('/').unwrap_or_default().0;
     let mut splits = before_method.rmatch_indices('/').take(if all.is_empty() { 0 } else { KEY_LENGTH_MAX });
@@ -123,7 +126,8 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
         .find_map(|(at, _)| Some((all.get_key_value(&*percent_decode_str(&sent[..at]).decode_utf8_lossy())?, at)));
     if let Some(((known, entities), at)) = keyed {
         let key = Cow::from(percent_decode_str(&before_method[at + 1..]));
-        (name, entity) = (known, Some((entities, entities::key(&key)?.to_owned())));
+        name = known;
+        entity = Some((entities, entities::key(&key)?.to_owned()));
     } else if all.contains_key(name) {
         entities::key(&[])?;
     }
@@ -219,7 +223,8 @@ async fn answer(
     };
     #[cfg(feature = "entities")]
     if let (true, Some((entities, _))) = (is_live, &entity) {
-        let (entity, lease) = ((*entities, actor.id()), options.lease.take());
+        let entity = (*entities, actor.id());
+        let lease = options.lease.take();
         let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");
         let frames = crate::http::live::subscribe(
             shared,

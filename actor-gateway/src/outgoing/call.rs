@@ -76,7 +76,8 @@ impl ForeignService {
     }
 
     fn headers(&self, options: &RemoteCall) -> Result<MetadataMap, String> {
-        let (mut headers, trace) = (self.headers.clone(), options.trace.map(|trace| trace.to_string()));
+        let mut headers = self.headers.clone();
+        let trace = options.trace.map(|trace| trace.to_string());
         let state = options.parent.as_ref().and_then(|parent| parent.trace_state()).filter(|_| trace.is_some());
         let state = state.map(|state| state.replace('\t', " "));
         let passed = self
@@ -142,7 +143,8 @@ impl OutgoingCall {
         let (headers, message, trailers) = received.map_err(|status| self.context.to_error(&status))?;
         let mut message = message.ok_or_else(|| self.context.bad_reply("expected exactly one message"))?;
         if self.method.value.envelope.is_some() {
-            let (headers, trailers) = (Some(encode_metadata(&headers)), Some(encode_metadata(&trailers)));
+            let headers = Some(encode_metadata(&headers));
+            let trailers = Some(encode_metadata(&trailers));
             message = Wrapping { headers, message: Some(message), trailers, status: None }.encode_to_vec().into();
         }
         Ok(Encoded::new(self.context.value(&message)?, Vec::new()))
@@ -151,10 +153,11 @@ impl OutgoingCall {
     /// Makes a call that returns a stream. Returns once the request is on its way, because many servers send nothing
     /// before the first item.
     async fn stream(mut self, mut reports: Reports) -> Result<Encoded, SystemError> {
-        let ((items, mut received), (begun, has_begun)) = (mpsc::channel(AHEAD_MAX), oneshot::channel());
+        let (items, mut received) = mpsc::channel(AHEAD_MAX);
+        let (begun, has_begun) = oneshot::channel();
         tokio::spawn(async move {
-            let (left, after) =
-                (self.deadline.map(|at| at.saturating_duration_since(Instant::now())), self.context.timeout);
+            let left = self.deadline.map(|at| at.saturating_duration_since(Instant::now()));
+            let after = self.context.timeout;
             let error = tokio::select! {
                 biased;
                 () = items.closed() => None,
@@ -181,7 +184,8 @@ impl OutgoingCall {
     /// Passes the messages of the response on, and its metadata and status if the method asks for them.
     async fn forward(&mut self, items: &Items) -> Result<(), SystemError> {
         let response = self.send().await;
-        let (context, is_wrapped) = (&self.context, self.method.value.envelope.is_some());
+        let context = &self.context;
+        let is_wrapped = self.method.value.envelope.is_some();
         let pass = async |event: Wrapping| {
             let message = if is_wrapped { Some(event.encode_to_vec().into()) } else { event.message };
             if let Some(message) = message {

@@ -54,12 +54,15 @@ impl Requests {
 
     /// Returns a request with all messages, unless an earlier attempt has taken an item.
     pub(super) fn attempt(&mut self) -> Option<Request<impl Stream<Item = Bytes> + Send + use<>>> {
-        let (shared, mut first, mut source) = (self.source.clone(), self.first.clone(), lock(&self.source));
+        let shared = self.source.clone();
+        let mut first = self.first.clone();
+        let mut source = lock(&self.source);
         if source.is_used {
             return None;
         }
         source.attempt += 1;
-        let (attempt, mut progress) = (source.attempt, Some(source.progress.clone()));
+        let attempt = source.attempt;
+        let mut progress = Some(source.progress.clone());
         let mut request = Request::new(stream::poll_fn(move |cx| {
             if let Some(progress) = progress.take() {
                 let _ = progress.send(Progress::Begun);
@@ -87,7 +90,8 @@ impl Source {
         if self.is_cut || attempt != self.attempt {
             return Poll::Pending;
         }
-        let (Some(items), Some(part)) = (&mut self.items, self.method.stream()) else { return Poll::Ready(None) };
+        let Some(items) = &mut self.items else { return Poll::Ready(None) };
+        let Some(part) = self.method.stream() else { return Poll::Ready(None) };
         let Some(item) = ready!(items.poll_next_unpin(cx)) else {
             self.items = None;
             return Poll::Ready(None);

@@ -191,7 +191,8 @@ impl GrpcService {
         &self,
         node: &Node,
     ) -> Result<ActorRef<A>, SystemError> {
-        let (dialer, headers) = (self.dialer()?, self.headers()?);
+        let dialer = self.dialer()?;
+        let headers = self.headers()?;
         let service = self.describe(&dialer, &headers).await.map_err(|why| self.failed(why))?;
         let methods = A::FORWARDS.iter().filter(|method| !method.info().is_local()).map(|method| {
             let info = method.called();
@@ -207,7 +208,8 @@ impl GrpcService {
             });
             bound.map_err(|why| self.failed(format!("`{}`: {why}", info.name())))
         });
-        let (methods, passed) = (methods.collect::<Result<_, _>>()?, self.passed.clone());
+        let methods = methods.collect::<Result<_, _>>()?;
+        let passed = self.passed.clone();
         let connection = Arc::new(self.connection(dialer));
         Ok(node.foreign(Arc::new(ForeignService {
             connection,

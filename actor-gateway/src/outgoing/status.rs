@@ -66,9 +66,10 @@ impl CallContext {
     }
 
     pub(super) fn to_system_error(&self, status: &Status) -> SystemError {
-        let (method, known) = (self.method.info.name().into(), outcome(status));
-        let (text, coded) =
-            (status.message().into(), format!("{}: {}", code_name(status.code()), status.message()).into());
+        let method = self.method.info.name().into();
+        let known = outcome(status);
+        let text = status.message().into();
+        let coded = format!("{}: {}", code_name(status.code()), status.message()).into();
         let deadline = SystemError::Deadline { after: self.timeout, outcome: known.unwrap_or(Outcome::Unknown) };
         match status.code() {
             _ if cause::<ConnectError>(status).is_some() => {

@@ -59,7 +59,8 @@ impl Handover {
 
 /// Sends a body in chunks, until it ends or the client has gone.
 pub(crate) async fn send_rest(stream: impl AsyncRead + AsyncWrite, body: Body) -> io::Result<()> {
-    let ((mut reader, mut writer), mut chunks) = (tokio::io::split(stream), body.into_data_stream());
+    let (mut reader, mut writer) = tokio::io::split(stream);
+    let mut chunks = body.into_data_stream();
     let send = async {
         while let Some(chunk) = chunks.next().await.transpose().map_err(io::Error::other)? {
             let length = Bytes::from(format!("{:x}\r\n", chunk.len()));

@@ -62,10 +62,11 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
         while let Ok(permit) = connections.clone().acquire_owned().await {
             match listener.accept().await {
                 Ok((stream, address)) => {
-                    let (client, is_turned_away) =
-                        (Client::new(shared.node.id(), address), !FileUser::Client.has_room());
+                    let client = Client::new(shared.node.id(), address);
+                    let is_turned_away = !FileUser::Client.has_room();
                     let requests = Router { shared: shared.clone(), client, is_turned_away };
-                    let (tls, checks) = (tls.clone(), open.subscribe());
+                    let tls = tls.clone();
+                    let checks = open.subscribe();
                     let task = tokio::spawn(async move {
                         let serving = connection(stream, address, &tls, requests, checks);
                         if is_turned_away {
@@ -169,7 +170,8 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let streams_max = settings.streams_max().saturating_add(settings.requests_max).clamp(200, 1 << 24) as u32;
     builder.http2().timer(TokioTimer::new()).keep_alive_interval(Duration::from_secs(60));
     builder.http2().max_concurrent_streams(streams_max);
-    let (http1_requests, http2_requests) = (AtomicU64::new(0), AtomicU64::new(0));
+    let http1_requests = AtomicU64::new(0);
+    let http2_requests = AtomicU64::new(0);
     let handover = Handover::default();
     let (stream, mut returned) = handover.lend(stream);
     let service = service_fn(|request: Request<Incoming>| {

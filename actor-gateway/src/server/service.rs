@@ -27,7 +27,9 @@ pub struct GatewayService(Arc<Shared>);
 impl GatewayService {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
         warn_of_few_files();
-        let (node, mut stop, watched) = (shared.node.clone(), shared.stop.subscribe(), Arc::downgrade(&shared));
+        let node = shared.node.clone();
+        let mut stop = shared.stop.subscribe();
+        let watched = Arc::downgrade(&shared);
         tokio::spawn(async move {
             tokio::select! {
                 () = node.closed() => drop(watched.upgrade().map(|shared| shared.stop.send_replace(true))),

@@ -41,24 +41,25 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn new(node: actor_transport::Node, settings: Settings, hook: Option<HookThreads>) -> Arc<Self> {
-        let [requests, streams] = [settings.requests_max, settings.streams_max()].map(Semaphore::new).map(Arc::new);
+        let requests = Arc::new(Semaphore::new(settings.requests_max));
+        let streams = Arc::new(Semaphore::new(settings.streams_max()));
         let catalog = Catalog::new(node.clone(), &settings);
         let judge = (!settings.statuses.is_empty()).then(|| {
             let statuses = settings.statuses.clone();
             Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
         });
-        let ((endpoints, stop, leases, user_calls), counters) = (Default::default(), node.gateway_counters());
+        let counters = node.gateway_counters();
         let sockets = Arc::new(Semaphore::new(settings.connections_max() as usize));
         Arc::new(Self {
             node,
             catalog,
-            endpoints,
+            endpoints: Endpoints::default(),
             settings,
             judge,
             hook,
-            stop,
-            leases,
-            user_calls,
+            stop: watch::Sender::new(false),
+            leases: Arc::default(),
+            user_calls: Arc::default(),
             counters,
             refusal_lines: LogLimit::default(),
             sockets,

@@ -66,7 +66,8 @@ impl Sockets {
     pub(crate) fn list(self: &Arc<Self>, name: Option<&str>, has_credentials: bool) -> ListedSocket {
         let mut table = lock(&self.0);
         table.events += 1;
-        let (opened, fate) = (table.events, watch::Sender::new(Fate::Open));
+        let opened = table.events;
+        let fate = watch::Sender::new(Fate::Open);
         let state = Arc::new(State { opened, has_credentials, users: Mutex::default(), fate });
         let key = name.filter(|name| NAME_LENGTHS.contains(&name.len())).map(|name| Key::Name(name.into()));
         let key = key.filter(|key| !table.open.contains_key(key)).unwrap_or(Key::Number(opened));
@@ -78,7 +79,8 @@ impl Sockets {
     pub(crate) fn log_out(&self, user: &str) {
         let mut table = lock(&self.0);
         if table.logouts.len() >= LOGOUTS_MAX {
-            (table.logouts, table.forgotten) = (HashMap::new(), table.events);
+            table.logouts = HashMap::new();
+            table.forgotten = table.events;
         }
         table.events += 1;
         let now = table.events;
@@ -99,7 +101,8 @@ impl Sockets {
 impl ListedSocket {
     /// Notes the user of a request. Fails if the user has logged out since the handshake, from which its credentials are.
     pub(crate) fn admit(&self, user: &str, has_token: bool) -> Result<(), Failure> {
-        let (state, is_listed) = (&self.state, |users: &[Box<str>]| users.iter().any(|known| **known == *user));
+        let state = &self.state;
+        let is_listed = |users: &[Box<str>]| users.iter().any(|known| **known == *user);
         if !is_listed(&lock(&state.users)) {
             // Under this lock, a logout either finds the user listed, or is found here.
             let table = lock(&self.sockets.0);

@@ -18,7 +18,8 @@ pub(crate) struct UserCall(Arc<UserCalls>, Arc<str>);
 
 impl UserCalls {
     pub(crate) fn begin(self: &Arc<Self>, user: &str, limit: usize) -> Result<UserCall, Failure> {
-        let (mut counts, user) = (lock(&self.0), Arc::<str>::from(user));
+        let mut counts = lock(&self.0);
+        let user = Arc::<str>::from(user);
         if counts.get(&user).copied().unwrap_or(0) >= limit {
             let why = format!("the user has {limit} calls already (see `Gateway::requests_per_user_max`)");
             return Err(Failure::new(Code::ResourceExhausted, why));

@@ -156,7 +156,8 @@ async fn grpc(
     let mut status = response.headers().clone();
     let body = response.into_body().collect().await.unwrap();
     status.extend(body.trailers().cloned().unwrap_or_default());
-    let (mut body, mut answers) = (body.to_bytes(), Vec::new());
+    let mut body = body.to_bytes();
+    let mut answers = Vec::new();
     while !body.is_empty() {
         let length = u32::from_be_bytes(body[1..5].try_into().unwrap()) as usize;
         answers.push(body.slice(5..5 + length));
@@ -366,7 +367,8 @@ async fn streams_are_server_sent_events_and_grpc_streams() {
 async fn a_method_is_cancelled_with_its_request_and_at_its_deadline() {
     let node = Node::builder().start().await.unwrap();
     let shop = Shop::default();
-    let (begun, ended) = (shop.begun.clone(), shop.ended.clone());
+    let begun = shop.begun.clone();
+    let ended = shop.ended.clone();
     node.register("shop", &node.spawn(shop)).unwrap();
     let address = serve(Gateway::new(&node)).await;
 
@@ -475,7 +477,8 @@ trait Greeter {
 
 #[tokio::test]
 async fn connections_are_encrypted_and_need_the_token() {
-    let (ca, node) = (DevelopmentCa::new().unwrap(), node().await);
+    let ca = DevelopmentCa::new().unwrap();
+    let node = node().await;
     let certificate = ca.issue("127.0.0.1").unwrap();
     let gateway = Gateway::new(&node).tls(certificate.pem(), certificate.key_pem()).bearer_token("secret");
     let address = serve(gateway).await;
@@ -559,7 +562,8 @@ async fn in_small_steps<T>(time_max: Duration, future: impl Future<Output = T>) 
 async fn a_connection_whose_next_request_never_arrives_is_closed() {
     let node = node().await;
     let address = serve(Gateway::new(&node)).await;
-    let (whole, half) = ("GET /livez HTTP/1.1\r\n\r\n", "GET /livez HTTP/1.1\r\nHo");
+    let whole = "GET /livez HTTP/1.1\r\n\r\n";
+    let half = "GET /livez HTTP/1.1\r\nHo";
     let mut streams = Vec::new();
     // `PRI *` is the beginning of HTTP/2.
     for sent in ["", "PRI *", half, whole, &format!("{whole}{half}")] {

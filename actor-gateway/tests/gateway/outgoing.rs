@@ -131,7 +131,8 @@ async fn errors_tell_whether_the_method_ran() {
 #[tokio::test]
 async fn a_call_ends_at_its_deadline_and_the_service_learns_when_it_is_dropped() {
     let actor = Shop::default();
-    let (begun, ended) = (actor.begun.clone(), actor.ended.clone());
+    let begun = actor.begun.clone();
+    let ended = actor.ended.clone();
     let (_shop, address) = shop(actor).await;
     let node = Node::builder().start().await.unwrap();
     let store = connect(&node, address).await;
@@ -306,7 +307,8 @@ async fn a_service_receives_the_trace_and_its_state() {
 
 #[tokio::test]
 async fn connecting_to_a_server_that_accepts_and_stays_silent_fails() {
-    let (node, listener) = (Node::builder().start().await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let node = Node::builder().start().await.unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let service = GrpcService::new(format!("http://{}", listener.local_addr().unwrap()), "store.Store");
     let (connected, _socket) = tokio::join!(service.connect::<dyn Store>(&node), async {
         let (socket, _) = listener.accept().await.unwrap();

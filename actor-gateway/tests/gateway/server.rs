@@ -209,7 +209,8 @@ async fn web_pages_call_with_grpc_web() {
 
 #[tokio::test]
 async fn errors_have_the_statuses_that_were_chosen_for_them() {
-    let (there, here) = (node().await, distributed_actor::Node::builder().start().await.unwrap());
+    let there = node().await;
+    let here = distributed_actor::Node::builder().start().await.unwrap();
     let desk: ActorRef<Desk> = here.lookup(there.address(), "desk").await.unwrap();
     for gateway in [Gateway::new(&there), Gateway::new(&here).expose_actor("desk", &desk)] {
         let gateway = gateway.error_status(|trouble: &Trouble| match trouble {
@@ -242,7 +243,8 @@ async fn errors_have_the_statuses_that_were_chosen_for_them() {
 async fn open_streams_have_a_limit_of_their_own() {
     let node = node().await;
     let web = Web::of(Gateway::new(&node).requests_max(1).streams_max(251)).await;
-    let (mut channel, mut open) = (Channel::to(web).await, vec![web.begin(Request::post("/desk/quiet"), "").await]);
+    let mut channel = Channel::to(web).await;
+    let mut open = vec![web.begin(Request::post("/desk/quiet"), "").await];
     for _ in 0..250 {
         open.push(channel.grpc("Quiet").await);
     }
@@ -262,8 +264,8 @@ async fn open_streams_end_with_a_last_event_when_the_gateway_stops() {
     let web = Web(gateway.address());
     let mut quiet = web.begin(Request::post("/desk/quiet"), "").await;
     assert_eq!(quiet.frame().await.unwrap().unwrap().into_data().unwrap(), "data: 1\n\n");
-    let (grpc, busy) =
-        (Channel::to(web).await.grpc("Quiet").await, web.begin(Request::post("/desk/endless"), "").await);
+    let grpc = Channel::to(web).await.grpc("Quiet").await;
+    let busy = web.begin(Request::post("/desk/endless"), "").await;
     // At the limit for requests in flight, the streams would be cut off instead.
     let ((), quiet, busy, grpc) = tokio::join!(gateway.stop(), Answer::of(quiet), Answer::of(busy), Answer::of(grpc));
     let last = "event: error\ndata: {\"code\":\"unavailable\",\"message\":\"the server is shutting down\",\"outcome\":\"executed\"}\n\n";
@@ -290,7 +292,9 @@ async fn a_call_that_reads_a_stream_fails_when_the_gateway_stops() {
 
 #[tokio::test]
 async fn the_certificate_is_renewed_for_both_versions_of_tls() {
-    let (node, old, new) = (node().await, DevelopmentCa::new().unwrap(), DevelopmentCa::new().unwrap());
+    let node = node().await;
+    let old = DevelopmentCa::new().unwrap();
+    let new = DevelopmentCa::new().unwrap();
     let [first, second] = [&old, &new].map(|ca| ca.issue("127.0.0.1").unwrap());
     let gateway = Gateway::new(&node).tls(first.pem(), first.key_pem()).serve("127.0.0.1:0").await.unwrap();
     let is_trusted = async |ca: &DevelopmentCa, version| {

@@ -55,7 +55,8 @@ impl Drop for Dropped {
 async fn a_stopped_process_is_dropped_before_its_end_is_announced() {
     let node = node().await;
     let is_dropped = Arc::new(AtomicBool::new(false));
-    let (dropped, (begins, begun)) = (Dropped(is_dropped.clone()), tokio::sync::oneshot::channel());
+    let dropped = Dropped(is_dropped.clone());
+    let (begins, begun) = tokio::sync::oneshot::channel();
     let pid = spawn(&node, |_| async move {
         let _dropped = dropped;
         begins.send(()).unwrap();
@@ -68,7 +69,8 @@ async fn a_stopped_process_is_dropped_before_its_end_is_announced() {
 
 #[tokio::test]
 async fn a_process_ends_with_its_node() {
-    let (started, (dropped, is_dropped)) = (node().await, tokio::sync::oneshot::channel::<()>());
+    let started = node().await;
+    let (dropped, is_dropped) = tokio::sync::oneshot::channel::<()>();
     let (begins, begun) = tokio::sync::oneshot::channel();
     let pid = spawn(&started, |me| async move {
         let _dropped = dropped;
@@ -85,7 +87,8 @@ async fn a_process_ends_with_its_node() {
 #[tokio::test]
 async fn messages_that_were_not_received_are_dead_letters_and_later_ones_fail() {
     let node = node().await;
-    let (numbers, words) = (Mailbox::<u32>::local(), Mailbox::<&str>::local());
+    let numbers = Mailbox::<u32>::local();
+    let words = Mailbox::<&str>::local();
     let pid = spawn(&node, move |mut me| async move {
         me.next(words).await;
     });
@@ -110,9 +113,12 @@ async fn a_process_monitors_and_links_as_actors_do() {
             Err("it had to")
         })
     };
-    let (monitored, linked) = (victim(&node), victim(&node));
-    let (ids, ends) = ((*monitored.id(), *linked.id()), (monitored.clone(), linked.clone()));
-    let (done, (tell, told)) = (tokio::sync::oneshot::channel(), tokio::sync::oneshot::channel());
+    let monitored = victim(&node);
+    let linked = victim(&node);
+    let ids = (*monitored.id(), *linked.id());
+    let ends = (monitored.clone(), linked.clone());
+    let done = tokio::sync::oneshot::channel();
+    let (tell, told) = tokio::sync::oneshot::channel();
     let watcher = spawn(&node, move |mut me| async move {
         me.monitor(&ends.0);
         me.link(&ends.1);
@@ -131,11 +137,14 @@ async fn a_process_monitors_and_links_as_actors_do() {
 
 #[tokio::test(start_paused = true)]
 async fn a_supervisor_restarts_a_process_that_fails() {
-    let (node, divide, lives) = (node().await, Mailbox::<u32>::local(), Arc::new(AtomicU32::new(0)));
+    let node = node().await;
+    let divide = Mailbox::<u32>::local();
+    let lives = Arc::new(AtomicU32::new(0));
     let (results, mut received) = tokio::sync::mpsc::unbounded_channel();
     let life = lives.clone();
     let worker = Child::new("worker", move || {
-        let (results, life) = (results.clone(), life.fetch_add(1, SeqCst) + 1);
+        let results = results.clone();
+        let life = life.fetch_add(1, SeqCst) + 1;
         Process::new(move |mut me: Handle| async move {
             loop {
                 let divisor = me.next(divide).await;

@@ -27,7 +27,8 @@ fn forwarder(numbers: Mailbox<u32>) -> (Process, oneshot::Sender<()>, mpsc::Unbo
 
 #[tokio::test(start_paused = true)]
 async fn senders_wait_while_a_process_is_full_and_nothing_is_lost() {
-    let (node, numbers) = (node().await, Mailbox::<u32>::local());
+    let node = node().await;
+    let numbers = Mailbox::<u32>::local();
     let (process, begin, mut forwarded) = forwarder(numbers);
     let pid = node.spawn_with(process, SpawnOptions::new().mailbox(2));
     let sender = pid.clone();
@@ -50,7 +51,8 @@ async fn senders_wait_while_a_process_is_full_and_nothing_is_lost() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_process_follows_the_policy_of_its_mailbox() {
-    let (node, numbers) = (node().await, Mailbox::<u32>::local());
+    let node = node().await;
+    let numbers = Mailbox::<u32>::local();
     // Three messages in the process's queue, and two in the actor's mailbox.
     for (overflow, expected) in [
         (Overflow::Reject, vec![0, 1, 2, 3, 4]),
@@ -81,7 +83,8 @@ async fn a_full_process_follows_the_policy_of_its_mailbox() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_process_can_be_stopped() {
-    let (node, numbers) = (node().await, Mailbox::<u32>::local());
+    let node = node().await;
+    let numbers = Mailbox::<u32>::local();
     let (process, _begin, _forwarded) = forwarder(numbers);
     let pid = node.spawn_with(process, SpawnOptions::new().mailbox(2));
     for n in 0..5 {
@@ -105,7 +108,9 @@ async fn many_sends_in_a_row_succeed_while_there_is_room() {
 fn an_idle_process_does_not_keep_the_memory_of_a_burst() {
     in_own_process(|| {
         alone_in_virtual_time(async {
-            let (node, numbers, mut processes) = (node().await, Mailbox::<u32>::local(), Vec::new());
+            let node = node().await;
+            let numbers = Mailbox::<u32>::local();
+            let mut processes = Vec::new();
             let before = Heap::now().bytes;
             for _ in 0..40 {
                 let (process, begin, mut forwarded) = forwarder(numbers);

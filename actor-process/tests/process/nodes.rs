@@ -38,8 +38,8 @@ async fn each_process_of_the_demo_prints_the_same_if_they_live_on_two_nodes() {
     for process in ["a: ", "b: "] {
         // The numbers of pids differ: each node has its own.
         let of = |line: &str| line.starts_with(process).then(|| line.split('(').next().unwrap().to_owned());
-        let (printed, expected): (Vec<_>, Vec<_>) =
-            (printed.iter().filter_map(|line| of(line)).collect(), EXPECTED.lines().filter_map(of).collect());
+        let printed: Vec<_> = printed.iter().filter_map(|line| of(line)).collect();
+        let expected: Vec<_> = EXPECTED.lines().filter_map(of).collect();
         assert_eq!(printed, expected);
     }
     assert!(printed.contains(&"a: received A from (1, 3)".to_owned()), "{printed:?}");

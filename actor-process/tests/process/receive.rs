@@ -21,7 +21,8 @@ async fn messages_that_match_nothing_stay_in_their_order() {
 
 #[tokio::test]
 async fn messages_are_tried_in_the_order_of_arrival_across_mailboxes() {
-    let (words, numbers) = (Mailbox::<&str>::local(), Mailbox::<u32>::local());
+    let words = Mailbox::<&str>::local();
+    let numbers = Mailbox::<u32>::local();
     let node = node().await;
     let (done, order) = tokio::sync::oneshot::channel();
     let pid = spawn(&node, move |mut me| async move {
@@ -179,7 +180,8 @@ async fn a_receive_since_a_reference_does_not_look_at_older_messages() {
     });
     let (done, result) = tokio::sync::oneshot::channel();
     spawn(&node, move |mut me| async move {
-        let (pid, other) = (me.pid(), me.reference());
+        let pid = me.pid();
+        let other = me.reference();
         for _ in 0..10_000 {
             replies.cast(&pid, (other, "another")).await.unwrap();
         }
@@ -199,7 +201,8 @@ async fn a_receive_since_a_reference_does_not_look_at_older_messages() {
 
 #[tokio::test]
 async fn a_server_receives_within_a_request_while_other_requests_wait() {
-    let (requests, details) = (Mailbox::<u32>::local(), Mailbox::<(u32, &str)>::local());
+    let requests = Mailbox::<u32>::local();
+    let details = Mailbox::<(u32, &str)>::local();
     let served = with_messages(requests, [1, 2, 3], move |mut me| async move {
         let pid = me.pid();
         for detail in [(3, "c"), (1, "a"), (2, "b")] {

@@ -39,9 +39,11 @@ async fn ask(me: &mut Handle, numbers: Mailbox<(Option<Pid>, u32)>, other: &Pid,
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_process_ends_as_its_function_does_in_the_middle_of_a_talk() {
-    let (node, numbers) = (node().await, Mailbox::local());
+    let node = node().await;
+    let numbers = Mailbox::local();
     let other = echo(&node, numbers);
-    let (to, returns) = (other.clone(), |result: Result<(), &'static str>| result);
+    let to = other.clone();
+    let returns = |result: Result<(), &'static str>| result;
     for (result, expected) in [(Ok(()), "it was stopped"), (Err("enough"), "enough")] {
         let to = to.clone();
         let talker = spawn(&node, move |mut me| async move {
@@ -65,7 +67,8 @@ async fn a_process_ends_as_its_function_does_in_the_middle_of_a_talk() {
 
 #[tokio::test]
 async fn timers_and_other_tasks_have_their_turn_beside_processes_that_never_stop_talking() {
-    let (node, numbers) = (node().await, Mailbox::local());
+    let node = node().await;
+    let numbers = Mailbox::local();
     let other = echo(&node, numbers);
     let talker = spawn(&node, move |mut me| async move { ask(&mut me, numbers, &other, u32::MAX).await });
     for _ in 0..20 {
@@ -91,9 +94,11 @@ fn a_runtime_that_is_shut_down_drops_processes_in_the_middle_of_a_talk() {
         let runtime = Builder::new_multi_thread().worker_threads(workers).enable_all().build().unwrap();
         let dropped = Arc::new(AtomicU32::new(0));
         let _kept = runtime.block_on(async {
-            let (node, numbers) = (node().await, Mailbox::local());
+            let node = node().await;
+            let numbers = Mailbox::local();
             for _ in 0..4 {
-                let (other, dropped) = (echo(&node, numbers), Dropped(dropped.clone()));
+                let other = echo(&node, numbers);
+                let dropped = Dropped(dropped.clone());
                 spawn(&node, move |mut me| async move {
                     let _dropped = dropped;
                     ask(&mut me, numbers, &other, u32::MAX).await;

@@ -42,7 +42,9 @@ pub(super) fn without_names(ty: &Type, input: &mut Reader<'_>) -> Result<Option<
     if !Postcard::is_named(input.0) || takes_no_bytes(ty, 0, 0) {
         return Ok(None);
     }
-    let (mut rest, mut trees, mut compact) = (Bytes::copy_from_slice(input.0), Vec::new(), Vec::new());
+    let mut rest = Bytes::copy_from_slice(input.0);
+    let mut trees = Vec::new();
+    let mut compact = Vec::new();
     Postcard::decode_named(&mut rest, 1, &DecodeContext::new(()), &mut trees).map_err(Invalid::new)?;
     input.take(input.0.len() - rest.len())?;
     trees.iter().try_for_each(|tree| write(ty, 0, tree, &mut compact))?;

@@ -63,7 +63,8 @@ impl Part {
     /// Takes a value from `input`, and adds it to a message.
     pub(crate) fn write(&self, input: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), Invalid> {
         let compact = without_names(&self.ty, input)?;
-        let (value, had_names) = (Reader(compact.as_deref().unwrap_or(input.0)), compact.is_some());
+        let value = Reader(compact.as_deref().unwrap_or(input.0));
+        let had_names = compact.is_some();
         let mut writer = MessageWriter { ty: &self.ty, input: value, had_names, out, depth: 0, aliases: Vec::new() };
         writer.message(self.message, 0)?;
         if !had_names {
@@ -78,7 +79,8 @@ impl Part {
     }
 
     pub(crate) fn to_message(&self, value: &[u8]) -> Result<Vec<u8>, Invalid> {
-        let (mut input, mut message) = (Reader(value), Vec::with_capacity(value.len() + 8));
+        let mut input = Reader(value);
+        let mut message = Vec::with_capacity(value.len() + 8);
         self.write(&mut input, &mut message)?;
         input.finish().map(|()| message)
     }

@@ -171,7 +171,8 @@ impl MessageReader<'_> {
 
     /// Reads the elements of a list, and returns their count. Numbers may be packed, so that many are in one field.
     fn elements(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Result<usize, Invalid> {
-        let (wire_type, mut count) = (self.ty.wire_type(at), 0);
+        let wire_type = self.ty.wire_type(at);
+        let mut count = 0;
         let mut add = |content| {
             count += 1;
             self.element(at, content).map_err(|error| error.within(count - 1))
@@ -249,7 +250,8 @@ pub(crate) fn check_strays<'a>(
 ) -> Done {
     let is_known = |number: &u32| members.clone().any(|(_, member)| member.numbers.contains(number));
     // One bit for each wire type of an unknown field.
-    let (mut strays, mut has_known) = (0_u8, false);
+    let mut strays = 0_u8;
+    let mut has_known = false;
     for (number, content) in &fields.list {
         if is_known(number) {
             has_known = true;

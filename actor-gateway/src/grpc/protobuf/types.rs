@@ -231,7 +231,8 @@ impl Translation<'_> {
             }
             // The schema shows the content of one variant only.
             Shape::Struct(name, fields) if fields.iter().any(|field| self.is_tag(field.node(), name)) => {
-                (self.ty.needs_names, self.ty.has_tagged_content) = (true, true);
+                self.ty.needs_names = true;
+                self.ty.has_tagged_content = true;
                 Node::Any(None)
             }
             Shape::Struct(name, fields) => Node::Struct(self.named(at, name, fields)?),
@@ -268,7 +269,8 @@ impl Translation<'_> {
     }
 
     fn named(&mut self, at: u32, name: &str, members: &[actor_core::Member]) -> Result<Named, String> {
-        let (path, is_open) = (self.schema.type_name(at).unwrap_or_default(), self.schema.is_open(at));
+        let path = self.schema.type_name(at).unwrap_or_default();
+        let is_open = self.schema.is_open(at);
         let mut named = Named { name: name.into(), path, members: Vec::new(), is_open };
         let aliased = self.schema.aliased_variants(at);
         let count = if aliased.is_empty() { members.len() } else { aliased.len() };

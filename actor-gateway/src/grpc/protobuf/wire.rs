@@ -50,7 +50,8 @@ pub(crate) struct Fields<'a> {
 
 impl<'a> Fields<'a> {
     pub(crate) fn read(message: &'a [u8]) -> Result<Self, Invalid> {
-        let (mut input, mut list) = (Reader(message), Vec::new());
+        let mut input = Reader(message);
+        let mut list = Vec::new();
         while !input.0.is_empty() {
             let (number, wire_type) = decode_key(&mut input.0).map_err(Invalid::new)?;
             list.push((number, Content::read(wire_type, &mut input)?));

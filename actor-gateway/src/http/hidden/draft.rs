@@ -293,7 +293,8 @@ impl<'a> Draft<'a> {
     pub(super) fn add_missing(&mut self) -> Option<(usize, Expected)> {
         let missing = self.judge();
         let Verdict::Missing(path) = &missing else { return None };
-        let (name, before) = (Json::Text(path.rsplit('.').next()?.into()), self.entries());
+        let name = Json::Text(path.rsplit('.').next()?.into());
+        let before = self.entries();
         if before.iter().any(|(known, _)| *known == name) {
             return None;
         }

@@ -10,7 +10,8 @@ use super::{
 
 /// Returns what can be found out about the hidden parts of a type.
 pub(super) fn explore(schema: &Schema, context: &DecodeContext) -> Hidden {
-    let (draft, seen) = (Draft::new(schema, context), vec![false; schema.shapes().len()]);
+    let draft = Draft::new(schema, context);
+    let seen = vec![false; schema.shapes().len()];
     let mut explorer =
         Explorer { schema, draft, found: Hidden::default(), seen, open: Vec::new(), is_outlining: false };
     if explorer.has_news(0) {
@@ -75,7 +76,8 @@ impl Explorer<'_> {
 
     /// Returns `true` if a node leads to one that hides its structure, through nodes that were not visited.
     fn has_news(&self, node: u32) -> bool {
-        let (mut seen, mut next) = (self.seen.clone(), vec![node]);
+        let mut seen = self.seen.clone();
+        let mut next = vec![node];
         while let Some(node) = next.pop() {
             if seen.get_mut(node as usize).is_some_and(|seen| !std::mem::replace(seen, true)) {
                 if is_hidden(self.schema, node) {
@@ -141,11 +143,13 @@ impl Explorer<'_> {
     }
 
     fn outline(&mut self, expected: &Expected) -> Vec<Form> {
-        let (forms, open) = (std::mem::take(&mut self.found.forms), std::mem::take(&mut self.open));
+        let forms = std::mem::take(&mut self.found.forms);
+        let open = std::mem::take(&mut self.open);
         self.is_outlining = true;
         let form = self.form_as(expected);
         self.add(form.unwrap_or(Form::Any));
-        (self.open, self.is_outlining) = (open, false);
+        self.open = open;
+        self.is_outlining = false;
         std::mem::replace(&mut self.found.forms, forms)
     }
 
@@ -161,7 +165,8 @@ impl Explorer<'_> {
                 Form::Tuple((0..*length).map(|position| self.at(position, Self::form)).collect())
             }
             (Expected::Object(name), None | Some(Value::Object(_))) => {
-                let (mut cases, name) = (Vec::new(), name.rsplit(' ').next().filter(|name| !name.contains("::")));
+                let mut cases = Vec::new();
+                let name = name.rsplit(' ').next().filter(|name| !name.contains("::"));
                 *self.draft.here() = Json::Object(Vec::new());
                 self.cases(&[], &mut cases)?;
                 Form::Object(name.filter(|name| *name != "variant").unwrap_or_default().into(), cases)
@@ -216,7 +221,8 @@ impl Explorer<'_> {
                 self.draft.at(position, Draft::fill).then_some(())?;
                 continue;
             };
-            let (before, tags) = (self.draft.here().clone(), [tags, &self.names()[position..]].concat());
+            let before = self.draft.here().clone();
+            let tags = [tags, &self.names()[position..]].concat();
             for index in INDEXES {
                 *self.draft.here() = before.clone();
                 if !self.draft.choose(position, tag(index)) || !self.cases(&tags, cases)? {
@@ -231,13 +237,14 @@ impl Explorer<'_> {
         if cases.iter().any(|known| known.tags == case.tags) {
             return Some(false);
         }
-        let (required, object) = (self.names(), self.draft.here().clone());
+        let required = self.names();
+        let object = self.draft.here().clone();
         let mut known = tags.to_vec();
         for name in [required.clone(), self.names_by_index(), written.keys().cloned().collect()].concat() {
             if !known.contains(&name) {
                 let position = self.position_of(&name);
-                let (form, is_required) =
-                    (self.at(position, Self::form), required.contains(&name) && written.contains_key(&name));
+                let form = self.at(position, Self::form);
+                let is_required = required.contains(&name) && written.contains_key(&name);
                 // An adjacently tagged variant without content takes `null` for it, and never writes that.
                 if written.contains_key(&name) || !matches!(self.found.form(form), Form::Plain(Shape::Unit)) {
                     case.fields.push(Field { name: name.clone(), form, is_required });

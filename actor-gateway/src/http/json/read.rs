@@ -42,7 +42,8 @@ pub(crate) fn arguments(
     if Piece::take(&mut object) != Some(Piece::Object) {
         return Err(EXPECTED.into());
     }
-    let (mut values, mut others) = (vec![None; parameters.len()], Vec::new());
+    let mut values = vec![None; parameters.len()];
+    let mut others = Vec::new();
     while let (Some(Piece::Text(name)), Some(value)) = (Piece::take(&mut object), Piece::take_value(&mut object)) {
         match parameters.iter().zip(&mut values).find(|(parameter, _)| parameter.name == name) {
             Some((_, Some(_))) => return Err(format!("`{name}`: it occurs twice")),
@@ -106,7 +107,8 @@ pub(super) fn pieces(json: &[u8]) -> Result<Vec<u8>, String> {
     let mut rest = std::str::from_utf8(json).map_err(|error| error.to_string())?;
     // From here on, the syntax is known to be right.
     serde_json::from_str::<IgnoredAny>(rest).map_err(|error| error.to_string())?;
-    let (mut pieces, mut depth) = (Vec::with_capacity(json.len() + 16), 0_usize);
+    let mut pieces = Vec::with_capacity(json.len() + 16);
+    let mut depth = 0_usize;
     while let Some(first) = rest.bytes().next() {
         let text;
         let mut length = 1;

@@ -133,7 +133,8 @@ impl<'a> Printer<'a> {
             return Err("the value is nested too deeply");
         }
         let place = self.resolve(place);
-        let ((shape, inside), form) = (self.shape(place), self.form(place));
+        let (shape, inside) = self.shape(place);
+        let form = self.form(place);
         let sorts = self.sorts && matches!(place, Position::At(node) if self.layout.unordered.contains(&node));
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
@@ -255,7 +256,9 @@ impl<'a> Printer<'a> {
 
     fn parts(&mut self, brackets: &[u8; 2], sorts: bool, mut part: impl FnMut(&mut Self, usize) -> Printed) -> Printed {
         self.out.push(brackets[0]);
-        let (mut index, start, mut sorted) = (0, self.out.len(), Vec::new());
+        let mut index = 0;
+        let start = self.out.len();
+        let mut sorted = Vec::new();
         while !Piece::is_end(self.input) {
             if index > 0 && !sorts {
                 self.out.push(b',');

@@ -114,7 +114,8 @@ pub(super) async fn serve(
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     async fn run(&mut self, mut fate: watch::Receiver<Fate>) -> Result<std::convert::Infallible, End> {
-        let (mut beat, mut stopping) = (pin!(sleep(BEAT_INTERVAL)), pin!(self.handshake.shared.stopping()));
+        let mut beat = pin!(sleep(BEAT_INTERVAL));
+        let mut stopping = pin!(self.handshake.shared.stopping());
         // The end of the socket's life, and later the end of the time for its last requests.
         let mut limit = pin!(sleep(self.handshake.shared.settings.socket_life_max));
         // A client that sends too fast is read more slowly. It may send the messages of one second at once.
@@ -199,7 +200,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Writes a message, and those that are ready behind it.
     async fn write(&mut self, first: Message) -> Result<(), End> {
-        let (stopping, flow) = (self.handshake.shared.stopping(), self.flow.clone());
+        let stopping = self.handshake.shared.stopping();
+        let flow = self.flow.clone();
         let writing = async {
             let mut length = self.feed(first).await?;
             for _ in 1..MESSAGES_TOGETHER {
@@ -242,7 +244,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Counts a message of the client. Returns until when no other is read.
     fn pace(&mut self) -> Option<Instant> {
-        let (now, second) = (Instant::now(), Duration::from_secs(1));
+        let now = Instant::now();
+        let second = Duration::from_secs(1);
         self.paced_until = self.paced_until.max(now) + second / self.handshake.shared.settings.socket_rate_max;
         (self.paced_until > now + second).then(|| self.paced_until - second)
     }

@@ -88,8 +88,10 @@ impl Handshake {
             headers.append(name, value.clone());
         }
         let mut request = Request::new(Body::from(body));
-        (*request.method_mut(), *request.uri_mut()) = (axum::http::Method::POST, path);
-        (*request.headers_mut(), *request.extensions_mut()) = (headers, self.extensions.clone());
+        *request.method_mut() = axum::http::Method::POST;
+        *request.uri_mut() = path;
+        *request.headers_mut() = headers;
+        *request.extensions_mut() = self.extensions.clone();
         Ok(request)
     }
 }
@@ -167,14 +169,17 @@ impl Exchange {
         flow: &Arc<Flow>,
     ) -> Result<(Self, Arc<Control>), Failure> {
         let request = handshake.request(post)?;
-        let (shared, client) = (handshake.shared.clone(), handshake.client.clone().with_token(&request));
+        let shared = handshake.shared.clone();
+        let client = handshake.client.clone().with_token(&request);
         shared.settings.access.authenticate(&client)?;
-        let (flow, own_flow) = (flow.clone(), flow.clone());
+        let own_flow = flow.clone();
+        let flow = flow.clone();
         let task = Task(tokio::spawn(async move {
             let call = async { answer(id, http::serve(&shared, &client, request).await, &own_flow).await };
             own_flow.run(std::pin::pin!(call)).await
         }));
-        let (control, counted) = (Arc::new(Control::default()), Some(calls.clone()));
+        let control = Arc::new(Control::default());
+        let counted = Some(calls.clone());
         Ok((Self { id, control: control.clone(), flow, rest: None, stage: Stage::Calling(task), counted }, control))
     }
 
@@ -186,9 +191,11 @@ impl Exchange {
                 return Poll::Ready(refusal(self.id, &failure.with_outcome(Outcome::Unknown)));
             };
             if rest.is_empty() {
-                (self.stage, self.counted) = (stream.map_or(Stage::Over, Stage::Streaming), None);
+                self.stage = stream.map_or(Stage::Over, Stage::Streaming);
+                self.counted = None;
             } else {
-                (self.stage, self.rest) = (Stage::Ending, Some((rest, held)));
+                self.stage = Stage::Ending;
+                self.rest = Some((rest, held));
             }
             return Poll::Ready(first);
         }
@@ -216,7 +223,8 @@ impl Exchange {
 
     /// Returns the events that are ready, or `None` at the end.
     fn poll_events(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let (mut events, mut length) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut length = 0;
         while let Stage::Streaming(body) = &mut self.stage
             && length < PART_LENGTH
         {

@@ -65,7 +65,8 @@ impl Flow {
     pub(super) fn new(is_paced: bool) -> Arc<Self> {
         let measured_from = (0, Instant::now());
         let window = Window { written: 0, marked: 0, received: 0, length: WINDOW_MIN, measured_from, waiting: vec![] };
-        let (held, starts) = (watch::Sender::new(0), Semaphore::new(STARTS_MAX));
+        let held = watch::Sender::new(0);
+        let starts = Semaphore::new(STARTS_MAX);
         Arc::new(Self { is_paced, held, starts, window: Mutex::new(window) })
     }
 
@@ -121,7 +122,8 @@ impl Flow {
     pub(super) fn confirm(&self, mark: u64) {
         let mut window = lock(&self.window);
         window.received = mark.clamp(window.received, window.marked);
-        let (length, time) = (window.received - window.measured_from.0, window.measured_from.1.elapsed());
+        let length = window.received - window.measured_from.0;
+        let time = window.measured_from.1.elapsed();
         // What is not marked yet has to fit, or no further mark would be written.
         let least = WINDOW_MIN.max(2 * (window.written - window.marked));
         window.length = if time >= WINDOW_TIME {

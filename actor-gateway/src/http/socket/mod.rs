@@ -43,7 +43,8 @@ pub(crate) fn accept(
     mut client: Client,
     mut request: Request<Body>,
 ) -> Result<Response<Body>, Failure> {
-    let (upgrade, headers) = (request.extensions_mut().remove::<OnUpgrade>(), request.headers());
+    let upgrade = request.extensions_mut().remove::<OnUpgrade>();
+    let headers = request.headers();
     let is_socket = lists(headers, header::UPGRADE, "websocket") && lists(headers, header::SEC_WEBSOCKET_VERSION, "13");
     let Some((upgrade, key)) = upgrade.zip(headers.get(header::SEC_WEBSOCKET_KEY)).filter(|_| is_socket) else {
         let why = "expected a WebSocket: a proxy has to pass the headers `Upgrade` and `Connection` on";
@@ -68,7 +69,8 @@ pub(crate) fn accept(
     let has_credentials =
         [header::COOKIE, header::AUTHORIZATION].iter().any(|name| request.headers().contains_key(name));
     let listed = shared.leases.sockets.list(query::value(request.uri().query(), "name").as_deref(), has_credentials);
-    let (fate, counted) = (listed.fate(), shared.counters.count_socket());
+    let fate = listed.fate();
+    let counted = shared.counters.count_socket();
     client.socket = Some(Arc::new(listed));
     let handshake = Handshake::new(shared, client, request.into_parts().0);
     tokio::spawn(async move {

@@ -34,7 +34,8 @@ async fn be_a_member() {
     let (Ok(database), Ok(contacts)) = (std::env::var("CHAT_DATABASE"), std::env::var("CHAT_CONTACTS")) else { return };
     let builder = Node::builder().listen("tcp://127.0.0.1:0").join(contacts.split_terminator(','));
     let node = builder.entities::<chat::Room>(PostgresStore::connect(&database).await.unwrap()).start().await.unwrap();
-    let (listener, asked) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), node.clone());
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let asked = node.clone();
     let state = move || std::future::ready(format!("{} {}", asked.cluster().view().alive(), loaded(&asked)));
     let routes = chat::routes(&node).unwrap().route("/state", axum::routing::get(state));
     println!("listening at {} {}", node.address(), listener.local_addr().unwrap());
@@ -100,7 +101,8 @@ impl Cluster {
 
     /// Starts the balancer of a page.
     async fn balancer(&self, page: usize) -> SocketAddr {
-        let (listener, backends) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), self.backends[page].clone());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let backends = self.backends[page].clone();
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
             while let Ok((mut client, _)) = listener.accept().await {
@@ -139,8 +141,8 @@ pub(super) struct Browser {
 
 impl Browser {
     pub(super) fn start() -> Self {
-        let (profile, program) =
-            (tempfile::tempdir().unwrap(), std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into()));
+        let profile = tempfile::tempdir().unwrap();
+        let program = std::env::var("CHROMIUM").unwrap_or_else(|_| "chromium".into());
         let mut command = Command::new("sh");
         command.args(["-c", r#"exec "$0" "$@" 3<&0 4>&1 < /dev/null > /dev/null 2>&1"#, &program]);
         command.args([
@@ -244,7 +246,8 @@ impl Chat {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Chromium and a PostgreSQL server: see .ci/servers"]
 async fn two_pages_see_every_line_once_and_in_order_while_processes_are_killed() {
-    let (mut browser, server) = (Browser::start(), postgres::Server::start());
+    let mut browser = Browser::start();
+    let server = postgres::Server::start();
     let mut cluster = Cluster { database: server.database().await, members: Vec::new(), backends: Default::default() };
     cluster.fill().await;
     ask(cluster.members[0].web, super::get("/api/rooms/lobby/present", "carla"), "").await;
@@ -317,7 +320,8 @@ async fn two_pages_see_every_line_once_and_in_order_while_processes_are_killed()
 #[tokio::test]
 #[ignore = "needs Node.js: see .ci/servers"]
 async fn the_page_of_the_example_passes_the_compiler() {
-    let (folder, node) = (packages("live-chat"), Node::builder().start().await.unwrap());
+    let folder = packages("live-chat");
+    let node = Node::builder().start().await.unwrap();
     let client = distributed_actor::Gateway::new(&node).expose_entities::<chat::Room>("rooms").typescript();
     std::fs::write(packages("live-chat/api").join("client.ts"), client).unwrap();
     std::fs::write(folder.join("page.ts"), include_str!("../../../../examples/live-chat/page.ts")).unwrap();

@@ -17,7 +17,8 @@ use crate::{
 async fn any_text_is_a_key_and_reaches_the_entity_that_rust_reaches() {
     let node = node().await;
     let both = Gateway::new(&node).expose_entities::<Board>("boards").expose_entities::<Board>("boards/old");
-    let (web, long) = (Web::of(both).await, "k".repeat(1024));
+    let web = Web::of(both).await;
+    let long = "k".repeat(1024);
     for (n, key) in (1_u64..)
         .zip(["lobby", "a/b", "a%2Fb", "100%", "Zoë 名", "?x=1#y", "a+b", "/", "old", "old/a", "x.proto", &long])
     {
@@ -95,7 +96,8 @@ async fn a_request_of_grpc_has_the_key_and_the_descriptions_show_it() {
     );
     assert!(ask(web, Request::get("/boards.proto"), "").await.1.contains("string entity_key = "));
     let paths = &web.openapi().await["paths"];
-    let (add, find) = (&paths["/boards/{key}/add"], &paths["/boards/{key}/find"]);
+    let add = &paths["/boards/{key}/add"];
+    let find = &paths["/boards/{key}/find"];
     assert_eq!(
         (&add["parameters"][0]["in"], &add["post"]["parameters"][0]["name"]),
         (&json!("path"), &json!("Idempotency-Key"))

@@ -40,11 +40,13 @@ const PAGE: &str = "<script type=module>
 
 /// Refuses the handshakes of some frames until their live values have taken all connections. All have to get a socket then.
 async fn recovers(frames: usize, values: usize) {
-    let (node, has_socket) = (&team::nodes(false).await[0], Arc::new(AtomicBool::new(false)));
+    let node = &team::nodes(false).await[0];
+    let has_socket = Arc::new(AtomicBool::new(false));
     let counted = move |what: &str, more| count(format!("{what} {frames} {values}"), more);
     let is_open = has_socket.clone();
     let proxy = move |request: Request, next: Next| {
-        let (is_handshake, is_open) = (request.uri().path().ends_with("/socket"), is_open.load(Ordering::Relaxed));
+        let is_handshake = request.uri().path().ends_with("/socket");
+        let is_open = is_open.load(Ordering::Relaxed);
         counted("streams", request.uri().path().ends_with("/last").into());
         counted("reports", (request.uri().path() == "/seen").into());
         counted("sockets", (is_handshake && is_open).into());
@@ -55,7 +57,8 @@ async fn recovers(frames: usize, values: usize) {
     let routes = Router::new().route("/", get(Html(format!("<iframe src='/page?{values}'></iframe>").repeat(frames))));
     let routes =
         routes.route("/page", get(Html(PAGE))).nest_service("/api", team::gateway(node).into_service().unwrap());
-    let (address, home) = (serve(routes.layer(from_fn(proxy))).await, tempfile::tempdir().unwrap());
+    let address = serve(routes.layer(from_fn(proxy))).await;
+    let home = tempfile::tempdir().unwrap();
     let mut firefox = tokio::process::Command::new("firefox-esr");
     firefox.args(["--headless", "--no-remote", "--profile"]).arg(home.path()).arg(format!("http://{address}/"));
     firefox.env("HOME", home.path()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);

@@ -9,7 +9,8 @@ use crate::web::Web;
 #[tokio::test]
 async fn equal_subscriptions_share_one_evaluation_and_one_encoding() {
     let node = node().await;
-    let (web, board) = (Web::of(gateway(&node).requests_max(1)).await, node.entity::<Board>("a"));
+    let web = Web::of(gateway(&node).requests_max(1)).await;
+    let board = node.entity::<Board>("a");
     let mut subscribers = Vec::new();
     for topic in ["shared first", "shared second"] {
         board.set_topic(topic.into()).await.unwrap();

@@ -134,7 +134,8 @@ async fn node() -> Node {
 
 /// Starts the members of a cluster.
 async fn members<const N: usize>() -> [Node; N] {
-    let (store, mut nodes) = (MemoryStore::new(), Vec::<Node>::new());
+    let store = MemoryStore::new();
+    let mut nodes = Vec::<Node>::new();
     for _ in 0..N {
         let builder = Node::builder().listen("tcp://127.0.0.1:0").join(nodes.first().map(Node::address));
         nodes.push(builder.entities::<Board>(store.clone()).start().await.unwrap());

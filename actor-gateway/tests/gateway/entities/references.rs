@@ -56,7 +56,8 @@ fn host(name: &str, store: &MemoryStore) -> NodeBuilder {
 async fn every_kind_of_call_carries_the_credential_of_the_exposed_reference() {
     let there = host("there", &MemoryStore::new());
     let there = there.admit(|call| if call.credential() == Some("sesame") { Ok(call) } else { Err("no token") });
-    let (there, here) = (there.start().await.unwrap(), Node::builder().start().await.unwrap());
+    let there = there.start().await.unwrap();
+    let here = Node::builder().start().await.unwrap();
     there.register("vault", &there.spawn(Vault(0))).unwrap();
     let found: ActorRef<Vault> = here.lookup(there.address(), "vault").await.unwrap();
     for plain in [found, here.service(there.address(), "vault").unwrap(), here.entity("key")] {
@@ -116,7 +117,8 @@ async fn a_method_sees_the_ip_address_of_the_client_if_the_gateway_knows_it() {
     for (web, ip) in
         [(Web::of(gateway).await, "127.0.0.1"), (informed, "127.0.0.1"), (Web(serve(routes).await), "none")]
     {
-        let (mut socket, expected) = (Socket::open(web, "/socket", &[]).await.unwrap(), json!(ip).to_string());
+        let mut socket = Socket::open(web, "/socket", &[]).await.unwrap();
+        let expected = json!(ip).to_string();
         for path in ["/named/ip", "/vault/ip", "/vaults/a/ip"] {
             assert_eq!(web.post(path, "").await.1, expected, "{path}");
             assert_eq!(socket.call(path, json!({}), "").await.1, expected, "{path}");

@@ -31,7 +31,8 @@ async fn lose_reply(calendar: &mut Calendar, seconds: i64, is_waiting: bool) -> 
     let server = network.node_with(|node| node.entities::<Board>(MemoryStore::new())).await;
     let client = network.node().await;
     client.connect(server.address()).await.unwrap();
-    let (board, at_home) = (client.entity::<Board>("a"), server.entity::<Board>("a"));
+    let board = client.entity::<Board>("a");
+    let at_home = server.entity::<Board>("a");
     assert_eq!(board.total().await, Ok(0));
     let held = network.hold_next_reply(&server, &client);
     let call = tokio::spawn(async move { board.add(1).exactly_once().timeout(Duration::from_secs(600)).await });
@@ -58,7 +59,8 @@ async fn lose_reply(calendar: &mut Calendar, seconds: i64, is_waiting: bool) -> 
 #[test]
 #[ignore = "needs libfaketime: see .ci/servers"]
 fn a_call_is_not_repeated_after_a_sleep_in_which_its_entity_may_have_forgotten_it() {
-    let (offset, mut wrapper) = (tempfile::NamedTempFile::new().unwrap(), Command::new("env"));
+    let offset = tempfile::NamedTempFile::new().unwrap();
+    let mut wrapper = Command::new("env");
     std::fs::write(&offset, "+0\n").unwrap();
     wrapper.args([
         "LD_PRELOAD=/usr/$LIB/faketime/libfaketime.so.1",
@@ -66,7 +68,8 @@ fn a_call_is_not_repeated_after_a_sleep_in_which_its_entity_may_have_forgotten_i
         "FAKETIME_DONT_FAKE_MONOTONIC=1",
     ]);
     behind(wrapper.env("FAKETIME_TIMESTAMP_FILE", offset.path()), || {
-        let (mut calendar, unknown) = (Calendar(0), Err(Outcome::Unknown));
+        let mut calendar = Calendar(0);
+        let unknown = Err(Outcome::Unknown);
         for (seconds, expected) in
             [(HOUR * 3 / 4, Ok(1)), (-HOUR / 4, Ok(1)), (3 * HOUR, unknown), (-3 * HOUR, unknown)]
         {

@@ -103,7 +103,8 @@ async fn each_message_is_admitted_like_a_request_and_the_origin_is_checked() {
 #[tokio::test]
 async fn a_stream_waits_for_its_reader_and_ends_with_its_user_or_the_gateway() {
     let node = &nodes(false).await[0];
-    let (handle, team) = (gateway(node).serve("127.0.0.1:0").await.unwrap(), node.entity::<Team>("a"));
+    let handle = gateway(node).serve("127.0.0.1:0").await.unwrap();
+    let team = node.entity::<Team>("a");
     let mut socket = Socket::open(Web(handle.address()), "/socket", &[]).await.unwrap();
     socket.subscribe(1, "/teams/a/follow", "anna").await;
     for line in 0..16 {

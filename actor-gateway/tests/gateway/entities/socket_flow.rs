@@ -37,7 +37,8 @@ async fn serve(node: &Node, requests_max: usize) -> Web {
 #[tokio::test]
 async fn the_slow_calls_of_one_user_leave_room_for_others() {
     let node = &nodes(false).await[0];
-    let (web, mut sockets) = (serve(node, 8).await, Vec::new());
+    let web = serve(node, 8).await;
+    let mut sockets = Vec::new();
     for _ in 0..4 {
         let mut socket = Socket::open(web, "/socket", &[("cookie", "user=greedy")]).await.unwrap();
         socket.send(json!({ "id": 1, "path": "/worker/wait", "headers": { "grpc-timeout": "1M" } }), "").await;
@@ -89,7 +90,8 @@ async fn a_socket_that_does_not_read_has_few_replies_made_and_loses_none() {
 #[tokio::test]
 async fn a_call_does_not_wait_behind_outdated_values() {
     let node = &nodes(false).await[0];
-    let (web, team) = (serve(node, 1000).await, node.entity::<Team>("a"));
+    let web = serve(node, 1000).await;
+    let team = node.entity::<Team>("a");
     let mut socket = Socket::open(web, "/socket", &[("cookie", "user=anna"), PACED]).await.unwrap();
     let value = |version: u32| format!("{version} {}", "ü".repeat(50_000));
     team.say(value(0)).await.unwrap();
@@ -101,7 +103,8 @@ async fn a_call_does_not_wait_behind_outdated_values() {
 
     // The client has confirmed nothing, as if all were still on its way.
     socket.send(json!({ "id": 2, "path": "/teams/b/last" }), "").await;
-    let (mut events, mut mark) = (String::new(), json!(0));
+    let mut events = String::new();
+    let mut mark = json!(0);
     loop {
         match socket.next().await.unwrap() {
             (head, _) if head["id"] == 2 => break,
@@ -133,7 +136,9 @@ async fn a_long_reply_comes_in_parts_and_lets_others_pass() {
     socket.send(json!({ "id": 1, "path": "/worker/text" }), r#"{"name": "", "length": 300000}"#).await;
     assert_eq!(socket.next().await.unwrap().0["open"], true);
     socket.send(json!({ "id": 2, "path": "/teams/a/last" }), "").await;
-    let (mut text, mut marks, mut has_passed) = (String::new(), Vec::new(), false);
+    let mut text = String::new();
+    let mut marks = Vec::new();
+    let mut has_passed = false;
     loop {
         match socket.next().await.unwrap() {
             (head, _) if head["mark"].is_u64() => marks.push(head),

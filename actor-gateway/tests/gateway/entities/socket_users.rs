@@ -19,9 +19,13 @@ async fn a_logout_closes_the_sockets_of_its_user_alone() {
     let node = &nodes(false).await[0];
     let handle = gateway(node).serve("127.0.0.1:0").await.unwrap();
     let open = async |headers: &[_]| Socket::open(Web(handle.address()), "/socket", headers).await.unwrap();
-    let (annas, bobs) = ([("cookie", "user=anna")], [("cookie", "user=bob")]);
-    let (mut reading, mut writing, mut unused) = (open(&annas).await, open(&annas).await, open(&annas).await);
-    let (mut with_token, mut other) = (open(&[PACED]).await, open(&bobs).await);
+    let annas = [("cookie", "user=anna")];
+    let bobs = [("cookie", "user=bob")];
+    let mut reading = open(&annas).await;
+    let mut writing = open(&annas).await;
+    let mut unused = open(&annas).await;
+    let mut with_token = open(&[PACED]).await;
+    let mut other = open(&bobs).await;
     reading.subscribe(1, "/teams/a/follow", "anna").await;
     for (socket, headers) in [
         (&mut writing, json!({})),
@@ -112,7 +116,8 @@ async fn a_call_that_names_its_author_is_refused_for_another_user() {
 #[tokio::test]
 async fn a_user_stays_present_while_a_token_is_renewed() {
     let node = &nodes(false).await[0];
-    let (web, team) = (Web::of(gateway(node)).await, node.entity::<Team>("a"));
+    let web = Web::of(gateway(node)).await;
+    let team = node.entity::<Team>("a");
     let mut expiring = Events::open(web, get("/teams/a/follow", "brief")).await;
     let mut present = team.present().live().await.unwrap();
     assert_eq!(present.next().await.unwrap().unwrap(), ["brief"]);

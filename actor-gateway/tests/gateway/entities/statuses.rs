@@ -21,7 +21,8 @@ enum ApiError {
 }
 
 fn errors() -> Vec<(SystemError, u16)> {
-    let (node, text) = (NodeId::from_bits(1), || "x".into());
+    let node = NodeId::from_bits(1);
+    let text = || "x".into();
     vec![
         (SystemError::Deadline { after: std::time::Duration::ZERO, outcome: Outcome::NotExecuted }, 504),
         (SystemError::Overloaded { what: text() }, 503),

@@ -41,8 +41,8 @@ impl Nginx {
     }
 
     async fn with_upstream(upstream: &str, location: &str) -> Self {
-        let (folder, address) =
-            (tempfile::tempdir().unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let address = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
         let settings = format!(
             "daemon off; master_process off; pid pid; events {{}}
              http {{ access_log off; {upstream} server {{ listen {address}; location / {{ {location} }} }} }}"
@@ -101,20 +101,24 @@ async fn ten_tabs_of_the_chat_change_rooms_and_talk_behind_nginx() {
     let node = Node::builder().entities::<chat::Room>(MemoryStore::new()).start().await.unwrap();
     let server = serve(chat::routes(&node).unwrap()).await;
     let nginx = Nginx::start(server, directives_of_the_manual()).await;
-    let (mut browser, mut pages, mut times) = (Browser::start(), Vec::new(), Vec::new());
+    let mut browser = Browser::start();
+    let mut pages = Vec::new();
+    let mut times = Vec::new();
     for tab in 0..10 {
         pages.push(browser.open(format!("http://{}/?user=user{tab}", nginx.address)).await);
     }
     for click in 0..50 {
-        let (page, user, room) =
-            (&pages[click % 10], format!("user{}", click % 10), ["rust", "random", "lobby"][click / 10 % 3]);
+        let page = &pages[click % 10];
+        let user = format!("user{}", click % 10);
+        let room = ["rust", "random", "lobby"][click / 10 % 3];
         let began = Instant::now();
         browser.run(page, &format!("document.querySelector('a[href$={room}]').click()")).await;
         until(async || {
             browser.texts(page, "#room").await == [room] && browser.texts(page, "#present li").await.contains(&user)
         })
         .await;
-        let (clicked, line) = (began.elapsed(), format!("line {click}"));
+        let clicked = began.elapsed();
+        let line = format!("line {click}");
         browser.run(page, &format!("document.forms[0].text.value = '{line}'; document.forms[0].requestSubmit()")).await;
         until(async || browser.texts(page, "#lines p").await.contains(&line)).await;
         times.push([clicked, began.elapsed() - clicked]);
@@ -139,7 +143,8 @@ async fn ten_tabs_of_the_chat_change_rooms_and_talk_behind_nginx() {
 async fn the_chat_fits_a_phone_and_survives_a_silent_socket_behind_a_port_mapping() {
     let node = Node::builder().entities::<chat::Room>(MemoryStore::new()).start().await.unwrap();
     let nginx = Nginx::start(serve(chat::routes(&node).unwrap()).await, directives_of_the_manual()).await;
-    let ([front, control], mut browser) = (proxy(nginx.address).await, Browser::start());
+    let [front, control] = proxy(nginx.address).await;
+    let mut browser = Browser::start();
     let page = browser.open(format!("http://{front}/?user=anna-with-a-long-name-24")).await;
     let phone = json!({ "width": 320, "height": 600, "deviceScaleFactor": 1, "mobile": true });
     browser.ask(Some(&page), "Emulation.setDeviceMetricsOverride", phone).await;

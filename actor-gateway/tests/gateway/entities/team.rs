@@ -130,7 +130,8 @@ impl Team {
 
 /// Starts a node, and a second member if `is_cluster`.
 pub(super) async fn nodes(is_cluster: bool) -> Vec<Node> {
-    let (store, mut nodes) = (MemoryStore::new(), Vec::<Node>::new());
+    let store = MemoryStore::new();
+    let mut nodes = Vec::<Node>::new();
     for _ in 0..=usize::from(is_cluster) {
         let builder = Node::builder().listen("tcp://127.0.0.1:0").join(nodes.first().map(Node::address));
         nodes.push(builder.entities::<Team>(store.clone()).start().await.unwrap());

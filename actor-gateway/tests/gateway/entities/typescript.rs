@@ -65,7 +65,8 @@ async fn the_client_is_typed_retries_once_reconnects_and_keeps_integers_whole() 
 #[ignore = "needs Node.js: see .ci/servers"]
 async fn the_client_keeps_its_order_and_goes_on_or_reports_with_a_socket_and_without() {
     let node = &team::nodes(false).await[0];
-    let ([front, control], folder) = (proxy(Web::of(team::gateway(node)).await.0).await, packages("gateway-teams"));
+    let [front, control] = proxy(Web::of(team::gateway(node)).await.0).await;
+    let folder = packages("gateway-teams");
     std::fs::write(folder.join("client.ts"), team::gateway(node).typescript()).unwrap();
     std::fs::write(folder.join("teams.ts"), include_str!("../../clients/teams.ts")).unwrap();
     compile(&folder, &["teams.ts"]).await;
@@ -82,7 +83,8 @@ async fn the_client_keeps_its_order_and_goes_on_or_reports_with_a_socket_and_wit
 #[tokio::test]
 #[ignore = "needs Node.js: see .ci/servers"]
 async fn the_client_survives_a_simulation_of_cuts_silences_refusals_and_logins() {
-    let (node, folder) = (&team::nodes(false).await[0], packages("gateway-simulation"));
+    let node = &team::nodes(false).await[0];
+    let folder = packages("gateway-simulation");
     let web = Web::of(team::gateway(node).expose_actor("team", &node.spawn(team::Team::default()))).await;
     let client = ask(web, Request::get("/client.js"), "").await.1;
     for (name, text) in [
@@ -104,8 +106,10 @@ pub(super) async fn proxy(gateway: SocketAddr) -> [SocketAddr; 2] {
     let [front, control] =
         [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
     let addresses = [&front, &control].map(|listener| listener.local_addr().unwrap());
-    let (orders, count) = (watch::Sender::new(String::new()), Arc::new(AtomicUsize::new(0)));
-    let (switch, counted) = (orders.clone(), count.clone());
+    let orders = watch::Sender::new(String::new());
+    let count = Arc::new(AtomicUsize::new(0));
+    let switch = orders.clone();
+    let counted = count.clone();
     let order = move |extract::Path(order): extract::Path<String>| {
         if order != "count" {
             switch.send_replace(order);
@@ -117,7 +121,8 @@ pub(super) async fn proxy(gateway: SocketAddr) -> [SocketAddr; 2] {
     );
     tokio::spawn(async move {
         while let Ok((mut client, _)) = front.accept().await {
-            let (mut orders, mut server) = (orders.subscribe(), TcpStream::connect(gateway).await.unwrap());
+            let mut orders = orders.subscribe();
+            let mut server = TcpStream::connect(gateway).await.unwrap();
             count.fetch_add(1, Ordering::Relaxed);
             if *orders.borrow_and_update() != "off" {
                 tokio::spawn(async move {

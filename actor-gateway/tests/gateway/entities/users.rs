@@ -18,7 +18,9 @@ use crate::web::Web;
 async fn a_follower_whom_the_method_refuses_gets_no_further_line_and_is_not_present() {
     // One of the two gateways is on the entity's node.
     for node in &nodes(true).await {
-        let (web, team, before) = (Web::of(gateway(node)).await, node.entity::<Team>("a"), node.id().to_string());
+        let web = Web::of(gateway(node)).await;
+        let team = node.entity::<Team>("a");
+        let before = node.id().to_string();
         team.ban([].into()).await.unwrap();
         team.say(before.clone()).await.unwrap();
         let mut followers = Vec::new();
@@ -39,7 +41,8 @@ async fn a_follower_whom_the_method_refuses_gets_no_further_line_and_is_not_pres
 #[tokio::test]
 async fn a_subscriber_is_present_only_while_the_method_accepts_it() {
     for node in &nodes(true).await {
-        let (web, team) = (Web::of(gateway(node)).await, node.entity::<Team>(node.id().to_string()));
+        let web = Web::of(gateway(node)).await;
+        let team = node.entity::<Team>(node.id().to_string());
         let path = |method: &str| format!("/teams/{}/{method}", node.id());
         team.ban(["mallory".into()].into()).await.unwrap();
         let _watching = team.present().live().await.unwrap();
@@ -61,10 +64,12 @@ async fn a_subscriber_is_present_only_while_the_method_accepts_it() {
 #[tokio::test]
 async fn only_methods_that_ask_who_is_present_run_again_when_users_come() {
     for node in &nodes(true).await {
-        let (team, line) = (node.entity::<Team>("a"), node.id().to_string());
+        let team = node.entity::<Team>("a");
+        let line = node.id().to_string();
         team.say(line.clone()).await.unwrap();
         until(async || team.present().await.unwrap().is_empty()).await;
-        let (mut present, mut all) = (team.present().live().await.unwrap(), Vec::new());
+        let mut present = team.present().live().await.unwrap();
+        let mut all = Vec::new();
         for user in 0..200 {
             all.push(team.last().metadata("user", &user.to_string()).live().await.unwrap());
         }
@@ -77,7 +82,8 @@ async fn only_methods_that_ask_who_is_present_run_again_when_users_come() {
 async fn a_program_ends_the_streams_of_one_user_who_has_a_limit() {
     let node = &nodes(false).await[0];
     let handle = gateway(node).streams_max(4).serve("127.0.0.1:0").await.unwrap();
-    let (web, team) = (Web(handle.address()), node.entity::<Team>("a"));
+    let web = Web(handle.address());
+    let team = node.entity::<Team>("a");
     let mut bobs = [
         Events::open(web, get("/teams/a/follow", "bob")).await,
         Events::open(web, get("/teams/b/follow", "bob")).await,
@@ -113,7 +119,8 @@ async fn the_hook_is_asked_again_and_nobody_flickers() {
 #[tokio::test]
 async fn a_stream_that_is_not_read_ends_when_its_admission_expires() {
     let node = &nodes(false).await[0];
-    let (web, team) = (Web::of(gateway(node).streams_max(1)).await, node.entity::<Team>("a"));
+    let web = Web::of(gateway(node).streams_max(1)).await;
+    let team = node.entity::<Team>("a");
     // More than the buffers of a connection hold.
     for _ in 0..10 {
         team.say("x".repeat(1 << 20)).await.unwrap();
@@ -169,7 +176,8 @@ async fn only_listed_methods_are_exposed_and_a_wrong_list_is_refused() {
 #[tokio::test]
 async fn a_truncated_log_has_a_code_and_event_source_is_not_invited_back() {
     for node in &nodes(true).await {
-        let (web, team) = (Web::of(gateway(node)).await, node.entity::<Team>("a"));
+        let web = Web::of(gateway(node)).await;
+        let team = node.entity::<Team>("a");
         team.say("old".into()).await.unwrap();
         let old = Events::open(web, get("/teams/a/follow", "anna")).await.next().await.remove("id").unwrap();
         for _ in 0..11 {
@@ -185,7 +193,8 @@ async fn a_truncated_log_has_a_code_and_event_source_is_not_invited_back() {
 #[tokio::test]
 async fn hash_maps_and_sets_are_not_sent_again_for_their_order() {
     let node = &nodes(false).await[0];
-    let (web, team) = (Web::of(gateway(node)).await, node.entity::<Team>("a"));
+    let web = Web::of(gateway(node)).await;
+    let team = node.entity::<Team>("a");
     let mut scores = Events::open(web, get("/teams/a/scores", "anna")).await;
     assert!(scores.data().await.contains(r#""7":0"#));
     for line in ["unrelated", "also unrelated"] {

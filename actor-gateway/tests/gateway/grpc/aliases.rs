@@ -105,7 +105,8 @@ async fn a_variant_is_read_under_each_of_its_names_and_written_under_its_own() {
         let answer = unary(address, "till.Till/Paint", &[varint(number("color"), number(sent).into())]).await;
         assert_eq!(answer.unwrap(), bytes(1, [bytes(1, own), varint(2, number(own).into())].concat()), "{sent}");
     }
-    let (empty, iban) = (|name| bytes(number(name), ""), |name| bytes(number(name), "DE02"));
+    let empty = |name| bytes(number(name), "");
+    let iban = |name| bytes(number(name), "DE02");
     for (sent, shown, own) in [
         (empty("Cash"), "[Cash]", empty("Cash")),
         (empty("Coins"), "[Cash]", empty("Cash")),

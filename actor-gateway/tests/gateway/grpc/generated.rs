@@ -194,7 +194,8 @@ async fn a_request_that_is_meant_for_other_parameters_is_refused() {
 #[tokio::test]
 async fn a_float_is_not_read_as_a_double() {
     let (_node, address) = bank().await;
-    let (mut float, mut double) = (Vec::new(), Vec::new());
+    let mut float = Vec::new();
+    let mut double = Vec::new();
     prost::encoding::float::encode(number("factor"), &1.5, &mut float);
     prost::encoding::double::encode(number("factor"), &1.5, &mut double);
     assert_refused(unary(address, "bank.Bank/Scale", &[float]).await, Code::InvalidArgument, "`factor`");
@@ -252,7 +253,8 @@ async fn nothing_is_an_empty_message_and_a_long_error_is_cut() {
     let fail = async |text: &str| unary(address, "bank.Bank/Fail", &[bytes(number("text"), text)]).await;
     assert_eq!(fail("").await.unwrap(), b"");
     for (text, has_detail) in [("a".repeat(2000), true), ("a".repeat(5000), true), ("ü ".repeat(5000), false)] {
-        let (status, mut headers) = (fail(&text).await.unwrap_err(), hyper::HeaderMap::new());
+        let status = fail(&text).await.unwrap_err();
+        let mut headers = hyper::HeaderMap::new();
         status.add_header(&mut headers).unwrap();
         assert!(headers.iter().map(|(name, value)| name.as_str().len() + value.len() + 32).sum::<usize>() < 8192);
         assert_eq!((status.code(), headers["outcome"].to_str().unwrap()), (Code::FailedPrecondition, "executed"));

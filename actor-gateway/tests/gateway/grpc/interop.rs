@@ -180,13 +180,14 @@ async fn all<T>(items: impl futures_util::Stream<Item = Result<T, SystemError>>)
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Python: see .ci/servers"]
 async fn a_reference_passes_the_cases_against_a_grpcio_server() {
-    let ((_server, mut lines, address), node) = (grpcio(&[]).await, Node::builder().start().await.unwrap());
+    let (_server, mut lines, address) = grpcio(&[]).await;
+    let node = Node::builder().start().await.unwrap();
     let service = GrpcService::new(&address, SERVICE).descriptors(DESCRIPTORS);
     let connect = async |service: GrpcService| service.connect::<dyn TestService>(&node).await.unwrap();
     let mut expect = async |line| assert_eq!(soon(lines.next_line()).await.unwrap().as_deref(), Some(line));
     let test = connect(service.clone()).await;
-    let (headers, trailers) =
-        (|| GrpcEvent::Headers(GrpcMetadata::default()), || GrpcEvent::Trailers(GrpcMetadata::default()));
+    let headers = || GrpcEvent::Headers(GrpcMetadata::default());
+    let trailers = || GrpcEvent::Trailers(GrpcMetadata::default());
 
     // empty_unary, large_unary, client_streaming and server_streaming, and the same with compression
     test.empty_call().await.unwrap();
@@ -225,7 +226,8 @@ async fn a_reference_passes_the_cases_against_a_grpcio_server() {
 
     // status_code_and_message and special_status_message
     for text in ["test status message", "\t\ntest with whitespace\r\nand Unicode BMP ☺ and non-BMP 😈\t\n"] {
-        let (status, expected) = (Some(EchoStatus { code: 2, message: text.into() }), GrpcStatus::new(2, text));
+        let status = Some(EchoStatus { code: 2, message: text.into() });
+        let expected = GrpcStatus::new(2, text);
         assert_eq!(test.unary_call(0, zeros(0), status.clone()).await, Err(CallError::Actor(expected.clone())));
         let request = StreamRequest { response_status: status, ..asking(&[], 0) };
         let mut events = all(test.full_duplex_call(Streaming::from_iter([request])).await.unwrap()).await;
@@ -258,7 +260,8 @@ async fn a_reference_passes_the_cases_against_a_grpcio_server() {
     soon(requests.closed()).await;
 
     // timeout_on_sleeping_server: the client or the server is the first to notice it.
-    let ((requests, source), after) = (open(), Duration::from_millis(1));
+    let (requests, source) = open();
+    let after = Duration::from_millis(1);
     requests.send(asking(&[], 27182)).unwrap();
     match async {
         connect(service.stream_timeout(after))
@@ -280,7 +283,8 @@ async fn a_reference_passes_the_cases_against_a_grpcio_server() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Python: see .ci/servers"]
 async fn no_call_fails_while_a_server_replaces_its_connections() {
-    let ((_server, _lines, address), node) = (grpcio(&["--short-lived"]).await, Node::builder().start().await.unwrap());
+    let (_server, _lines, address) = grpcio(&["--short-lived"]).await;
+    let node = Node::builder().start().await.unwrap();
     let test: ActorRef<dyn TestService> =
         GrpcService::new(address, SERVICE).descriptors(DESCRIPTORS).connect(&node).await.unwrap();
     stream::iter(0..1500).for_each_concurrent(8, async |_| test.empty_call().await.unwrap()).await;

@@ -112,7 +112,8 @@ async fn queues() -> (Node, SocketAddr) {
 async fn proto_file(address: SocketAddr, actor: &str) -> String {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let path = percent_encoding::utf8_percent_encode(actor, percent_encoding::NON_ALPHANUMERIC);
-    let (mut stream, mut answer) = (tokio::net::TcpStream::connect(address).await.unwrap(), String::new());
+    let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
+    let mut answer = String::new();
     stream.write_all(format!("GET /{path}.proto HTTP/1.0\r\n\r\n").as_bytes()).await.unwrap();
     stream.read_to_string(&mut answer).await.unwrap();
     assert!(answer.contains(" 200 "), "{answer}");
@@ -167,7 +168,9 @@ async fn names_and_docs_stay_comments_in_a_proto_file() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Python: see .ci/servers"]
 async fn protoc_reads_each_file_as_reflection_describes_it() {
-    let (python, folder, (_node, address)) = (python().await, packages("gateway-protoc"), queues().await);
+    let python = python().await;
+    let folder = packages("gateway-protoc");
+    let (_node, address) = queues().await;
     let (_, reflected) = reflect(address).await;
     for actor in ["job-queue", "job_queue", INJECTION] {
         std::fs::write(folder.join("actor.proto"), proto_file(address, actor).await).unwrap();

@@ -67,7 +67,9 @@ async fn connect<A: MethodList<System = Node> + ?Sized>(service: GrpcService) ->
 async fn recording(reply: Option<Vec<u8>>) -> (String, mpsc::UnboundedReceiver<(HeaderMap, Vec<u8>)>) {
     let (seen, requests) = mpsc::unbounded_channel();
     let address = mock(move |request| {
-        let (seen, reply, (head, body)) = (seen.clone(), reply.clone(), request.into_parts());
+        let seen = seen.clone();
+        let reply = reply.clone();
+        let (head, body) = request.into_parts();
         async move {
             let message = body.collect().await.unwrap().to_bytes()[5..].to_vec();
             let _ = seen.send((head.headers, message.clone()));
@@ -179,8 +181,8 @@ async fn the_caller_reads_the_code_and_the_details() {
     ] {
         let details = ErrorDetails::with_error_info("FROZEN", "bank", [("id".to_owned(), "7".to_owned())]);
         let address = failing(Status::with_error_details(code, "no", details)).await;
-        let ((_node, actor), (_other, other)) =
-            (connect::<dyn Bank>(bank(&address)).await, connect::<dyn OtherBank>(bank(address)).await);
+        let (_node, actor) = connect::<dyn Bank>(bank(&address)).await;
+        let (_other, other) = connect::<dyn OtherBank>(bank(address)).await;
         let Err(CallError::Actor(status)) = actor.set_limit("a".into(), 1).await else { panic!("{name}") };
         assert_eq!(
             (status.to_string(), &*status.details[0].0),
@@ -222,7 +224,8 @@ async fn an_answer_that_cannot_be_read_does_not_mean_that_the_method_did_not_run
 async fn endless() -> (String, mpsc::UnboundedReceiver<(HeaderMap, tokio::task::JoinHandle<bool>)>) {
     let (seen, calls) = mpsc::unbounded_channel();
     let address = mock(move |request| {
-        let ((head, body), (open, closed)) = (request.into_parts(), oneshot::channel::<()>());
+        let (head, body) = request.into_parts();
+        let (open, closed) = oneshot::channel::<()>();
         let is_cancelled = async { body.collect().await.is_err() || closed.await.is_err() };
         seen.send((head.headers, tokio::spawn(is_cancelled))).unwrap();
         let items = stream::iter([frame(&bytes(1, "first"))]).chain(stream::pending()).map(move |item| {
@@ -254,7 +257,8 @@ async fn a_call_leaves_when_it_is_awaited_and_is_cancelled_when_it_is_dropped() 
 
 #[tokio::test]
 async fn a_stream_ends_at_its_deadline() {
-    let ((address, mut calls), after) = (endless().await, Duration::from_millis(500));
+    let (address, mut calls) = endless().await;
+    let after = Duration::from_millis(500);
     let (_node, bank) = connect::<dyn Bank>(bank(address).stream_timeout(after)).await;
     let mut items = bank.subscribe().await.unwrap();
     let (headers, is_cancelled) = soon(calls.recv()).await.unwrap();
@@ -352,7 +356,8 @@ async fn a_client_presents_its_certificate() {
         server::WebPkiClientVerifier,
     };
     let ca = DevelopmentCa::new().unwrap();
-    let (server, client) = (ca.issue("127.0.0.1").unwrap(), ca.issue("client").unwrap());
+    let server = ca.issue("127.0.0.1").unwrap();
+    let client = ca.issue("client").unwrap();
     let read = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(read(ca.pem())).unwrap();
@@ -362,9 +367,10 @@ async fn a_client_presents_its_certificate() {
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let key = PrivateKeyDer::from_pem_slice(server.key_pem().as_bytes()).unwrap();
     let config = config.with_client_cert_verifier(verifier).with_single_cert(vec![read(server.pem())], key).unwrap();
-    let (acceptor, listener) =
-        (tokio_rustls::TlsAcceptor::from(Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (service, (inner, _)) = (bank(format!("https://{}", listener.local_addr().unwrap())), recording(None).await);
+    let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let service = bank(format!("https://{}", listener.local_addr().unwrap()));
+    let (inner, _) = recording(None).await;
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             if let Ok(mut stream) = acceptor.accept(stream).await {

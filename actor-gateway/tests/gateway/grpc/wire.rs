@@ -73,7 +73,8 @@ pub(super) async fn call(address: SocketAddr, path: &str, messages: &[Vec<u8>]) 
     }
     let body = body.collect().await.unwrap();
     let status = Status::from_header_map(body.trailers().unwrap()).unwrap();
-    let (mut body, mut answers) = (body.to_bytes(), Vec::new());
+    let mut body = body.to_bytes();
+    let mut answers = Vec::new();
     while !body.is_empty() {
         let length = u32::from_be_bytes(body.split_to(5)[1..].try_into().unwrap());
         answers.push(body.split_to(length as usize).to_vec());
@@ -96,8 +97,8 @@ pub(crate) async fn reflect(address: SocketAddr) -> (Vec<String>, DescriptorPool
     let MessageResponse::ListServicesResponse(list) = ask(MessageRequest::ListServices(String::new())).await else {
         panic!("expected a list")
     };
-    let (names, mut pool): (Vec<_>, _) =
-        (list.service.into_iter().map(|service| service.name).collect(), DescriptorPool::new());
+    let names: Vec<_> = list.service.into_iter().map(|service| service.name).collect();
+    let mut pool = DescriptorPool::new();
     for name in &names {
         let MessageResponse::FileDescriptorResponse(files) =
             ask(MessageRequest::FileContainingSymbol(name.clone())).await

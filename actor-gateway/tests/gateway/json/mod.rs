@@ -51,7 +51,8 @@ fn result_schema<'a>(document: &'a Value, method: &str) -> &'a Value {
 
 /// Compares all cases with serde_json. The methods that are `refused` have to fail instead.
 async fn compare(site: &Site, refused: &[&str]) {
-    let (document, mut wrong) = (site.web.openapi().await, Vec::new());
+    let document = site.web.openapi().await;
+    let mut wrong = Vec::new();
     for case in CASES {
         for input in case.inputs {
             let (status, answer) = site.echo(case.method, input).await;
@@ -144,7 +145,8 @@ async fn what_json_lacks_has_its_documented_form() {
 async fn other_forms_of_a_value_are_read_too() {
     let site = local(|gateway| gateway).await;
     let blobs = |list, shared| format!(r#"{{"list":{list},"shared":{shared},"events":[],"by_pair":[]}}"#);
-    let (uuid, plain) = (r#""67e55044-10b1-426f-9247-bb680e5fe0c8""#, blobs(r#""+/8=""#, r#""+/8=""#));
+    let uuid = r#""67e55044-10b1-426f-9247-bb680e5fe0c8""#;
+    let plain = blobs(r#""+/8=""#, r#""+/8=""#);
     for (method, input, expected) in [
         ("uuid", r#""Z+VQRBCxQm+SR7toDl/gyA==""#, uuid),
         ("uuid", "[103,229,80,68,16,177,66,111,146,71,187,104,14,95,224,200]", uuid),
@@ -195,7 +197,8 @@ async fn a_parameter_that_would_be_missed_is_refused() {
 #[tokio::test]
 async fn long_integers_can_be_written_as_text() {
     let site = local(Gateway::long_integers_as_text).await;
-    let (document, expected) = (site.web.openapi().await, json!(["-1", "2", "-3", "9007199254740993"]));
+    let document = site.web.openapi().await;
+    let expected = json!(["-1", "2", "-3", "9007199254740993"]);
     assert_eq!(site.echo("wide", "[-1,2,-3,9007199254740993]").await, (200, expected.to_string()));
     assert!(fits(&document, result_schema(&document, "wide"), &expected));
     assert!(!fits(&document, result_schema(&document, "wide"), &json!([1, 2, 3, 4])));
@@ -208,7 +211,8 @@ async fn long_integers_can_be_written_as_text() {
 #[tokio::test]
 async fn the_document_has_the_names_and_fields_that_are_written() {
     let document = local(|gateway| gateway).await.web.openapi().await;
-    let (schemas, text) = (&document["components"]["schemas"], json!({ "type": "string" }));
+    let schemas = &document["components"]["schemas"];
+    let text = json!({ "type": "string" });
     let object = |properties, required| json!({ "type": "object", "properties": properties, "required": required });
     let long = json!({ "type": "integer", "format": "uint64", "minimum": 0 });
     assert_eq!(schemas["Aliased"], object(json!({ "cents": long, "name": text }), json!(["cents", "name"])));
@@ -288,7 +292,8 @@ async fn any_name_of_an_actor_has_a_path_and_an_id_of_its_own() {
         node.register(name, &node.spawn(Hider)).unwrap();
     }
     let web = Web::of(Gateway::new(&node).authorize(|_, _, method| method.method() == "take")).await;
-    let (document, mut ids) = (web.openapi().await, std::collections::BTreeSet::new());
+    let document = web.openapi().await;
+    let mut ids = std::collections::BTreeSet::new();
     for (path, item) in document["paths"].as_object().unwrap() {
         assert!(path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/%-_.".contains(&byte)), "{path}");
         assert!(!path.contains("/../") && names.contains(&item["post"]["tags"][0].as_str().unwrap()), "{path}");

@@ -172,7 +172,8 @@ async fn an_entity_does_so_on_whichever_member_it_runs() {
 #[tokio::test]
 async fn pieces_that_no_gateway_would_send_are_refused_without_a_panic() {
     static FORMS: JsonForms = JsonForms { bytes: |_, _| Err("no bytes".into()), text: |_| Err("no text".into()) };
-    let (there, here) = (start("there", |node| node).await, start("here", |node| node).await);
+    let there = start("there", |node| node).await;
+    let here = start("here", |node| node).await;
     there.register("zoo", &there.spawn(Zoo)).unwrap();
     let zoo = here.referenced(&AnyRef::new(here.lookup::<Zoo>(there.address(), "zoo").await.unwrap()));
     let mut seed = 0x9e37_79b9_7f4a_7c15_u64;
@@ -186,7 +187,8 @@ async fn pieces_that_no_gateway_would_send_are_refused_without_a_panic() {
         Piece::Text("value").put(&mut pieces);
         // Small numbers are tags and lengths.
         pieces.extend((0..random() % 16).map(|_| random() % 32));
-        let (arguments, call) = (Encoded::new(pieces.into(), Vec::new()), IncomingCall::new(Duration::from_secs(60)));
+        let arguments = Encoded::new(pieces.into(), Vec::new());
+        let call = IncomingCall::new(Duration::from_secs(60));
         match zoo.call_with(method, arguments, None, call, Some(&FORMS), None).await {
             Err(CallError::System(SystemError::BadArguments { why, .. })) if !why.contains("panic") => refused += 1,
             Ok(_) | Err(CallError::Actor(_)) => {}
@@ -205,7 +207,8 @@ pub(super) async fn released() -> Site {
     let address = format!("tcp://{}", proxy.local_addr().unwrap());
     tokio::spawn(async move {
         while let Ok((client, _)) = proxy.accept().await {
-            let (client, server) = (client.into_split(), TcpStream::connect(target).await.unwrap().into_split());
+            let client = client.into_split();
+            let server = TcpStream::connect(target).await.unwrap().into_split();
             tokio::spawn(without_json(client.0, server.1));
             tokio::spawn(without_json(server.0, client.1));
         }

@@ -7,7 +7,8 @@ use serde_json::Value;
 pub(super) fn fits(document: &Value, schema: &Value, value: &Value) -> bool {
     let fits = |schema: &Value, value: &Value| fits(document, schema, value);
     let fitting = |choices: &Value| choices.as_array().unwrap().iter().filter(|choice| fits(choice, value)).count();
-    let (elements, fields) = (value.as_array().map_or(&[][..], Vec::as_slice), value.as_object());
+    let elements = value.as_array().map_or(&[][..], Vec::as_slice);
+    let fields = value.as_object();
     let mut entries = fields.into_iter().flatten();
     let compared = |limit: &Value, actual: Option<f64>| actual.map_or(0.0, |actual| actual - limit.as_f64().unwrap());
     let length = value.as_str().map(|text| text.chars().count()).or(value.as_array().map(Vec::len));
