@@ -3,7 +3,6 @@
 use std::{
     fmt,
     future::{Future, poll_fn},
-    mem,
     ops::Deref,
     sync::Arc,
     task::{Context as TaskContext, Poll, ready},
@@ -54,7 +53,8 @@ impl Handle {
             if !has_budget(cx) {
                 return Poll::Pending;
             }
-            let sorted = if mem::replace(&mut has_looked, true) { None } else { self.queues.take_first(mailbox) };
+            let sorted = if has_looked { None } else { self.queues.take_first(mailbox) };
+            has_looked = true;
             let (message, length) = match sorted {
                 Some(first) => first,
                 None => ready!(self.poll_arrived(cx, mailbox)),
@@ -121,7 +121,12 @@ impl Handle {
     ///
     /// Most messages arrive while they are sent. Others wait in the actor's own mailbox, until it is the actor's turn.
     pub(crate) fn arrivals(&self) -> Option<BoxFuture<'static, ()>> {
-        let process = Pid::local(&self.pid()).filter(|process| !process.is_idle())?.clone();
+        let pid = self.pid();
+        let process = Pid::local(&pid)?;
+        if process.is_idle() {
+            return None;
+        }
+        let process = process.clone();
         Some(Box::pin(async move { process.idle().await }))
     }
 
@@ -135,7 +140,9 @@ impl Handle {
     /// Sorts the messages that have arrived. If there are none, returns `false`, and wakes the task when there are.
     fn collect(&mut self, cx: Option<&mut TaskContext<'_>>) -> bool {
         let has_arrived = self.inbox.collect(&mut self.arrived, cx.map(|cx| cx.waker()));
-        self.arrived.drain(..).for_each(|letter| self.queues.add(letter));
+        for letter in self.arrived.drain(..) {
+            self.queues.add(letter);
+        }
         has_arrived
     }
 }
@@ -154,7 +161,9 @@ impl Drop for Handle {
         let arrived = self.inbox.close();
         let pid = self.pid();
         let left = self.queues.clear().into_iter().chain(arrived.iter().map(|letter| letter.mailbox));
-        left.for_each(|mailbox| refuse(&pid, mailbox));
+        for mailbox in left {
+            refuse(&pid, mailbox);
+        }
     }
 }
 

@@ -112,11 +112,11 @@ impl Inbox {
 
     /// Refuses further messages, and returns those that nothing has taken.
     pub(crate) fn close(&self) -> Vec<Letter> {
-        let (letters, sender) = {
-            let mut arrived = lock(&self.arrived);
-            arrived.is_closed = true;
-            (std::mem::take(&mut arrived.letters), arrived.sender.take())
-        };
+        let mut arrived = lock(&self.arrived);
+        arrived.is_closed = true;
+        let letters = std::mem::take(&mut arrived.letters);
+        let sender = arrived.sender.take();
+        drop(arrived);
         wake(sender);
         letters
     }

@@ -202,10 +202,16 @@ pub struct GlobalMailbox {
 impl GlobalMailbox {
     #[must_use]
     pub const fn of<T: Serialize + DeserializeOwned + Send + 'static>(name: &'static str) -> Self {
-        let schema = || <Postcard as Codec<T>>::schema(false);
-        let encode = encode::<T>;
-        let decode = decode::<T>;
-        Self { name, message: TypeId::of::<T>, encode, decode, schema, structure: OnceLock::new() }
+        const WITH_DEFAULTS: bool = false;
+        let schema = || <Postcard as Codec<T>>::schema(WITH_DEFAULTS);
+        Self {
+            name,
+            message: TypeId::of::<T>,
+            encode: encode::<T>,
+            decode: decode::<T>,
+            schema,
+            structure: OnceLock::new(),
+        }
     }
 
     /// Returns a hash of the structure of the messages. Two versions of a program may have different ones.

@@ -115,10 +115,11 @@ impl<'a, R> Receive<'a, R> {
     /// Returns `true` if the time is over.
     fn poll_expired(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(Otherwise { after, expiry, .. }) = &mut self.otherwise else { return false };
-        after.is_zero() || {
-            let expiry = expiry.get_or_insert_with(|| Box::pin(runtime::sleep(*after)));
-            expiry.as_mut().poll(cx).is_ready()
+        if after.is_zero() {
+            return true;
         }
+        let expiry = expiry.get_or_insert_with(|| Box::pin(runtime::sleep(*after)));
+        expiry.as_mut().poll(cx).is_ready()
     }
 }
 
@@ -175,7 +176,8 @@ impl<R> Future for Receive<'_, R> {
         let has_waited = this.otherwise.as_ref().is_some_and(|otherwise| otherwise.expiry.is_some());
         let mut has_all = this.otherwise.as_ref().is_none_or(|otherwise| !otherwise.after.is_zero());
         loop {
-            if !(has_waited && this.poll_expired(cx)) {
+            let has_timed_out = has_waited && this.poll_expired(cx);
+            if !has_timed_out {
                 if let Poll::Ready((place, number)) = this.poll_found(cx) {
                     let case = this.cases.remove(place);
                     let Some(value) = case.take(this.handle, number) else { continue };
