@@ -67,20 +67,17 @@ impl Access {
             let host = text(headers, &HOST).unwrap_or_default();
             origin.split_once("://").is_none_or(|(_, origin)| !origin.eq_ignore_ascii_case(host))
         };
+        let has_foreign_origin = headers.contains_key(ORIGIN) && text(headers, &ORIGIN).is_none_or(foreign);
         // Browsers send no origin with images and scripts, but say where the page came from.
-        if headers.contains_key(ORIGIN) && text(headers, &ORIGIN).is_none_or(foreign)
-            || matches!(text(headers, &SEC_FETCH_SITE), Some("cross-site" | "same-site"))
-        {
+        let is_from_other_site = matches!(text(headers, &SEC_FETCH_SITE), Some("cross-site" | "same-site"));
+        if has_foreign_origin || is_from_other_site {
             return Err(Refusal::Page);
         }
+        let Some(token) = &self.token else { return Ok(()) };
         let given = text(headers, &AUTHORIZATION).and_then(|value| value.split_once(' '));
         let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")).map(|(_, token)| token);
-        match &self.token {
-            Some(token) if !given.is_some_and(|given| same(token.as_bytes(), given.trim().as_bytes())) => {
-                Err(Refusal::Token)
-            }
-            _ => Ok(()),
-        }
+        let is_right = given.is_some_and(|given| same(token.as_bytes(), given.trim().as_bytes()));
+        if is_right { Ok(()) } else { Err(Refusal::Token) }
     }
 }
 

@@ -186,9 +186,15 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
         reports.retain(|report| report.node != member.node || report.snapshot.is_some());
         if reports.iter().all(|report| report.node != member.node) {
             let error = format!("it died at {}, and no node has taken its place", member.addresses.join(", "));
-            let node = member.node;
-            let name = member.name;
-            reports.push(NodeReport { node, name, error, snapshot: None, diagnosis: None, gateway: None, dead: true });
+            reports.push(NodeReport {
+                node: member.node,
+                name: member.name,
+                error,
+                snapshot: None,
+                diagnosis: None,
+                gateway: None,
+                dead: true,
+            });
         }
     }
     reports.sort_by(|a, b| (&a.name, &a.node).cmp(&(&b.name, &b.node)));

@@ -105,7 +105,8 @@ impl ConsoleBuilder {
     /// use an SSH tunnel or a proxy with TLS.
     #[must_use]
     pub fn token(mut self, token: impl Into<String>) -> Self {
-        self.access.token = Some(token.into()).filter(|token| !token.is_empty());
+        let token: String = token.into();
+        self.access.token = if token.is_empty() { None } else { Some(token) };
         self
     }
 

@@ -33,7 +33,9 @@ pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<G
         for calls in diagnosis.durations.iter().filter(|calls| calls.side == side) {
             let method = rpc_method(&calls.actor_type, &calls.method);
             let mut labels = vec![SYSTEM, ("rpc_method", &*method)];
-            labels.extend(Some(("error_type", &*calls.error_type)).filter(|(_, name)| !name.is_empty()));
+            if !calls.error_type.is_empty() {
+                labels.push(("error_type", &*calls.error_type));
+            }
             out.histogram(&labels, &calls.latency);
         }
     }
@@ -59,7 +61,8 @@ pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<G
         let count = diagnosis.problems.iter().filter(|problem| problem.kind == *kind).count();
         out.line("", &[name[0], ("kind", kind.name())], count);
     }
-    out.single(Metric::READY, &name, u8::from(!diagnosis.problems.iter().any(|problem| problem.blocks_readiness)));
+    let is_ready = !diagnosis.problems.iter().any(|problem| problem.blocks_readiness);
+    out.single(Metric::READY, &name, u8::from(is_ready));
 
     out.each(Metric::LOADED, "entity_type", node.entities.iter().map(|one| (&one.name, one.loaded)));
     out.head(Metric::STORE_TIME);
@@ -107,7 +110,9 @@ impl Text {
 
     fn each<'a>(&mut self, metric: Metric, label: &str, values: impl Iterator<Item = (&'a String, u64)>) {
         self.head(metric);
-        values.for_each(|(name, value)| self.line("", &[(label, name)], value));
+        for (name, value) in values {
+            self.line("", &[(label, name)], value);
+        }
     }
 
     /// The format wants the number of calls up to each bound, and not those of each bucket.

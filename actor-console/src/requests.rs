@@ -68,35 +68,35 @@ impl Requests {
         }
         self.access.check_data(request.headers())?;
         let parts: Vec<_> = path.split('/').skip(1).collect();
-        match (is_read, parts.as_slice()) {
-            (true, ["metrics"]) => {
+        match parts.as_slice() {
+            ["metrics"] if is_read => {
                 let text = self.collector.metrics().await?;
                 Ok(Answer { status: StatusCode::OK, kind: metrics::KIND, text })
             }
-            (true, ["api", "cluster"]) => {
+            ["api", "cluster"] if is_read => {
                 Ok(json_text(StatusCode::OK, self.collector.cluster(self.permissions).await?))
             }
-            (true, ["api", "actors"]) => {
-                json(StatusCode::OK, &self.collector.search(search(request, SEARCH_LENGTH_MAX)?).await)
+            ["api", "actors"] if is_read => {
+                let text = search(request, SEARCH_LENGTH_MAX)?;
+                json(StatusCode::OK, &self.collector.search(text).await)
             }
-            (true, ["api", "entities"]) => {
-                json(StatusCode::OK, &self.collector.search_entities(search(request, KEY_LENGTH_MAX)?).await)
+            ["api", "entities"] if is_read => {
+                let text = search(request, KEY_LENGTH_MAX)?;
+                json(StatusCode::OK, &self.collector.search_entities(text).await)
             }
             #[cfg(feature = "entities")]
-            (true, ["api", "entities", "keys"]) => {
+            ["api", "entities", "keys"] if is_read => {
                 crate::stored::keys(&self.collector.node, self.permissions, request).await
             }
             #[cfg(feature = "entities")]
-            (_, ["api", "entities", "state"]) => {
+            ["api", "entities", "state"] => {
                 crate::stored::state(&self.collector.node, self.permissions, request, body).await
             }
             #[cfg(feature = "entities")]
-            (_, ["api", "entities", "posts"]) => {
-                crate::stored::posts(&self.collector.node, self.permissions, request).await
-            }
-            (true, ["api", "actors", id]) => json(StatusCode::OK, &self.collector.node.inspect(&parse(id)?).await?),
-            (false, ["api", "actors", id, "stop"]) if *request.method() == Method::POST => self.stop(&parse(id)?),
-            (_, ["metrics"] | ["api", "cluster" | "actors" | "entities", ..]) => {
+            ["api", "entities", "posts"] => crate::stored::posts(&self.collector.node, self.permissions, request).await,
+            ["api", "actors", id] if is_read => json(StatusCode::OK, &self.collector.node.inspect(&parse(id)?).await?),
+            ["api", "actors", id, "stop"] if *request.method() == Method::POST => self.stop(&parse(id)?),
+            ["metrics"] | ["api", "cluster" | "actors" | "entities", ..] => {
                 Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{} is not possible here", request.method())))
             }
             _ => Err(error(StatusCode::NOT_FOUND, &format!("there is no {path}"))),
@@ -105,13 +105,15 @@ impl Requests {
 
     /// Answers the probes of Kubernetes and of load balancers, which have no token.
     fn probe(&self, path: &str) -> Option<Answer> {
-        let result = match path {
-            "/livez" => Ok("alive"),
-            "/readyz" => self.collector.node.readiness().map(|()| "ready"),
+        let (status, text) = match path {
+            "/livez" => (StatusCode::OK, "alive"),
+            "/readyz" => match self.collector.node.readiness() {
+                Ok(()) => (StatusCode::OK, "ready"),
+                Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+            },
             _ => return None,
         };
-        let status = if result.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-        Some(Answer { status, kind: "text/plain; charset=utf-8", text: result.unwrap_or_else(|why| why).into() })
+        Some(Answer { status, kind: "text/plain; charset=utf-8", text: text.into() })
     }
 
     fn stop(&self, id: &ActorId) -> Result<Answer, Answer> {

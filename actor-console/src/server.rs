@@ -31,7 +31,9 @@ pub(crate) async fn run(listener: TcpListener, requests: Requests) {
         tokio::select! {
             Some(_) = connections.join_next() => {}
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                Ok((stream, _)) => drop(connections.spawn(serve(stream, requests.clone()))),
+                Ok((stream, _)) => {
+                    connections.spawn(serve(stream, requests.clone()));
+                }
                 Err(error) => {
                     tracing::debug!(%error, "the console could not accept a connection");
                     sleep(ACCEPT_PAUSE).await;

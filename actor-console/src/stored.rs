@@ -22,7 +22,7 @@ const BODY_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Lists the keys of `type` that begin with `prefix` and follow `after`.
 pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
-    check(permissions.may_read_entities, "read")?;
+    check_method(permissions, &Method::GET)?;
     let entities = node.stored_entities(&required(request, "type")?);
     let prefix = parameter(request, "prefix")?.unwrap_or_default();
     let after = parameter(request, "after")?;
@@ -84,17 +84,16 @@ pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Reque
 }
 
 fn check_method(permissions: Permissions, method: &Method) -> Result<(), Answer> {
-    match *method {
-        Method::GET | Method::HEAD => check(permissions.may_read_entities, "read"),
-        Method::PUT | Method::DELETE => check(permissions.may_change_entities, "change"),
-        ref other => Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{other} is not possible here"))),
+    let (is_allowed, verb, setting) = match *method {
+        Method::GET | Method::HEAD => (permissions.may_read_entities, "read", "allow_reading_entities"),
+        Method::PUT | Method::DELETE => (permissions.may_change_entities, "change", "allow_changing_entities"),
+        _ => return Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{method} is not possible here"))),
+    };
+    if !is_allowed {
+        let why = format!("this console may not {verb} entities: it was built without `{setting}`");
+        return Err(error(StatusCode::FORBIDDEN, &why));
     }
-}
-
-fn check(is_allowed: bool, verb: &str) -> Result<(), Answer> {
-    let setting = if verb == "read" { "allow_reading_entities" } else { "allow_changing_entities" };
-    let why = || format!("this console may not {verb} entities: it was built without `{setting}`");
-    if is_allowed { Ok(()) } else { Err(error(StatusCode::FORBIDDEN, &why())) }
+    Ok(())
 }
 
 async fn text(body: Incoming) -> Result<String, Answer> {

@@ -63,23 +63,28 @@ impl<'a> Command<'a> {
                 written = writeln!(out, "{}", without_controls(&json));
             }
             Action::Import { key, file } => {
-                let json = file.map_or_else(|| io::read_to_string(io::stdin()), fs::read_to_string);
+                let json = match file {
+                    Some(file) => fs::read_to_string(file),
+                    None => io::read_to_string(io::stdin()),
+                };
                 let json = json.map_err(|error| format!("cannot read {}: {error}", file.unwrap_or("the input")))?;
                 entities.import(key, &json).await?;
                 written = writeln!(out, "imported {}", name(key));
             }
             Action::Delete { key } => {
-                written = match entities.delete(key).await? {
-                    true => writeln!(out, "deleted {}", name(key)),
-                    false => writeln!(out, "{} had no state", name(key)),
+                let had_state = entities.delete(key).await?;
+                written = if had_state {
+                    writeln!(out, "deleted {}", name(key))
+                } else {
+                    writeln!(out, "{} had no state", name(key))
                 };
             }
             Action::Senders => {
                 written = entities.senders().await?.into_iter().try_for_each(|key| writeln!(out, "{}", as_line(key)));
             }
             Action::Posts { key } => {
-                let lines =
-                    entities.posts(key).await?.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+                let posts = entities.posts(key).await?;
+                let lines = posts.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
                 written = lines.iter().try_for_each(|line| writeln!(out, "{}", without_controls(line)));
             }
             Action::Retry { key } => {

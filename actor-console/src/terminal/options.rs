@@ -60,15 +60,18 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
             rest.push(argument);
             continue;
         }
-        let (name, value) = argument.split_once('=').map_or((argument, None), |(name, value)| (name, Some(value)));
-        if name != "--env" && OPTIONS.iter().all(|(option, _)| *option != name) {
-            return Err(if name == "--help" {
-                USAGE.into()
-            } else {
-                format!("unknown option {name}\n\n{USAGE}").into()
-            });
+        let (name, value) = match argument.split_once('=') {
+            Some((name, value)) => (name, Some(value)),
+            None => (argument, None),
+        };
+        if name == "--help" {
+            return Err(USAGE.into());
         }
-        options.insert(name, value.or_else(|| arguments.next()).ok_or_else(|| format!("{name} needs a value"))?);
+        if name != "--env" && OPTIONS.iter().all(|(option, _)| *option != name) {
+            return Err(format!("unknown option {name}\n\n{USAGE}").into());
+        }
+        let value = value.or_else(|| arguments.next()).ok_or_else(|| format!("{name} needs a value"))?;
+        options.insert(name, value);
     }
     Ok((builder(&options)?, rest))
 }
@@ -77,9 +80,15 @@ fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
     let prefix = options.get("--env").map(|prefix| prefix.trim_end_matches('_'));
     let variable = |name: &str| format!("{}_{name}", prefix.unwrap_or("ACTOR_CONSOLE"));
     let mut values = BTreeMap::new();
-    for (option, name) in OPTIONS.map(|(option, name)| (option, variable(name))) {
-        let value = options.get(option).map(OsString::from).or_else(|| prefix.and_then(|_| env::var_os(&name)));
-        values.extend(value.map(|value| (name, value)));
+    for (option, name) in OPTIONS {
+        let name = variable(name);
+        if let Some(value) = options.get(option) {
+            values.insert(name, OsString::from(value));
+        } else if prefix.is_some()
+            && let Some(value) = env::var_os(&name)
+        {
+            values.insert(name, value);
+        }
     }
     let mut builder = Node::builder().transport(TcpTransport::new());
     // A node with a certificate takes its name from there.

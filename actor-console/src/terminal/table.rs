@@ -35,9 +35,11 @@ impl Table {
         for row in shown {
             let mut line = String::new();
             for ((cell, title), width) in row.iter().zip(titles).zip(&widths) {
-                let _ = match title.starts_with(' ') {
-                    true => write!(line, "{:>width$}  ", cell.trim()),
-                    false => write!(line, "{:<width$}  ", cell.trim()),
+                let is_right_aligned = title.starts_with(' ');
+                let _ = if is_right_aligned {
+                    write!(line, "{:>width$}  ", cell.trim())
+                } else {
+                    write!(line, "{:<width$}  ", cell.trim())
                 };
             }
             text.push_str(line.trim_end());

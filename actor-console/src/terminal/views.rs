@@ -156,7 +156,9 @@ fn failing_posts(now: &[NodeReport]) -> String {
     let stores = diagnosed(now).flat_map(|(_, diagnosis)| &diagnosis.stores);
     let posts: Vec<_> = stores.flat_map(|store| &store.failing_posts).collect();
     let mut lines: Vec<_> = posts.iter().take(ROWS_MAX).map(|post| format!("{post}\n")).collect();
-    lines.extend((posts.len() > ROWS_MAX).then(|| format!("and {} more\n", posts.len() - ROWS_MAX)));
+    if posts.len() > ROWS_MAX {
+        lines.push(format!("and {} more\n", posts.len() - ROWS_MAX));
+    }
     if lines.is_empty() { "no post keeps failing\n".into() } else { lines.concat() }
 }
 
@@ -203,7 +205,9 @@ fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), Method> {
         sum.failures = sum.failures.saturating_add(one.failures);
         let counts = &mut sum.latency.counts;
         counts.resize(counts.len().max(one.latency.counts.len()), 0);
-        counts.iter_mut().zip(&one.latency.counts).for_each(|(sum, count)| *sum = sum.saturating_add(*count));
+        for (sum, count) in counts.iter_mut().zip(&one.latency.counts) {
+            *sum = sum.saturating_add(*count);
+        }
     }
     all
 }
@@ -232,7 +236,9 @@ fn supervision(now: &[NodeReport]) -> String {
         for child in &supervisor.children {
             let name = format!("{}{}", "· ".repeat(depth), child.name);
             table.row([name, child.state.clone(), child.restarts.to_string(), child.last_exit.clone()]);
-            child.supervisor.iter().for_each(|below| add(table, below, depth + 1));
+            if let Some(below) = &child.supervisor {
+                add(table, below, depth + 1);
+            }
         }
     }
     let mut table = Table::new(["CHILD", "STATE", " RESTARTS", "LAST EXIT"]);
@@ -279,15 +285,12 @@ fn stuck(now: &[NodeReport]) -> String {
 fn failures(now: &[NodeReport], rows_max: usize) -> String {
     let mut all = Vec::new();
     for node in up(now) {
-        let exits = node.exits.iter().filter(|exit| exit.failed);
-        all.extend(
-            exits.map(|exit| (node.taken_at - exit.at, &node.name, short(&exit.actor_type), exit.reason.clone())),
-        );
-        all.extend(
-            node.failures
-                .iter()
-                .map(|one| (node.taken_at - one.at, &node.name, method_name(&one.method), one.error.clone())),
-        );
+        for exit in node.exits.iter().filter(|exit| exit.failed) {
+            all.push((node.taken_at - exit.at, &node.name, short(&exit.actor_type), exit.reason.clone()));
+        }
+        for call in &node.failures {
+            all.push((node.taken_at - call.at, &node.name, method_name(&call.method), call.error.clone()));
+        }
     }
     all.sort_by(|a, b| a.0.total_cmp(&b.0));
     let mut table = Table::new([" AGO", "NODE", "FAILED", "WHY"]);
