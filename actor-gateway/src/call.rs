@@ -133,7 +133,8 @@ impl<E: From<SystemError>> Stream for UntilEnd<E> {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let Self { items, stop, end } = &mut *self;
         let Some(open) = items else { return Poll::Ready(None) };
-        if !stop.has_changed().unwrap_or(true) {
+        let is_running = stop.has_changed().is_ok_and(|has_changed| !has_changed);
+        if is_running {
             if let next @ Poll::Ready(_) = open.as_mut().poll_next(cx) {
                 return next;
             }

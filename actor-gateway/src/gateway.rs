@@ -498,7 +498,10 @@ impl Gateway {
         if is_public && settings.exposed.is_none() {
             return Err(GatewayError::NothingExposed { address });
         }
-        if let Some(name) = settings.entities.keys().next().filter(|_| is_public && settings.hook.is_none()) {
+        if is_public
+            && settings.hook.is_none()
+            && let Some(name) = settings.entities.keys().next()
+        {
             return Err(GatewayError::NoAdmission { name: name.clone() });
         }
         let hook = settings.hook.as_ref().map(HookThreads::start).transpose().map_err(GatewayError::Listen)?;

@@ -78,8 +78,8 @@ impl ErrorStatus {
         const RESERVED: [&str; 8] =
             ["content-", "grpc-", "transfer-encoding", "connection", "keep-alive", "trailer", "upgrade", "outcome"];
         let is_reserved = |name: &str| {
-            name == "te"
-                || RESERVED.iter().any(|known| name == *known || known.ends_with('-') && name.starts_with(known))
+            let matches = |known: &&str| if known.ends_with('-') { name.starts_with(known) } else { name == *known };
+            name == "te" || RESERVED.iter().any(matches)
         };
         match (HeaderName::try_from(name), HeaderValue::try_from(value.to_string())) {
             (Ok(name), Ok(value)) if !is_reserved(name.as_str()) && value.to_str().is_ok() => {

@@ -67,9 +67,15 @@ pub(crate) struct OwnError {
 impl Failure {
     /// Creates the error of a request that did not reach its method.
     pub(crate) fn new(code: Code, message: impl ToString) -> Self {
-        let message = message.to_string();
-        let outcome = Outcome::NotExecuted;
-        Self { code, http: None, name: None, message, outcome, headers: Vec::new(), own: None }
+        Self {
+            code,
+            http: None,
+            name: None,
+            message: message.to_string(),
+            outcome: Outcome::NotExecuted,
+            headers: Vec::new(),
+            own: None,
+        }
     }
 
     /// Creates the error of a request with another HTTP method than those that are `allowed`.
@@ -178,10 +184,15 @@ impl Failure {
     /// Returns the JSON for an event, which also has what a response has in its head.
     pub(crate) fn to_event_json(&self) -> String {
         let wait = self.headers.iter().find(|(name, _)| name == header::RETRY_AFTER);
-        let wait = wait.and_then(|(_, value)| value.to_str().ok()).map(|text| {
-            format!(r#""retryAfter":{},"#, text.parse::<u32>().map_or_else(|_| json!(text), |seconds| json!(seconds)))
-        });
-        format!(r#"{{"status":{},{}{}"#, self.status().as_u16(), wait.unwrap_or_default(), self.to_json().split_off(1))
+        let wait = match wait.and_then(|(_, value)| value.to_str().ok()) {
+            Some(text) => {
+                let value = text.parse::<u32>().map_or_else(|_| json!(text), |seconds| json!(seconds));
+                format!(r#""retryAfter":{value},"#)
+            }
+            None => String::new(),
+        };
+        let after_opening_brace = self.to_json().split_off(1);
+        format!(r#"{{"status":{},{wait}{after_opening_brace}"#, self.status().as_u16())
     }
 
     fn name(&self) -> String {
@@ -190,10 +201,13 @@ impl Failure {
 
     /// Returns the reason for which the request counts as refused.
     pub(crate) fn refusal(&self) -> Option<&'static str> {
-        let name = (self.outcome == Outcome::NotExecuted).then(|| match self.code {
+        if self.outcome != Outcome::NotExecuted {
+            return None;
+        }
+        let name = match self.code {
             Code::Unauthenticated => "unauthenticated".into(),
             _ => self.name(),
-        })?;
+        };
         REFUSALS.into_iter().find(|known| *known == name)
     }
 

@@ -7,7 +7,7 @@ use actor_transport::WrittenArguments;
 
 use crate::{
     catalog::failure::ErrorForm,
-    grpc::protobuf::{Fields, Invalid, Node, Part, Reader, Type, check_strays, number},
+    grpc::protobuf::{Fields, Invalid, Node, Part, Reader, StraysIn, Type, check_strays, number},
     http::json::Layout,
 };
 
@@ -66,14 +66,16 @@ impl Method {
         }
         let mut parameters: Vec<Part> = Vec::new();
         for (name, ty) in signature.parameters {
-            if let Some((_, other)) =
-                parameters.iter().flat_map(Part::members).find(|(_, m)| m.number() == number(name))
-            {
+            let same = parameters.iter().flat_map(Part::members).find(|(_, member)| member.number() == number(name));
+            if let Some((_, other)) = same {
                 return Err(format!("`{name}` and `{}` have the same number; rename one of them", other.name()));
             }
             parameters.push(Part::parameter(ty, name, number(name)));
         }
-        let errors = signature.error.transpose()?.map(|ty| (error, Part::result(ty))).into_iter().collect();
+        let errors = match signature.error.transpose()? {
+            Some(ty) => vec![(error, Part::result(ty))],
+            None => Vec::new(),
+        };
         let written: Vec<_> = schema.parameters().map(|(_, schema)| schema.with_gaps().map(Arc::new)).collect();
         let written = written.iter().any(Option::is_some).then(|| written.into());
         let error_form = ErrorForm::new(schema.error(), Layout::default());
@@ -108,7 +110,7 @@ impl Method {
     /// Returns the arguments that are in the first message of a request.
     pub(crate) fn to_arguments(&self, fields: &Fields<'_>) -> Result<Vec<u8>, Invalid> {
         if !self.value.ty.is_foreign {
-            check_strays(self.parameters.iter().flat_map(Part::members), fields, true)?;
+            check_strays(self.parameters.iter().flat_map(Part::members), fields, StraysIn::Request)?;
         }
         let mut arguments = Vec::new();
         for parameter in &self.parameters {
@@ -124,7 +126,7 @@ impl Method {
         let mut item = Vec::new();
         if let Some(stream) = self.stream() {
             if !stream.ty.is_foreign && !stream.is_in(&fields) {
-                check_strays(stream.members(), &fields, true)?;
+                check_strays(stream.members(), &fields, StraysIn::Request)?;
             }
             stream.read(&fields, &mut item)?;
         }
@@ -142,6 +144,7 @@ impl Method {
                 parameter.write(&mut input, &mut message)?;
             }
         }
-        input.finish().map(|()| message)
+        input.finish()?;
+        Ok(message)
     }
 }

@@ -77,15 +77,18 @@ impl Catalog {
     pub(crate) fn check(&self) -> Result<(), (String, String)> {
         let mut served = HashSet::new();
         for (name, contract) in &self.settings.contracts {
-            let checked = match self.actor(name) {
-                _ if !served.insert(&contract.name) => Err("it is served twice".into()),
-                _ if self.settings.entities.contains_key(name) => {
-                    Err("a contract has no place for an entity's key".into())
-                }
-                Some(actor) => self.describe(&contract.name, name, &actor).map(drop),
+            let actor = self.actor(name);
+            let checked = if !served.insert(&contract.name) {
+                Err("it is served twice".into())
+            } else if self.settings.entities.contains_key(name) {
+                Err("a contract has no place for an entity's key".into())
+            } else if let Some(actor) = actor {
+                self.describe(&contract.name, name, &actor).map(drop)
+            } else if self.settings.references.contains_key(name) {
                 // Such an actor may appear later.
-                None if self.settings.references.contains_key(name) => contract.service().map(drop),
-                None => Err(format!("no actor is exposed as `{name}`")),
+                contract.service().map(drop)
+            } else {
+                Err(format!("no actor is exposed as `{name}`"))
             };
             checked.map_err(|why| (contract.name.clone(), why))?;
         }
@@ -105,7 +108,10 @@ impl Catalog {
     /// Returns the exposed actor with this name.
     pub(crate) fn actor(&self, name: &str) -> Option<NamedActor> {
         match self.settings.references.get(name) {
-            Some(find) => Some(self.node.referenced(&catch_panic(|| find()).ok()??)),
+            Some(find) => {
+                let found = catch_panic(|| find()).ok()?;
+                Some(self.node.referenced(&found?))
+            }
             None if !self.is_exposed(name) => None,
             None => self.node.registered(name),
         }
@@ -153,8 +159,10 @@ impl Catalog {
             return Ok(Target { actor, method: method.clone(), service: service.clone() });
         }
         let refused = service.refused.iter().find(|(info, name, _)| name == rpc && may_call(info));
-        let refuse = |why| Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"));
-        Err(refused.map_or_else(unknown, |(.., why)| refuse(why)))
+        match refused {
+            Some((.., why)) => Err(Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"))),
+            None => Err(unknown()),
+        }
     }
 
     fn is_exposed(&self, name: &str) -> bool {
@@ -184,7 +192,8 @@ impl Catalog {
             let usual = format!("{package}.{service}");
             let is_free =
                 !all.contains_key(&usual) && *claims.entry(usual.clone()).or_insert_with(|| name.clone()) == name;
-            all.entry(if is_free { usual } else { format!("{package}_{}.{service}", number(&name)) }).or_insert(name);
+            let full_name = if is_free { usual } else { format!("{package}_{}.{service}", number(&name)) };
+            all.entry(full_name).or_insert(name);
         }
         all
     }
@@ -207,10 +216,10 @@ impl Catalog {
         }
         let contract =
             self.settings.contracts.iter().map(|(_, contract)| contract).find(|known| known.name == full_name);
-        let service =
-            Service::new(&self.node, (name, actor), full_name, contract, self.settings.entities.contains_key(name));
-        let service =
-            Arc::new(service.inspect_err(|why| tracing::warn!(actor = name, why, "cannot serve its contract"))?);
+        let is_keyed = self.settings.entities.contains_key(name);
+        let service = Service::new(&self.node, (name, actor), full_name, contract, is_keyed);
+        let service = service.inspect_err(|why| tracing::warn!(actor = name, why, "cannot serve its contract"))?;
+        let service = Arc::new(service);
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= KNOWN_MAX {
             known.clear();
@@ -232,27 +241,30 @@ impl Service {
         // The actor's own method is the first one with its name.
         all.sort_by_key(|(info, _)| info.method());
         all.dedup_by_key(|(info, _)| info.method());
-        let mut methods = contract.map_or(Ok(Vec::new()), |contract| contract.bind(&all))?;
+        let mut methods = Vec::new();
         let mut refused = Vec::new();
-        let mut taken = HashSet::new();
-        for (info, schema) in all.iter().filter(|_| contract.is_none()) {
-            // `get_v2` and `get_v_2` would have the same name.
-            let mut rpc = pascal(info.method());
-            if !taken.insert(rpc.clone()) {
-                rpc = format!("{rpc}_{}", number(info.method()));
-            }
-            let package = full_name.rsplit_once('.').unwrap_or_default().0;
-            let error = format!("{package}.{}", message_name(full_name, &rpc, "Error"));
-            match Method::new(info, schema, rpc.clone(), error, is_keyed) {
-                Ok(method) => methods.push(Arc::new(method)),
-                Err(why) => {
-                    tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
-                    refused.push((*info, rpc, why));
+        if let Some(contract) = contract {
+            methods = contract.bind(&all)?;
+        } else {
+            let mut taken = HashSet::new();
+            for (info, schema) in &all {
+                // `get_v2` and `get_v_2` would have the same name.
+                let mut rpc = pascal(info.method());
+                if !taken.insert(rpc.clone()) {
+                    rpc = format!("{rpc}_{}", number(info.method()));
+                }
+                let package = full_name.rsplit_once('.').unwrap_or_default().0;
+                let error = format!("{package}.{}", message_name(full_name, &rpc, "Error"));
+                match Method::new(info, schema, rpc.clone(), error, is_keyed) {
+                    Ok(method) => methods.push(Arc::new(method)),
+                    Err(why) => {
+                        tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
+                        refused.push((*info, rpc, why));
+                    }
                 }
             }
         }
         let contract = contract.map(GrpcContract::service).transpose()?;
-        let generated = OnceLock::new();
         Ok(Self {
             name: name.into(),
             id: actor.id(),
@@ -260,7 +272,7 @@ impl Service {
             methods,
             refused,
             contract,
-            generated,
+            generated: OnceLock::new(),
         })
     }
 
@@ -270,11 +282,14 @@ impl Service {
     }
 
     fn described(&self) -> Result<&ServiceDescriptor, &String> {
+        if let Some(contract) = &self.contract {
+            return Ok(contract);
+        }
         let generate = || {
             let report = |why: &String| tracing::error!(actor = self.name, why, "its gRPC service cannot be described");
             describe(&self.full_name, &self.methods).inspect_err(report)
         };
-        self.contract.as_ref().map_or_else(|| self.generated.get_or_init(generate).as_ref(), Ok)
+        self.generated.get_or_init(generate).as_ref()
     }
 
     /// Returns the service with some of its methods.
@@ -282,9 +297,8 @@ impl Service {
         let methods: Vec<_> = self.methods.iter().filter(|method| is_wanted(method)).cloned().collect();
         let contract = self.contract.as_ref().map(|contract| {
             let mut files: Vec<_> = contract.parent_pool().file_descriptor_protos().cloned().collect();
-            for service in
-                files.iter_mut().flat_map(|file| &mut file.service).filter(|known| known.name() == contract.name())
-            {
+            let services = files.iter_mut().flat_map(|file| &mut file.service);
+            for service in services.filter(|known| known.name() == contract.name()) {
                 service.method.retain(|rpc| methods.iter().any(|method| method.rpc == rpc.name()));
             }
             pool::service(files, &self.full_name)

@@ -42,10 +42,9 @@ pub(crate) fn plain(name: &str) -> String {
 pub(crate) fn service(name: &str) -> (String, String) {
     let parts: Vec<_> = name.split(['/', '.', ':']).filter(|part| !part.is_empty()).collect();
     let package: Vec<_> = parts.iter().map(|part| identifier(part)).collect();
-    (
-        if parts.is_empty() { identifier("") } else { package.join(".") },
-        pascal(parts.last().copied().unwrap_or_default()),
-    )
+    let package = if parts.is_empty() { identifier("") } else { package.join(".") };
+    let service = pascal(parts.last().copied().unwrap_or_default());
+    (package, service)
 }
 
 #[cfg(test)]

@@ -72,8 +72,11 @@ impl Options {
         if let Some(text) = header(headers, "grpc-timeout")? {
             options.timeout = Some(timeout(&text).ok_or_else(|| invalid(format!("`{text}` is not a `grpc-timeout`")))?);
         }
-        // With a hook, only the hook says who the user is.
-        for name in shared.settings.passed.iter().filter(|name| !has_hook || ***name != *USER) {
+        for name in &shared.settings.passed {
+            // With a hook, only the hook says who the user is.
+            if has_hook && **name == *USER {
+                continue;
+            }
             if let Some(value) = header(headers, name)? {
                 options.set_metadata(name, &value)?;
             }
@@ -90,8 +93,8 @@ impl Options {
             }
             options.idempotency = Some(Box::new((key, client.token().unwrap_or_default().into())));
         }
-        options.admission = has_hook.then(|| {
-            Box::new(Admission {
+        if has_hook {
+            options.admission = Some(Box::new(Admission {
                 client: client.clone(),
                 headers: headers.clone(),
                 extensions: extensions.clone(),
@@ -101,8 +104,8 @@ impl Options {
                 metadata: Vec::new(),
                 expires: None,
                 is_repeated: false,
-            })
-        });
+            }));
+        }
         Ok(options)
     }
 
@@ -129,7 +132,9 @@ impl Options {
     /// Asks the hook whether the request may call the entity with this key, and who makes it.
     pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, key: &str) -> Result<(), Failure> {
         let mut identity = Vec::new();
-        if let Some((hook, mut request)) = shared.hook.as_ref().zip(self.admission.take()) {
+        if let Some(hook) = &shared.hook
+            && let Some(mut request) = self.admission.take()
+        {
             request.key = key.into();
             let time = self.timeout(shared).min(shared.node_settings().call_timeout);
             let ends = shared.leases.ends();
@@ -137,7 +142,9 @@ impl Options {
             if admitted.expires.is_some_and(|expires| expires <= Instant::now()) {
                 return Err(Failure::expired());
             }
-            admitted.metadata.iter().try_for_each(|(key, value)| self.set_metadata(key, value))?;
+            for (key, value) in &admitted.metadata {
+                self.set_metadata(key, value)?;
+            }
             if self.is_lasting {
                 let mut lease = self.grant(shared, admitted.expires)?;
                 let mut admitted = Admitted::new(*admitted);
@@ -153,10 +160,14 @@ impl Options {
         } else if self.is_lasting {
             self.lease = Some(self.grant(shared, None)?);
         }
-        if let Some(((socket, has_token), user)) = self.socket.take().zip(self.user()) {
+        if let Some((socket, has_token)) = self.socket.take()
+            && let Some(user) = self.user()
+        {
             socket.admit(user, has_token)?;
         }
-        if let Some(user) = self.user().filter(|_| !self.is_lasting) {
+        if !self.is_lasting
+            && let Some(user) = self.user()
+        {
             self.user_call = Some(shared.user_calls.begin(user, shared.settings.requests_per_user_max())?);
         }
         if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
@@ -216,7 +227,9 @@ impl Options {
         self.address.set_port(0);
         self.metadata.sort();
         let mut options = Self { style: self.style, ..Self::new(shared, &Client::new(shared.node.id(), self.address)) };
-        self.metadata.iter().try_for_each(|(key, value)| options.set_metadata(key, value))?;
+        for (key, value) in &self.metadata {
+            options.set_metadata(key, value)?;
+        }
         Ok((options, format!("{} {:?}", self.address, self.metadata)))
     }
 
@@ -244,8 +257,11 @@ impl Options {
     /// As W3C requires, a `traceparent` that is malformed or repeated is ignored, and then the state is, too.
     fn read_trace(&mut self, headers: &HeaderMap) {
         let mut parents = headers.get_all("traceparent").iter();
-        let parent = parents.next().filter(|_| parents.next().is_none());
-        self.trace = parent.and_then(|text| text.to_str().ok()?.parse().ok());
+        let Some(parent) = parents.next() else { return };
+        if parents.next().is_some() {
+            return;
+        }
+        self.trace = parent.to_str().ok().and_then(|text| text.parse().ok());
         if self.trace.is_some() {
             let states: Result<Vec<_>, _> = headers.get_all("tracestate").iter().map(|text| text.to_str()).collect();
             self.scope = self.scope.clone().and_trace_state(&states.unwrap_or_default().join(","));
@@ -259,11 +275,15 @@ fn invalid(why: impl ToString) -> Failure {
 
 /// Returns all values of a header. A value that is no text must not look like an absent one.
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<Cow<'a, str>>, Failure> {
-    headers.get_all(name).iter().try_fold(None, |earlier: Option<Cow<'a, str>>, value| {
-        let why = |_| invalid(format_args!("`{name}` is not printable ASCII"));
-        let value = value.to_str().map_err(why)?;
-        Ok(Some(earlier.map_or(value.into(), |earlier| format!("{earlier}, {value}").into())))
-    })
+    let mut joined: Option<Cow<'a, str>> = None;
+    for value in headers.get_all(name) {
+        let value = value.to_str().map_err(|_| invalid(format_args!("`{name}` is not printable ASCII")))?;
+        joined = Some(match joined {
+            Some(earlier) => format!("{earlier}, {value}").into(),
+            None => value.into(),
+        });
+    }
+    Ok(joined)
 }
 
 /// Parses a time such as `100m`.

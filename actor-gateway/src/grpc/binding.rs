@@ -19,6 +19,24 @@ use crate::{
     http::json::Layout,
 };
 
+const NO_ERROR_MESSAGE: &str = "its error matches no message. It may be a `GrpcStatus`, a `String`, a struct with the \
+    fields `code: i32` and `message: String`, or have the name and the fields of a message that the server sends as a \
+    detail";
+
+/// The end of a method's calls at which this program is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role {
+    Client,
+    Server,
+}
+
+/// Whether a value has its message to itself. Only then may it stand for the whole message, or for its only field.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Occupancy {
+    Alone,
+    WithOthers,
+}
+
 /// What this program does with a message.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Use {
@@ -34,28 +52,22 @@ pub(crate) fn bind(
     rpc: &MethodDescriptor,
     info: &'static MethodInfo,
     schema: &MethodSchema,
-    is_served: bool,
+    role: Role,
 ) -> Result<Method, String> {
-    let (request, response) = if is_served { (Use::Serves, Use::Sends) } else { (Use::Sends, Use::Receives) };
+    let is_served = role == Role::Server;
+    let request = if is_served { Use::Serves } else { Use::Sends };
+    let response = if is_served { Use::Sends } else { Use::Receives };
     let signature = Signature::new(schema)?;
     let input = rpc.input();
     let output = rpc.output();
-    match (signature.parameters.iter().any(|(_, ty)| ty.is_stream), signature.value.is_stream) {
-        (false, _) if rpc.is_client_streaming() => Err("the service expects one `Streaming` among the parameters"),
-        (true, _) if !rpc.is_client_streaming() => Err("the service takes no stream"),
-        (_, false) if rpc.is_server_streaming() => {
-            Err("the service returns a stream, so the result has to be a `Streaming`")
-        }
-        (_, true) if !rpc.is_server_streaming() => Err("the service returns no stream"),
-        _ => Ok(()),
-    }?;
-    if let Some((name, _)) = signature.parameters.iter().find(|(_, ty)| ty.has_tagged_content && !is_served) {
+    check_streams(rpc, &signature)?;
+    if !is_served && let Some((name, _)) = signature.parameters.iter().find(|(_, ty)| ty.has_tagged_content) {
         return Err(format!("`{name}` has an enum with `#[serde(tag, content)]`, which cannot be sent to a service"));
     }
     let are_alone = signature.parameters.iter().filter(|(_, ty)| !ty.is_stream).count() <= 1;
     let parameters = signature.parameters.into_iter().map(|(name, ty)| {
-        let is_alone = are_alone || ty.is_stream;
-        let part = Binder::new(ty, request).part(name, &input, is_alone);
+        let occupancy = if are_alone || ty.is_stream { Occupancy::Alone } else { Occupancy::WithOthers };
+        let part = Binder::new(ty, request).part(name, &input, occupancy);
         part.map_err(|why| format!("`{name}`, in {}: {why}", input.full_name()))
     });
     let parameters = parameters.collect::<Result<Vec<_>, _>>()?;
@@ -68,14 +80,34 @@ pub(crate) fn bind(
     let errors = match signature.error {
         // A served method has a code and a text for each error, even without a message.
         Some(error) if is_served => error.map(|ty| errors(rpc, &ty, response)).unwrap_or_default(),
-        Some(error) => Some(errors(rpc, &error?, response)).filter(|errors| !errors.is_empty()).ok_or(
-            "its error matches no message. It may be a `GrpcStatus`, a `String`, a struct with the fields `code: i32` and \
-             `message: String`, or have the name and the fields of a message that the server sends as a detail",
-        )?,
+        Some(error) => {
+            let errors = errors(rpc, &error?, response);
+            if errors.is_empty() {
+                return Err(NO_ERROR_MESSAGE.into());
+            }
+            errors
+        }
         None => Vec::new(),
     };
     let error_form = ErrorForm::new(schema.error(), Layout::default());
     Ok(Method { info, rpc: rpc.name().into(), parameters, written: None, value, errors, error_form })
+}
+
+/// Checks that the method takes and returns a stream exactly where the service does.
+fn check_streams(rpc: &MethodDescriptor, signature: &Signature<'_>) -> Result<(), &'static str> {
+    let takes_stream = signature.parameters.iter().any(|(_, ty)| ty.is_stream);
+    let returns_stream = signature.value.is_stream;
+    if rpc.is_client_streaming() && !takes_stream {
+        Err("the service expects one `Streaming` among the parameters")
+    } else if takes_stream && !rpc.is_client_streaming() {
+        Err("the service takes no stream")
+    } else if rpc.is_server_streaming() && !returns_stream {
+        Err("the service returns a stream, so the result has to be a `Streaming`")
+    } else if returns_stream && !rpc.is_server_streaming() {
+        Err("the service returns no stream")
+    } else {
+        Ok(())
+    }
 }
 
 /// Finds the messages that can hold an error: those with the name of its type or its method, and the status itself.
@@ -95,7 +127,8 @@ fn errors(rpc: &MethodDescriptor, ty: &Type, usage: Use) -> Vec<(String, Part)> 
             full_name if message.name() == name || full_name == of_method => "value",
             _ => return None,
         };
-        Some((message.full_name().into(), Binder::new(ty.clone(), usage).part(field, &message, true).ok()?))
+        let part = Binder::new(ty.clone(), usage).part(field, &message, Occupancy::Alone).ok()?;
+        Some((message.full_name().into(), part))
     });
     parts.collect()
 }
@@ -114,7 +147,9 @@ fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>
         };
         // The items of a stream have messages of their own.
         let is_beside = |other: &Type| other.is_stream == ty.is_stream;
-        if let Some((_, other)) = owners.find(|(other, _)| is_beside(other)).filter(|_| usage != Use::Receives) {
+        if usage != Use::Receives
+            && let Some((_, other)) = owners.find(|(other, _)| is_beside(other))
+        {
             return Err(format!("both `{}` and `{}` stand for `{name}`", owner.name(), other.name()));
         }
         let has_rival = members.iter().any(|(ty, other)| is_beside(ty) && owner.rivals.contains(&other.number()));
@@ -140,19 +175,23 @@ impl Binder {
         Self { ty: Type { is_foreign: true, ..ty }, usage, known: Vec::new() }
     }
 
-    fn part(mut self, name: &str, message: &MessageDescriptor, is_alone: bool) -> Result<Part, String> {
-        let message = self.place(0, name, message, is_alone)?;
+    fn part(mut self, name: &str, message: &MessageDescriptor, occupancy: Occupancy) -> Result<Part, String> {
+        let message = self.place(0, name, message, occupancy)?;
         Ok(Part { ty: self.ty, message, envelope: None })
     }
 
     fn result(mut self, message: &MessageDescriptor) -> Result<Part, String> {
         let mut outer = self.ty.node(0).clone();
-        let (envelope, inner) = match (&mut outer, self.ty.is_stream) {
-            (Node::Struct(named), false) if named.is_ours() => (Some(Envelope::Response), named.members.get_mut(1)),
-            (Node::Enum(named), true) if named.is_ours() => (Some(Envelope::Event), named.members.get_mut(1)),
+        let is_stream = self.ty.is_stream;
+        let (envelope, inner) = match &mut outer {
+            Node::Struct(named) if named.is_ours() && !is_stream => {
+                (Some(Envelope::Response), named.members.get_mut(1))
+            }
+            Node::Enum(named) if named.is_ours() && is_stream => (Some(Envelope::Event), named.members.get_mut(1)),
             _ => (None, None),
         };
-        let mut at = self.place(inner.as_ref().map_or(0, |inner| inner.node), "value", message, true)?;
+        let value = inner.as_ref().map_or(0, |inner| inner.node);
+        let mut at = self.place(value, "value", message, Occupancy::Alone)?;
         self.check(at, message)?;
         if let Some(inner) = inner {
             inner.node = at;
@@ -163,15 +202,17 @@ impl Binder {
     }
 
     /// Finds the place of a value: the field with its name, the whole message, or the only field.
-    fn place(&mut self, at: u32, name: &str, message: &MessageDescriptor, is_alone: bool) -> Result<u32, String> {
+    fn place(&mut self, at: u32, name: &str, message: &MessageDescriptor, occupancy: Occupancy) -> Result<u32, String> {
+        let is_alone = occupancy == Occupancy::Alone;
         let mut own = Member::new(name, 0, at);
         if self.ty.is_stream && self.usage == Use::Serves {
             own.absent = Absent::Refused;
         }
         let field = find_field(&own, message);
         if *self.ty.node(at) == Node::Unit {
-            let ignored = field.map(|field| Member::new(name, field.number(), self.ty.push(Node::Ignored)));
-            return Ok(ignored.map_or(at, |member| self.ty.push(Node::Within(member))));
+            let Some(field) = field else { return Ok(at) };
+            let ignored = Member::new(name, field.number(), self.ty.push(Node::Ignored));
+            return Ok(self.ty.push(Node::Within(ignored)));
         }
         let mut why = match self.member(&own, message) {
             Ok(member) => return Ok(self.ty.push(Node::Within(member))),
@@ -179,7 +220,7 @@ impl Binder {
         };
         let has_namesake = self.ty.members(at).iter().any(|member| plain(member.name()) == plain(name));
         let is_meant = field.as_ref().is_some_and(|field| field.kind().as_message().is_some()) && !has_namesake;
-        if is_alone && !(is_meant && self.usage != Use::Receives) {
+        if is_alone && (!is_meant || self.usage == Use::Receives) {
             self.known.clear();
             match self.content(at, message) {
                 Ok(node) => return Ok(self.ty.push(node)),
@@ -269,12 +310,15 @@ impl Binder {
             like.try_set_field(field, field.default_value()).map_err(|error| error.to_string())?;
             Absent::Like(like.encode_to_vec())
         } else {
-            self.ty.needs_names |= member.absent == Absent::Default;
+            if member.absent == Absent::Default {
+                self.ty.needs_names = true;
+            }
             member.absent.clone()
         };
-        let mut rivals: Vec<_> = field
-            .containing_oneof()
-            .map_or_else(Vec::new, |oneof| oneof.fields().map(|field| field.number()).collect());
+        let mut rivals: Vec<_> = match field.containing_oneof() {
+            Some(oneof) => oneof.fields().map(|field| field.number()).collect(),
+            None => Vec::new(),
+        };
         rivals.retain(|number| *number != field.number());
         Ok(Member { names: member.names.clone(), numbers: vec![field.number()], node, absent, rivals })
     }
@@ -317,11 +361,14 @@ impl Binder {
     ) -> Result<Named, String> {
         let count = named.members.len();
         for (position, variant) in (1..).zip(&mut named.members) {
-            (variant.numbers, variant.node) = match find(self, variant) {
-                Ok((number, node)) => (vec![number], node),
-                Err(_) if named.is_open && position == count => (Vec::new(), variant.node),
+            match find(self, variant) {
+                Ok((number, node)) => {
+                    variant.numbers = vec![number];
+                    variant.node = node;
+                }
+                Err(_) if named.is_open && position == count => variant.numbers = Vec::new(),
                 Err(why) => return Err(why),
-            };
+            }
         }
         Ok(named)
     }
@@ -350,11 +397,11 @@ impl Binder {
     fn single(&mut self, at: u32, field: &FieldDescriptor) -> Result<u32, String> {
         let node = self.ty.node(at).clone();
         let name = field.name();
-        let integer = |is_signed: bool, limit: u32, format| match node {
-            Node::Integer(integer, _) if integer.is_signed == is_signed && integer.bits <= limit => {
+        let integer = |letter: char, limit: u32, format| match node {
+            Node::Integer(integer, _) if integer.letter() == letter && integer.bits <= limit => {
                 Ok(Node::Integer(integer, format))
             }
-            _ => Err(format!("`{name}` is an integer there: use `{}{limit}`", if is_signed { 'i' } else { 'u' })),
+            _ => Err(format!("`{name}` is an integer there: use `{letter}{limit}`")),
         };
         let expect = |is_right: bool, rust: &str| {
             if is_right { Ok(node.clone()) } else { Err(format!("`{name}` has another type there: use `{rust}`")) }
@@ -368,16 +415,16 @@ impl Binder {
                 expect(matches!(node, Node::String | Node::Char | Node::Integer(_, Format::Text)), "String")?
             }
             Kind::Bytes => expect(node == Node::Bytes, "Vec<u8>")?,
-            Kind::Int32 => integer(true, 32, Format::Signed)?,
-            Kind::Int64 => integer(true, 64, Format::Signed)?,
-            Kind::Uint32 => integer(false, 32, Format::Unsigned)?,
-            Kind::Uint64 => integer(false, 64, Format::Unsigned)?,
-            Kind::Sint32 => integer(true, 32, Format::ZigZag)?,
-            Kind::Sint64 => integer(true, 64, Format::ZigZag)?,
-            Kind::Fixed32 => integer(false, 32, Format::Fixed32)?,
-            Kind::Fixed64 => integer(false, 64, Format::Fixed64)?,
-            Kind::Sfixed32 => integer(true, 32, Format::Fixed32)?,
-            Kind::Sfixed64 => integer(true, 64, Format::Fixed64)?,
+            Kind::Int32 => integer('i', 32, Format::Signed)?,
+            Kind::Int64 => integer('i', 64, Format::Signed)?,
+            Kind::Uint32 => integer('u', 32, Format::Unsigned)?,
+            Kind::Uint64 => integer('u', 64, Format::Unsigned)?,
+            Kind::Sint32 => integer('i', 32, Format::ZigZag)?,
+            Kind::Sint64 => integer('i', 64, Format::ZigZag)?,
+            Kind::Fixed32 => integer('u', 32, Format::Fixed32)?,
+            Kind::Fixed64 => integer('u', 64, Format::Fixed64)?,
+            Kind::Sfixed32 => integer('i', 32, Format::Fixed32)?,
+            Kind::Sfixed64 => integer('i', 64, Format::Fixed64)?,
             Kind::Enum(values) => match node {
                 Node::Integer(Integer { is_signed: true, bits: 32 }, _) => node,
                 Node::Enum(named) if self.ty.is_plain(&named) => {
@@ -392,7 +439,8 @@ impl Binder {
                 let place = self.ty.push(Node::Unit);
                 self.known.push((at, message.clone(), place));
                 self.ty.nodes[place as usize] = self.content(at, &message).map_err(|why| format!("`{name}`: {why}"))?;
-                return self.check(place, &message).map(|()| place);
+                self.check(place, &message)?;
+                return Ok(place);
             }
         };
         Ok(self.ty.push(matched))

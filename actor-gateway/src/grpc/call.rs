@@ -41,8 +41,12 @@ pub(super) async fn run(
     permit: OwnedSemaphorePermit,
 ) -> Result<Response<Answers>, Status> {
     // Such a client may wait for the answer before it sends anything.
-    let first =
-        if method.takes_items_only() { Bytes::new() } else { first(&mut messages, !method.is_streaming()).await? };
+    let first = if method.takes_items_only() {
+        Bytes::new()
+    } else {
+        let count = if method.is_streaming() { MessageCount::Any } else { MessageCount::One };
+        first(&mut messages, count).await?
+    };
     let invalid = |error| to_status(Failure::new(Code::InvalidArgument, error));
     let fields = Fields::read(&first).map_err(invalid)?;
     let mut arguments = Bytes::from(method.to_arguments(&fields).map_err(invalid)?);
@@ -55,19 +59,30 @@ pub(super) async fn run(
     } else {
         options.admit(&shared, "").await.inspect_err(|failure| shared.note(failure)).map_err(to_status)?;
     }
-    let (items, bad_item) =
-        method.stream().map(|stream| items(&method, stream.is_in(&fields).then(|| first.clone()), messages)).unzip();
+    let mut streams = Vec::new();
+    let mut bad_item = None;
+    if let Some(stream) = method.stream() {
+        let first_item = stream.is_in(&fields).then(|| first.clone());
+        let (items, noted) = items(&method, first_item, messages);
+        streams = vec![items];
+        bad_item = Some(noted);
+    } else {
+        drop(messages);
+    }
     drop(fields);
-    let arguments = Encoded::new(arguments, items.into_iter().collect());
+    let arguments = Encoded::new(arguments, streams);
     options.reads_stream = bad_item.is_some();
     actor.want_names(method.wants_names());
     let form = Form::Compact(method.written.clone());
     let result = call(&shared, &actor, (method.info, &method.error_form), arguments, form, &options).await;
     let bad_item = move || bad_item.as_ref()?.get().cloned();
-    bad_item().map_or(Ok(()), Err)?;
+    if let Some(status) = bad_item() {
+        return Err(status);
+    }
     let mut result = result.map_err(|failure| of_method(failure, &method))?;
     let envelope = method.value.envelope;
-    if result.streams.len() != usize::from(method.value.ty.is_stream) {
+    let expected_streams = if method.value.ty.is_stream { 1 } else { 0 };
+    if result.streams.len() != expected_streams {
         return Err(bad_result(Invalid::new("it contains a stream inside another value")));
     }
     let Some(items) = result.streams.pop() else {
@@ -87,12 +102,19 @@ pub(super) async fn run(
     if envelope == Some(Envelope::Event) { unwrap(items.next().await, items) } else { Ok(Response::new(items)) }
 }
 
+/// How many messages a request may have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MessageCount {
+    One,
+    Any,
+}
+
 /// Waits for the first message of a request.
-pub(super) async fn first(messages: &mut Streaming<Bytes>, is_only: bool) -> Result<Bytes, Status> {
+pub(super) async fn first(messages: &mut Streaming<Bytes>, count: MessageCount) -> Result<Bytes, Status> {
     let reading = pin!(async {
         let first = messages.message().await?.ok_or_else(|| Status::invalid_argument("there is no message"))?;
         // An answer before the end of the request would reset the stream.
-        if is_only && messages.message().await?.is_some() {
+        if count == MessageCount::One && messages.message().await?.is_some() {
             return Err(Status::invalid_argument("the method takes one message, and there are more"));
         }
         Ok(first)
@@ -136,12 +158,10 @@ fn unwrap(first: Option<Result<Bytes, Status>>, rest: Answers) -> Result<Respons
             }
             Ok(Wrapping { status: Some(status), .. }) => (None, Some(of_envelope(&status))),
             Ok(Wrapping { message, trailers: None, .. }) => (message, None),
-            Ok(Wrapping { message, trailers, .. }) => (
-                message,
-                Some(
-                    metadata(trailers).map_or_else(|bad| bad, |trailers| Status::with_metadata(Code::Ok, "", trailers)),
-                ),
-            ),
+            Ok(Wrapping { message, trailers, .. }) => match metadata(trailers) {
+                Ok(trailers) => (message, Some(Status::with_metadata(Code::Ok, "", trailers))),
+                Err(bad) => (message, Some(bad)),
+            },
         };
         stream::iter(message.map(Ok).into_iter().chain(end.map(Err)))
     });

@@ -10,7 +10,10 @@ use crate::{
         method::Method,
         names::{pascal, plain},
     },
-    grpc::{binding::bind, pool},
+    grpc::{
+        binding::{Role, bind},
+        pool,
+    },
 };
 
 /// A service of an existing `.proto` file, which an actor serves with that file's names and numbers.
@@ -72,7 +75,7 @@ impl GrpcContract {
                 let name = heck::AsSnakeCase(rpc.name());
                 format!("the actor has no method `{name}`: add it, or call `without`")
             });
-            match method.and_then(|(info, schema)| bind(&rpc, info, schema, true)) {
+            match method.and_then(|(info, schema)| bind(&rpc, info, schema, Role::Server)) {
                 Ok(method) => bound.push(Arc::new(method)),
                 Err(why) => whys.push(format!("`{}`: {why}", rpc.name())),
             }

@@ -32,26 +32,24 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
     file.file.syntax = Some("proto3".into());
     // The messages of the methods keep their names, whatever the types are called.
     let mut messages = Vec::new();
-    let rpcs = methods.iter().map(|method| {
-        let errors = method.errors.iter().map(|(_, error)| ("Error", std::slice::from_ref(error)));
-        let all = [("Request", &method.parameters[..]), ("Response", std::slice::from_ref(&method.value))];
-        messages.extend(
-            all.into_iter().chain(errors).map(|(end, parts)| (message_name(full_name, &method.rpc, end), parts)),
-        );
-        MethodDescriptorProto {
+    let mut rpcs = Vec::new();
+    for method in methods {
+        let name = |end| message_name(full_name, &method.rpc, end);
+        messages.push((name("Request"), &method.parameters[..]));
+        messages.push((name("Response"), std::slice::from_ref(&method.value)));
+        for (_, error) in &method.errors {
+            messages.push((name("Error"), std::slice::from_ref(error)));
+        }
+        rpcs.push(MethodDescriptorProto {
             name: Some(method.rpc.clone()),
-            input_type: Some(format!(".{package}.{}", message_name(full_name, &method.rpc, "Request"))),
-            output_type: Some(format!(".{package}.{}", message_name(full_name, &method.rpc, "Response"))),
+            input_type: Some(format!(".{package}.{}", name("Request"))),
+            output_type: Some(format!(".{package}.{}", name("Response"))),
             client_streaming: Some(method.stream().is_some()),
             server_streaming: Some(method.value.ty.is_stream),
             options: None,
-        }
-    });
-    file.file.service.push(ServiceDescriptorProto {
-        name: Some(service.into()),
-        method: rpcs.collect(),
-        options: None,
-    });
+        });
+    }
+    file.file.service.push(ServiceDescriptorProto { name: Some(service.into()), method: rpcs, options: None });
     for (name, parts) in &messages {
         file.taken.insert(name.clone());
         for node in parts.iter().flat_map(|part| &part.ty.nodes) {
@@ -61,7 +59,8 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
         }
     }
     for (name, parts) in messages {
-        file.add_message(&name, &parts.iter().flat_map(Part::members).collect::<Vec<_>>(), false);
+        let members: Vec<_> = parts.iter().flat_map(Part::members).collect();
+        file.add_message(&name, &members, MessageForm::Record);
     }
     pool::service(vec![file.file], full_name)
 }
@@ -70,6 +69,14 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
 pub(crate) fn message_name(service: &str, rpc: &str, end: &str) -> String {
     let name = format!("{rpc}{end}");
     if service.rsplit('.').next() == Some(name.as_str()) { name + "_" } else { name }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MessageForm {
+    /// The message has all its fields together.
+    Record,
+    /// The message has one field at a time, as a `oneof`.
+    Choice,
 }
 
 #[derive(Default)]
@@ -84,14 +91,17 @@ struct FileBuilder {
 }
 
 impl FileBuilder {
-    /// Adds a message. If it `is_choice`, it has one of its fields at a time.
-    fn add_message(&mut self, name: &str, members: &[(&Type, &Member)], is_choice: bool) {
+    fn add_message(&mut self, name: &str, members: &[(&Type, &Member)], form: MessageForm) {
+        let is_choice = form == MessageForm::Choice;
         let position = self.file.message_type.len();
         self.file.message_type.push(DescriptorProto::default());
         let mut message = DescriptorProto { name: Some(name.into()), ..DescriptorProto::default() };
-        let wanted = members.iter().map(|(_, member)| (identifier(member.name()), member));
-        let names =
-            distinct(wanted.map(|(name, member)| (u8::from(name != member.name()), member.number(), name)).collect());
+        let wanted = members.iter().map(|(_, member)| {
+            let name = identifier(member.name());
+            let rank = if name == member.name() { 0 } else { 1 };
+            (rank, member.number(), name)
+        });
+        let names = distinct(wanted.collect());
         let oneof = |name: String| OneofDescriptorProto { name: Some(name), options: None };
         if is_choice {
             let free = (0..).map(|count| format!("kind{}", "_".repeat(count))).find(|kind| !names.contains(kind));
@@ -111,8 +121,8 @@ impl FileBuilder {
                     || member.absent != Absent::Zero
                     || member.numbers.len() > 1 =>
                 {
-                    let field =
-                        self.single(ty, if let Node::Option(inner) = node { *inner } else { member.node }, &context);
+                    let inner = if let Node::Option(inner) = node { *inner } else { member.node };
+                    let field = self.single(ty, inner, &context);
                     message.oneof_decl.push(oneof(format!("_{field_name}")));
                     let oneof_index = Some(message.oneof_decl.len() as i32 - 1);
                     FieldDescriptorProto { oneof_index, proto3_optional: Some(true), ..field }
@@ -151,7 +161,8 @@ impl FileBuilder {
             message.nested_type.push(entry);
             path
         } else {
-            let path = entry.name.insert(self.unused(&format!("{context}Entry"))).clone();
+            let path = self.unused(&format!("{context}Entry"));
+            entry.name = Some(path.clone());
             self.file.message_type.push(entry);
             path
         };
@@ -189,8 +200,12 @@ impl FileBuilder {
                 let name = type_name(named);
                 let members = named.members.iter().map(Member::name);
                 // No type gets a name that would mean another one in a version with fewer types.
-                let module = named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1));
-                let module = module.filter(|_| self.paths.get(&name).is_some_and(|paths| paths.len() > 1));
+                let is_ambiguous = self.paths.get(&name).is_some_and(|paths| paths.len() > 1);
+                let module = if is_ambiguous {
+                    named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1))
+                } else {
+                    None
+                };
                 let key = format!("{} {name} {:?}", named.path, members.collect::<Vec<_>>());
                 (key, module.map(pascal).unwrap_or_default() + name.as_str())
             }
@@ -216,7 +231,8 @@ impl FileBuilder {
             _ => vec![Member::new("value", VALUE, at)],
         };
         let members: Vec<_> = members.iter().map(|member| (ty, member)).collect();
-        self.add_message(&name, &members, matches!(ty.node(at), Node::Enum(_)));
+        let form = if let Node::Enum(_) = ty.node(at) { MessageForm::Choice } else { MessageForm::Record };
+        self.add_message(&name, &members, form);
         full_name
     }
 
@@ -226,7 +242,14 @@ impl FileBuilder {
         let styled = |style: fn(&str) -> String, variant| format!("{}_{}", style(&name), style(variant));
         let wanted = variants().map(|(variant, number)| {
             let is_corrected = styled(upper, variant) != styled(former_upper, variant);
-            (if number == 0 { 2 } else { is_corrected.into() }, number, styled(upper, variant))
+            let rank = if number == 0 {
+                2
+            } else if is_corrected {
+                1
+            } else {
+                0
+            };
+            (rank, number, styled(upper, variant))
         });
         let mut values = Vec::new();
         let mut aliases = Vec::new();

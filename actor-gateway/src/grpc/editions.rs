@@ -16,7 +16,10 @@ const DELIMITED: i32 = 2;
 pub(crate) fn decode_file(encoded: &[u8]) -> Result<FileDescriptorProto, DecodeError> {
     let mut file = FileDescriptorProto::decode(encoded)?;
     let view = FileView::decode(encoded)?;
-    let is_edition = file.syntax.take_if(|syntax| syntax == "editions").is_some();
+    let is_edition = file.syntax.as_deref() == Some("editions");
+    if is_edition {
+        file.syntax = None;
+    }
     let features = view.options.and_then(|options| options.features).unwrap_or_default();
     for (message, view) in file.message_type.iter_mut().zip(&view.messages) {
         apply(message, view, is_edition.then_some(features));
@@ -39,7 +42,9 @@ fn apply(message: &mut DescriptorProto, view: &MessageView, outer: Option<Featur
     let entries = message.nested_type.iter().filter(|nested| is_map_entry(nested));
     let maps: Vec<_> = entries.map(|entry| format!(".{}.{}", message.name(), entry.name())).collect();
     for (field, view) in message.field.iter_mut().zip(&view.fields) {
-        field.proto3_optional.take_if(|is_optional| !*is_optional);
+        if field.proto3_optional == Some(false) {
+            field.proto3_optional = None;
+        }
         let Some(features) = features else { continue };
         let features = features.with(view.options.as_ref().and_then(|options| options.features));
         match features.field_presence {

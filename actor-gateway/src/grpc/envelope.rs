@@ -108,13 +108,15 @@ pub(crate) fn append(metadata: &mut MetadataMap, name: &str, value: &[u8]) -> Re
     let name = name.to_ascii_lowercase();
     let bad_name = |_| format!("{name:?} is not the name of a header");
     if name.ends_with("-bin") {
-        metadata
-            .append_bin(MetadataKey::from_bytes(name.as_bytes()).map_err(bad_name)?, MetadataValue::from_bytes(value));
+        let key = MetadataKey::from_bytes(name.as_bytes()).map_err(bad_name)?;
+        metadata.append_bin(key, MetadataValue::from_bytes(value));
         return Ok(());
     }
-    let text = MetadataValue::try_from(value).ok().filter(|_| value.iter().all(|byte| matches!(byte, b' '..=b'~')));
-    let text =
-        text.ok_or_else(|| format!("the value of {name:?} is not printable ASCII, and the name lacks `-bin`"))?;
+    let is_printable = value.iter().all(|byte| matches!(byte, b' '..=b'~'));
+    let text = match MetadataValue::try_from(value) {
+        Ok(text) if is_printable => text,
+        _ => return Err(format!("the value of {name:?} is not printable ASCII, and the name lacks `-bin`")),
+    };
     metadata.append(MetadataKey::from_bytes(name.as_bytes()).map_err(bad_name)?, text);
     Ok(())
 }
@@ -179,5 +181,7 @@ pub(crate) fn encode_status(status: &Status) -> Vec<u8> {
 }
 
 pub(crate) fn decode_status(message: &[u8]) -> Result<(tonic_types::Status, MetadataMap), Invalid> {
-    Ok((tonic_types::Status::decode(message).map_err(Invalid::new)?, decode_metadata(Fields::read(message)?.bytes(4))?))
+    let status = tonic_types::Status::decode(message).map_err(Invalid::new)?;
+    let metadata = decode_metadata(Fields::read(message)?.bytes(4))?;
+    Ok((status, metadata))
 }

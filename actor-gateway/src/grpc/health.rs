@@ -9,7 +9,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::{Response, Status, Streaming};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus};
 
-use super::call::{Answers, first, once};
+use super::call::{Answers, MessageCount, first, once};
 use crate::{Client, server::shared::Shared};
 
 /// The time between two looks at a service that a client watches.
@@ -36,10 +36,12 @@ pub(super) async fn watch(
     let stopping = shared.stopping();
     let changes = stream::unfold((None, (shared, client, service, permit)), |(last, watched)| async move {
         loop {
-            match status(&watched.0, &watched.1, &watched.2) {
-                status if Some(status) == last => tokio::time::sleep(WATCH_INTERVAL).await,
-                status => return Some((status, (Some(status), watched))),
+            let (shared, client, service, _permit) = &watched;
+            let status = status(shared, client, service);
+            if Some(status) != last {
+                return Some((status, (Some(status), watched)));
             }
+            tokio::time::sleep(WATCH_INTERVAL).await;
         }
     });
     let changes = changes.take_until(stopping).chain(stream::iter([ServingStatus::NotServing]));
@@ -47,17 +49,19 @@ pub(super) async fn watch(
 }
 
 async fn service(mut messages: Box<Streaming<Bytes>>) -> Result<String, Status> {
-    let request = HealthCheckRequest::decode(first(&mut messages, true).await?);
+    let request = HealthCheckRequest::decode(first(&mut messages, MessageCount::One).await?);
     request.map(|request| request.service).map_err(|error| Status::invalid_argument(error.to_string()))
 }
 
 /// An empty name stands for the whole gateway, which is all that a client without a token learns of.
 fn status(shared: &Shared, client: &Client, service: &str) -> ServingStatus {
     let is_known = || shared.settings.access.authenticate(client).is_ok() && shared.catalog.serves(client, service);
-    match shared.node.is_ready() {
-        false => ServingStatus::NotServing,
-        true if service.is_empty() || is_known() => ServingStatus::Serving,
-        true => ServingStatus::ServiceUnknown,
+    if !shared.node.is_ready() {
+        ServingStatus::NotServing
+    } else if service.is_empty() || is_known() {
+        ServingStatus::Serving
+    } else {
+        ServingStatus::ServiceUnknown
     }
 }
 

@@ -38,7 +38,9 @@ pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<Ser
     let mut imports: Vec<_> = files.iter().flat_map(|file| file.dependency.clone()).collect();
     let mut files: BTreeMap<_, _> = files.into_iter().map(|file| (file.name().to_owned(), file)).collect();
     while let Some(name) = imports.pop() {
-        if let Some(file) = STANDARD.get_file_by_name(&name).filter(|_| !files.contains_key(&name)) {
+        if let Some(file) = STANDARD.get_file_by_name(&name)
+            && !files.contains_key(&name)
+        {
             imports.extend(file.file_descriptor_proto().dependency.clone());
             files.insert(name, file.file_descriptor_proto().clone());
         }

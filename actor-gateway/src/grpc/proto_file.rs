@@ -18,11 +18,13 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
     }
     let _ = writeln!(text, "service {} {{", service.name());
     for (rpc, method) in service.methods().zip(methods) {
-        let errors = method
-            .errors
-            .iter()
-            .map(|(name, _)| format!("Fails with {}, as a detail of the status.", short(name, service)));
-        text.extend(method.info.docs().lines().map(String::from).chain(errors).map(|line| comment("  ", line.trim())));
+        for line in method.info.docs().lines() {
+            text.push_str(&comment("  ", line.trim()));
+        }
+        for (name, _) in &method.errors {
+            let line = format!("Fails with {}, as a detail of the status.", short(name, service));
+            text.push_str(&comment("  ", &line));
+        }
         let typed = |is_stream: bool, full_name: &str| {
             format!("{}{}", if is_stream { "stream " } else { "" }, short(full_name, service))
         };
@@ -34,10 +36,12 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
     for message in file.messages() {
         let _ = writeln!(text, "\nmessage {} {{", message.name());
         let choice = message.oneofs().find(|oneof| !oneof.is_synthetic());
-        text.extend(choice.iter().map(|oneof| format!("  oneof {} {{\n", oneof.name())));
+        if let Some(oneof) = &choice {
+            let _ = writeln!(text, "  oneof {} {{", oneof.name());
+        }
         // In the order of the Rust type.
-        for field in message.descriptor_proto().field.iter().filter_map(|field| message.get_field_by_name(field.name()))
-        {
+        let declared = message.descriptor_proto().field.iter();
+        for field in declared.filter_map(|field| message.get_field_by_name(field.name())) {
             let label = match field.containing_oneof() {
                 Some(oneof) if oneof.is_synthetic() => "optional ",
                 Some(_) => "  ",
@@ -54,8 +58,12 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
     }
     for known in &file.file_descriptor_proto().enum_type {
         let _ = writeln!(text, "\nenum {} {{", known.name());
-        text.extend(known.options.as_ref().map(|_| "  option allow_alias = true;\n"));
-        text.extend(known.value.iter().map(|value| format!("  {} = {};\n", value.name(), value.number())));
+        if known.options.is_some() {
+            text.push_str("  option allow_alias = true;\n");
+        }
+        for value in &known.value {
+            let _ = writeln!(text, "  {} = {};", value.name(), value.number());
+        }
         text.push_str("}\n");
     }
     text

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use prost::Message as _;
-use prost_reflect::{FileDescriptor, ServiceDescriptor};
+use prost_reflect::{DescriptorPool, FileDescriptor, ServiceDescriptor};
 use tonic::{Code, Response, Status, Streaming};
 use tonic_reflection::pb::v1::{
     ErrorResponse, FileDescriptorResponse, ListServiceResponse, ServerReflectionRequest, ServerReflectionResponse,
@@ -32,7 +32,7 @@ pub(super) async fn answer_all(
             error_message: "the gateway exposes no such symbol".into(),
         };
         let answer = question.message_request.as_ref().and_then(|question| answer(&shared, &client, question));
-        let message_response = answer.or(Some(MessageResponse::ErrorResponse(unknown)));
+        let message_response = Some(answer.unwrap_or(MessageResponse::ErrorResponse(unknown)));
         let answer = ServerReflectionResponse {
             valid_host: question.host.clone(),
             original_request: Some(question),
@@ -54,15 +54,7 @@ fn answer(shared: &Shared, client: &Client, question: &MessageRequest) -> Option
             return Some(MessageResponse::ListServicesResponse(ListServiceResponse { service }));
         }
         MessageRequest::FileByFilename(name) => pools.find_map(|pool| pool.get_file_by_name(name))?,
-        MessageRequest::FileContainingSymbol(symbol) => pools.find_map(|pool| {
-            let (outer, name) = symbol.rsplit_once('.').unwrap_or_default();
-            let service =
-                pool.get_service_by_name(outer).filter(|service| service.methods().any(|rpc| rpc.name() == name));
-            let message = pool.get_message_by_name(outer).filter(|message| message.get_field_by_name(name).is_some());
-            (service.or_else(|| pool.get_service_by_name(symbol)).map(|service| service.parent_file()))
-                .or_else(|| message.or_else(|| pool.get_message_by_name(symbol)).map(|message| message.parent_file()))
-                .or_else(|| pool.get_enum_by_name(symbol).map(|known| known.parent_file()))
-        })?,
+        MessageRequest::FileContainingSymbol(symbol) => pools.find_map(|pool| file_of_symbol(pool, symbol))?,
         _ => return None,
     };
     let mut files = Vec::new();
@@ -71,9 +63,25 @@ fn answer(shared: &Shared, client: &Client, question: &MessageRequest) -> Option
     Some(MessageResponse::FileDescriptorResponse(FileDescriptorResponse { file_descriptor_proto }))
 }
 
+/// Returns the file that defines a service, a method, a message, a field or an enum with this full name.
+fn file_of_symbol(pool: &DescriptorPool, symbol: &str) -> Option<FileDescriptor> {
+    let (outer, name) = symbol.rsplit_once('.').unwrap_or_default();
+    let with_method = pool.get_service_by_name(outer).filter(|service| service.methods().any(|rpc| rpc.name() == name));
+    if let Some(service) = with_method.or_else(|| pool.get_service_by_name(symbol)) {
+        return Some(service.parent_file());
+    }
+    let with_field = pool.get_message_by_name(outer).filter(|message| message.get_field_by_name(name).is_some());
+    if let Some(message) = with_field.or_else(|| pool.get_message_by_name(symbol)) {
+        return Some(message.parent_file());
+    }
+    pool.get_enum_by_name(symbol).map(|known| known.parent_file())
+}
+
 fn add_with_imports(file: FileDescriptor, files: &mut Vec<FileDescriptor>) {
     if !files.contains(&file) {
         files.push(file.clone());
-        file.dependencies().for_each(|import| add_with_imports(import, files));
+        for import in file.dependencies() {
+            add_with_imports(import, files);
+        }
     }
 }

@@ -66,7 +66,7 @@ fn handler(
     Ok(match path {
         CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
         WATCH => {
-            let permit = shared.permit(true).inspect_err(|failure| shared.note(failure))?;
+            let permit = shared.stream_permit().inspect_err(|failure| shared.note(failure))?;
             Box::new(|messages| Box::pin(health::watch(shared, client, messages, permit)))
         }
         _ if REFLECTION.contains(&path) => {

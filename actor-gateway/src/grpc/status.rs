@@ -29,8 +29,14 @@ pub(super) fn of_method(failure: Failure, method: &Method) -> Status {
     let detail = method.errors.iter().find(|(name, _)| name != STATUS).map(|(name, part)| {
         part.to_message(&own.encoded).map(|value| Any { type_url: format!("type.googleapis.com/{name}"), value })
     });
-    let status = method.error(STATUS).map_or(Ok(Vec::new()), |part| part.to_message(&own.encoded));
-    status.and_then(|status| with_status(failure, &status, detail.transpose()?)).unwrap_or_else(bad_result)
+    let status = match method.error(STATUS) {
+        Some(part) => part.to_message(&own.encoded),
+        None => Ok(Vec::new()),
+    };
+    match (status, detail.transpose()) {
+        (Ok(status), Ok(detail)) => with_status(failure, &status, detail).unwrap_or_else(bad_result),
+        (Err(error), _) | (_, Err(error)) => bad_result(error),
+    }
 }
 
 /// Returns the status for the message that stands for a `GrpcStatus`.
@@ -76,9 +82,13 @@ fn with_details(failure: Failure, details: Vec<Any>) -> Status {
             tonic_types::Status { code: code.into(), message: message.into(), details: details.clone() }.encode_to_vec()
         }
     };
-    let mut forms = [usize::MAX, 256].into_iter().map(|length| cut(&message, length)).map(|text| (encode(&text), text));
-    let fitting =
-        forms.find(|(details, text)| text.bytes().map(escaped).sum::<usize>() + details.len() * 4 / 3 <= SIZE_MAX);
+    let fitting = [usize::MAX, 256].into_iter().find_map(|length| {
+        let text = cut(&message, length);
+        let details = encode(&text);
+        let text_size: usize = text.bytes().map(escaped).sum();
+        let base64_size = details.len() * 4 / 3;
+        (text_size + base64_size <= SIZE_MAX).then_some((details, text))
+    });
     let (details, message) = fitting.unwrap_or_else(|| (Vec::new(), cut(&message, SIZE_MAX / 2)));
     let mut metadata = MetadataMap::from_headers(headers.into_iter().collect());
     metadata.insert("outcome", MetadataValue::from_static(outcome));
@@ -88,11 +98,13 @@ fn with_details(failure: Failure, details: Vec<Any>) -> Status {
 /// Returns as much of a text as takes `size` bytes in a header.
 fn cut(text: &str, size: usize) -> String {
     let mut used = 0;
-    let end = text.char_indices().find(|(at, c)| {
-        used += text[*at..].bytes().take(c.len_utf8()).map(escaped).sum::<usize>();
-        used > size
-    });
-    end.map_or_else(|| text.into(), |(at, _)| format!("{}...", &text[..at]))
+    for (at, character) in text.char_indices() {
+        used += text[at..].bytes().take(character.len_utf8()).map(escaped).sum::<usize>();
+        if used > size {
+            return format!("{}...", &text[..at]);
+        }
+    }
+    text.into()
 }
 
 /// Returns the length of a byte after percent-encoding.

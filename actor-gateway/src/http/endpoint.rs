@@ -52,7 +52,8 @@ impl Endpoints {
             known.clear();
         }
         let (id, endpoints) = known.entry(name.into()).or_insert((actor.id(), Vec::new()));
-        if std::mem::replace(id, actor.id()) != actor.id() {
+        if *id != actor.id() {
+            *id = actor.id();
             endpoints.clear();
         }
         endpoints.push(endpoint.clone());
@@ -109,10 +110,13 @@ impl Endpoint {
         let results = [compact.value(), compact.error()];
         let mut shapes = compact.parameters().map(|(_, schema)| schema).chain(results).flat_map(Schema::shapes);
         let streams = results.into_iter().flat_map(Schema::shapes).filter(|shape| matches!(shape, Shape::Follows(_)));
+        let expected_streams = if item_out.is_some() { 1 } else { 0 };
         let refusal = if shapes.any(|shape| matches!(shape, Shape::Struct(name, _) if **name == *"ActorId")) {
             Some("it contains a reference to an actor, which only nodes can use")
+        } else if streams.count() > expected_streams {
+            Some("its result contains a stream inside another value")
         } else {
-            (streams.count() > item_out.iter().len()).then_some("its result contains a stream inside another value")
+            None
         };
         let has_error = !matches!(compact.error().shape(0), Shape::Opaque(name) if **name == *"Never");
         let hidden_value = Arc::new(Hidden::find(schema.value(), &context));
@@ -161,7 +165,10 @@ fn is_cursor(schema: &Schema, at: u32) -> bool {
 fn item(compact: &Schema, json: &Schema) -> Option<u32> {
     let Shape::Tuple(parts) = whole(compact) else { return None };
     let is_stream = matches!(parts[..], [_, items] if matches!(compact.shape(items), Shape::Follows(_)));
-    is_stream.then(|| if let Shape::List(item) = whole(json) { *item } else { 0 })
+    if !is_stream {
+        return None;
+    }
+    if let Shape::List(item) = whole(json) { Some(*item) } else { Some(0) }
 }
 
 /// Returns the shape of a type, without the newtypes around it.

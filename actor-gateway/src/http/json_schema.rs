@@ -47,8 +47,8 @@ impl Components {
             endpoint.schema.parameters().zip(&endpoint.items_in).zip(&endpoint.hidden_in)
         {
             let value = self.describe(schema, hidden, item.unwrap_or(0));
-            properties
-                .insert(name.into(), if item.is_some() { json!({ "type": "array", "items": value }) } else { value });
+            let value = if item.is_some() { json!({ "type": "array", "items": value }) } else { value };
+            properties.insert(name.into(), value);
         }
         let required = endpoint.parameters.iter().filter(|parameter| parameter.is_required());
         let required: Vec<_> = required.map(|parameter| parameter.name).collect();
@@ -72,7 +72,9 @@ impl Components {
         let samples: Vec<Value> = schema.samples().iter().filter_map(parse).collect();
         let none = vec![Vec::new(); schema.shapes().len()];
         let mut ty = Sampled { schema, hidden, fitting: none.clone(), others: none, open: Vec::new() };
-        samples.iter().for_each(|sample| ty.add(0, sample, self.style, 0));
+        for sample in &samples {
+            ty.add(0, sample, self.style, 0);
+        }
         self.reference(&mut ty, at)
     }
 
@@ -158,11 +160,15 @@ impl Components {
             Shape::List(element) => json!({ "type": "array", "items": self.reference(ty, *element) }),
             Shape::Tuple(parts) => self.tuple(ty, parts),
             Shape::Map(key, value) => {
-                let (names, others) = key_kinds(schema, *key, 0);
-                let object =
-                    names.then(|| json!({ "type": "object", "additionalProperties": self.reference(ty, *value) }));
-                let pairs = others.then(|| json!({ "type": "array", "items": self.tuple(ty, &[*key, *value]) }));
-                choice("anyOf", object.into_iter().chain(pairs).collect())
+                let forms = map_forms(schema, *key, 0);
+                let mut choices = Vec::new();
+                if forms.can_be_object() {
+                    choices.push(json!({ "type": "object", "additionalProperties": self.reference(ty, *value) }));
+                }
+                if forms.can_be_pairs() {
+                    choices.push(json!({ "type": "array", "items": self.tuple(ty, &[*key, *value]) }));
+                }
+                choice("anyOf", choices)
             }
             Shape::Struct(_, fields) => self.fields(ty, at, fields),
             Shape::Enum(_, variants) => self.variants(ty, variants),
@@ -228,7 +234,7 @@ impl<'a> Sampled<'a> {
                 Some(parts.iter().copied().zip(all).collect())
             }
             (Shape::Map(_, part), Value::Object(all)) => Some(all.values().map(|value| (*part, value)).collect()),
-            (Shape::Map(key, _), Value::Array(_)) => key_kinds(self.schema, *key, 0).1.then(Vec::new),
+            (Shape::Map(key, _), Value::Array(_)) => map_forms(self.schema, *key, 0).can_be_pairs().then(Vec::new),
             (Shape::Struct(_, fields), Value::Object(all)) => {
                 Some(all.iter().filter_map(|(name, value)| Some((find(fields, name)?, value))).collect())
             }
@@ -239,11 +245,13 @@ impl<'a> Sampled<'a> {
             (Shape::Bool, Value::Bool(_))
             | (Shape::F32 | Shape::F64, Value::Number(_))
             | (Shape::Char | Shape::String, Value::String(_)) => Some(Vec::new()),
-            _ => integer(shape, style).filter(|integer| integer["type"] == kind(value)).map(|_| Vec::new()),
+            _ => integer(shape, style).is_some_and(|integer| integer["type"] == kind(value)).then(Vec::new),
         };
         let noted = if parts.is_some() { &mut self.fitting } else { &mut self.others };
         noted[at as usize].push(value);
-        parts.into_iter().flatten().for_each(|(at, value)| self.add(at, value, style, depth + 1));
+        for (at, value) in parts.unwrap_or_default() {
+            self.add(at, value, style, depth + 1);
+        }
     }
 }
 
@@ -295,12 +303,12 @@ fn case(Case { tags, fields, rest }: &Case, part: &mut impl FnMut(&usize) -> Val
 fn integer(shape: &Shape, style: Style) -> Option<Value> {
     let (is_signed, bits) = shape.integer()?;
     let format = format!("{}int{bits}", if is_signed { "" } else { "u" });
-    Some(match (bits, is_signed) {
-        (64.., _) if style.has_long_integers_as_text => {
+    Some(match bits {
+        64.. if style.has_long_integers_as_text => {
             json!({ "type": "string", "format": format, "pattern": if is_signed { "^-?[0-9]+$" } else { "^[0-9]+$" } })
         }
-        (64.., true) => json!({ "type": "integer", "format": format }),
-        (64.., false) => json!({ "type": "integer", "format": format, "minimum": 0 }),
+        64.. if is_signed => json!({ "type": "integer", "format": format }),
+        64.. => json!({ "type": "integer", "format": format, "minimum": 0 }),
         _ => {
             let minimum = if is_signed { -(1_i64 << (bits - 1)) } else { 0 };
             json!({ "type": "integer", "format": format, "minimum": minimum, "maximum": minimum + (1 << bits) - 1 })
@@ -312,14 +320,34 @@ fn is_bytes(schema: &Schema, shape: &Shape) -> bool {
     *shape == Shape::Bytes || matches!(shape, Shape::List(element) if *schema.shape(*element) == Shape::U8)
 }
 
-/// Returns whether a map with such keys can be an object, and whether it can be an array of pairs.
-fn key_kinds(schema: &Schema, key: u32, depth: usize) -> (bool, bool) {
+/// How a map is written in JSON: as an object if its keys can be texts, and otherwise as an array of pairs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MapForms {
+    Object,
+    Pairs,
+    /// It depends on the keys that the map has.
+    Either,
+}
+
+impl MapForms {
+    fn can_be_object(self) -> bool {
+        self != Self::Pairs
+    }
+
+    fn can_be_pairs(self) -> bool {
+        self != Self::Object
+    }
+}
+
+/// Returns the forms of a map whose keys are at the node `key`.
+fn map_forms(schema: &Schema, key: u32, depth: usize) -> MapForms {
+    let has_content = |variant: &Member| *schema.shape(variant.node()) != Shape::Unit;
     match schema.shape(key) {
-        Shape::Newtype(_, inner) if depth < 64 => key_kinds(schema, *inner, depth + 1),
-        Shape::Enum(_, variants) => (true, variants.iter().any(|variant| *schema.shape(variant.node()) != Shape::Unit)),
-        Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..) => (false, true),
-        Shape::Opaque(_) | Shape::Option(_) | Shape::Unit => (true, true),
-        _ => (true, false),
+        Shape::Newtype(_, inner) if depth < 64 => map_forms(schema, *inner, depth + 1),
+        Shape::Enum(_, variants) if variants.iter().any(has_content) => MapForms::Either,
+        Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..) => MapForms::Pairs,
+        Shape::Opaque(_) | Shape::Option(_) | Shape::Unit => MapForms::Either,
+        _ => MapForms::Object,
     }
 }
 

@@ -47,7 +47,9 @@ pub(crate) async fn subscribe(
     };
     let subscribed = shared.node.subscribe_live(request, Box::new(evaluate)).await;
     let (first, subscription) = subscribed.map_err(|error| Failure::of_system(&error))?;
-    let first = Some(event(&first, goes_on)?).filter(|_| seen.is_none_or(|id| id.as_bytes() != first.bytes));
+    let first_event = event(&first, goes_on)?;
+    let is_seen = seen.is_some_and(|id| id.as_bytes() == first.bytes);
+    let first = if is_seen { None } else { Some(first_event) };
     let later = stream::unfold(subscription, move |mut subscription| async move {
         let next = subscription.next().await.map_err(Failure::from);
         Some((next.and_then(|value| event(&value, goes_on)), subscription))
@@ -84,9 +86,13 @@ impl Query {
         let style = options.style;
         let layout = &endpoint.value;
         let printed = match try_call(shared, &actor, endpoint.info, arguments, form, options).await {
-            Ok(result) => (layout.print(&result.body, style))
-                .map(|json| (id(layout.print_sorted(&result.body, style).as_ref().unwrap_or(&json)), json))
-                .map_err(Failure::bad_result),
+            Ok(result) => match layout.print(&result.body, style) {
+                Ok(json) => {
+                    let sorted = layout.print_sorted(&result.body, style);
+                    Ok((id(sorted.as_ref().unwrap_or(&json)), json))
+                }
+                Err(why) => Err(Failure::bad_result(why)),
+            },
             Err(CallError::Actor(error)) => Err(Failure::of_method(error, &endpoint.error, style)),
             Err(CallError::System(error)) => return Err(error),
         };

@@ -92,9 +92,10 @@ fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
         let schema = &request["properties"][name];
         let is_required = parameter.is_required();
         let mut described = json!({ "name": name, "in": "query", "required": is_required });
-        match query::is_text(ty, "") {
-            true => described["schema"] = schema.clone(),
-            false => described["content"] = json!({ "application/json": { "schema": schema } }),
+        if query::is_text(ty, "") {
+            described["schema"] = schema.clone();
+        } else {
+            described["content"] = json!({ "application/json": { "schema": schema } });
         }
         described
     });
@@ -122,8 +123,8 @@ fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, component
     let mut failure = json!({ "$ref": "#/components/schemas/Failure" });
     if endpoint.has_error {
         let error = json!({ "error": components.error(endpoint) });
-        let (required, or) =
-            if takes_key { (&[][..], ", or the idempotency key was reused") } else { (&["error"][..], "") };
+        let required: &[&str] = if takes_key { &[] } else { &["error"] };
+        let or = if takes_key { ", or the idempotency key was reused" } else { "" };
         let own = json!({ "allOf": [failure, { "type": "object", "properties": error, "required": required }] });
         responses["422"] =
             response(&format!("The method has failed with an error of its own{or}."), "application/json", own);

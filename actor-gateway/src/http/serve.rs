@@ -67,11 +67,13 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
             _ => Err(Failure::wrong_verb("POST")),
         }
     };
-    let mut response = answer.inspect_err(|failure| shared.note(failure)).unwrap_or_else(|failure| {
-        match failure.is_transient() && is_get && wants_events(&head.headers) {
+    let mut response = answer.unwrap_or_else(|failure| {
+        shared.note(&failure);
+        if failure.is_transient() && is_get && wants_events(&head.headers) {
             // `EventSource` gives up after any other status than 200.
-            true => Events::respond(stream::iter([Err(failure)]).boxed(), Reader::EventSource),
-            false => failure.to_response(),
+            Events::respond(stream::iter([Err(failure)]).boxed(), Reader::EventSource)
+        } else {
+            failure.to_response()
         }
     });
     response.headers_mut().extend(notes);
@@ -105,8 +107,9 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
         let is_keyed = shared.settings.entities.contains_key(&name);
         let is_entity = actor.id().is_entity();
         for method in actor.methods().iter().map(|(info, _)| info.method()).collect::<BTreeSet<_>>() {
-            let endpoint = endpoint(shared, client, (&name, &actor), method).ok();
-            listed.extend(endpoint.map(|endpoint| Listed { name: name.clone(), is_keyed, is_entity, endpoint }));
+            if let Ok(endpoint) = endpoint(shared, client, (&name, &actor), method) {
+                listed.push(Listed { name: name.clone(), is_keyed, is_entity, endpoint });
+            }
         }
     }
     listed
@@ -121,9 +124,15 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
     let mut entity = None;
     // Split before it is decoded, so that a slash in a key cannot lead to another name.
     let before_method = sent.rsplit_once('/').unwrap_or_default().0;
-    let mut splits = before_method.rmatch_indices('/').take(if all.is_empty() { 0 } else { KEY_LENGTH_MAX });
-    let keyed = splits
-        .find_map(|(at, _)| Some((all.get_key_value(&*percent_decode_str(&sent[..at]).decode_utf8_lossy())?, at)));
+    let keyed = if all.is_empty() {
+        None
+    } else {
+        let mut slashes = before_method.rmatch_indices('/').take(KEY_LENGTH_MAX);
+        slashes.find_map(|(at, _)| {
+            let before_key = percent_decode_str(&sent[..at]).decode_utf8_lossy();
+            Some((all.get_key_value(&*before_key)?, at))
+        })
+    };
     if let Some(((known, entities), at)) = keyed {
         let key = Cow::from(percent_decode_str(&before_method[at + 1..]));
         name = known;
@@ -198,31 +207,39 @@ async fn answer(
         return Err(Failure::new(Code::Aborted, "the user has changed since the call was made").named("user-changed"));
     }
     // A hook may admit reads without asking who the user is.
-    if options.style.is_marked && (options.user().is_some() || endpoint.info.is_exclusive()) {
-        notes.extend(HeaderValue::try_from(options.user_tag()).map(|tag| (HeaderName::from_static(USER_TAG), tag)));
+    if options.style.is_marked
+        && (options.user().is_some() || endpoint.info.is_exclusive())
+        && let Ok(tag) = HeaderValue::try_from(options.user_tag())
+    {
+        notes.insert(HeaderName::from_static(USER_TAG), tag);
     }
     if let Some((entities, key)) = &entity {
         actor = shared.node.referenced(&(entities.by_key)(key));
     }
 
     let invalid = |why: String| Failure::new(Code::InvalidArgument, why);
-    let (body, query) = match is_get {
-        true => (query::to_json(head.uri.query(), &endpoint.schema).map_err(|why| invalid(why.into()))?.into(), None),
-        false => (read(body, &head.headers, shared.settings.body_max).await?, head.uri.query()),
+    let body = if is_get {
+        query::to_json(head.uri.query(), &endpoint.schema).map_err(|why| invalid(why.into()))?.into()
+    } else {
+        read(body, &head.headers, shared.settings.body_max).await?
     };
+    let query = if is_get { None } else { head.uri.query() };
     let seen = head.headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
     let arguments = json::arguments(&endpoint.parameters, &body, query, seen.as_deref()).map_err(invalid)?;
     // The call may wait for long.
     drop(body);
 
-    let reader = match entity.is_some() || options.style.is_marked {
-        _ if is_get => Reader::EventSource,
-        true if accepted_parameter(&head.headers, "pulse").is_some() => Reader::Watchful,
-        true => Reader::Resuming,
-        false => Reader::Plain,
+    let reader = if is_get {
+        Reader::EventSource
+    } else if entity.is_none() && !options.style.is_marked {
+        Reader::Plain
+    } else if accepted_parameter(&head.headers, "pulse").is_some() {
+        Reader::Watchful
+    } else {
+        Reader::Resuming
     };
     #[cfg(feature = "entities")]
-    if let (true, Some((entities, _))) = (is_live, &entity) {
+    if is_live && let Some((entities, _)) = &entity {
         let entity = (*entities, actor.id());
         let lease = options.lease.take();
         let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");

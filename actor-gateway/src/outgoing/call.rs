@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     sync::Arc,
+    task::Poll,
     time::{Duration, Instant},
 };
 
@@ -63,12 +64,11 @@ impl ForeignService {
         let first = method.to_request(&arguments.body).map_err(|error| unencodable(error.to_string()))?;
         let headers = self.headers(&options).map_err(unencodable)?;
         // A stream may take longer than the call that has returned it.
-        let (timeout, deadline) = match method.value.ty.is_stream {
-            true => (
-                self.stream_timeout.unwrap_or_default(),
-                self.stream_timeout.and_then(|time| Instant::now().checked_add(time)),
-            ),
-            false => (options.timeout, Some(options.deadline)),
+        let (timeout, deadline) = if method.value.ty.is_stream {
+            let deadline = self.stream_timeout.and_then(|time| Instant::now().checked_add(time));
+            (self.stream_timeout.unwrap_or_default(), deadline)
+        } else {
+            (options.timeout, Some(options.deadline))
         };
         let (requests, reports) = Requests::new(method.clone(), first, arguments.streams.pop());
         let context = CallContext { connection: self.connection.clone(), method: method.clone(), timeout };
@@ -78,15 +78,12 @@ impl ForeignService {
     fn headers(&self, options: &RemoteCall) -> Result<MetadataMap, String> {
         let mut headers = self.headers.clone();
         let trace = options.trace.map(|trace| trace.to_string());
-        let state = options.parent.as_ref().and_then(|parent| parent.trace_state()).filter(|_| trace.is_some());
+        let parent = options.parent.as_ref();
+        let state = if trace.is_some() { parent.and_then(|parent| parent.trace_state()) } else { None };
         let state = state.map(|state| state.replace('\t', " "));
-        let passed = self
-            .passed
-            .iter()
-            .map(|key| (&**key, options.parent.as_ref().and_then(|parent| parent.metadata_value(key))));
-        for (name, value) in
-            [("traceparent", trace.as_deref()), ("tracestate", state.as_deref())].into_iter().chain(passed)
-        {
+        let traced = [("traceparent", trace.as_deref()), ("tracestate", state.as_deref())];
+        let passed = self.passed.iter().map(|key| (&**key, parent.and_then(|parent| parent.metadata_value(key))));
+        for (name, value) in traced.into_iter().chain(passed) {
             let Some(value) = value else { continue };
             headers.as_mut().remove(name);
             append(&mut headers, name, value.as_bytes())?;
@@ -116,9 +113,8 @@ impl OutgoingCall {
             request.metadata_mut().clone_from(&self.headers);
             if let Some(deadline) = self.deadline {
                 let left = timeout(deadline.saturating_duration_since(Instant::now()));
-                request
-                    .metadata_mut()
-                    .insert("grpc-timeout", left.parse().map_err(|_| Status::internal("bad timeout"))?);
+                let left = left.parse().map_err(|_| Status::internal("bad timeout"))?;
+                request.metadata_mut().insert("grpc-timeout", left);
             }
             result = self.context.connection.client().await?.streaming(request, self.path.clone(), Plain).await;
             if !result.as_ref().is_err_and(is_unsent) {
@@ -133,8 +129,10 @@ impl OutgoingCall {
         let receive = async {
             let (headers, mut messages, _) = self.send().await?.into_parts();
             let message = messages.message().await?;
-            let rest = (messages.message().await?, messages.trailers().await?.unwrap_or_default());
-            Ok((headers, message.filter(|_| rest.0.is_none()), rest.1))
+            let has_more = messages.message().await?.is_some();
+            let trailers = messages.trailers().await?.unwrap_or_default();
+            let only_message = if has_more { None } else { message };
+            Ok((headers, only_message, trailers))
         };
         let received = tokio::select! {
             received = receive => received,
@@ -175,8 +173,10 @@ impl OutgoingCall {
         // A request that never left is an error of the call.
         let first = if has_begun.await.is_ok() { None } else { received.recv().await.transpose()? };
         let mut first = first.map(Ok);
-        let items =
-            stream::poll_fn(move |cx| first.take().map_or_else(|| received.poll_recv(cx), |first| Some(first).into()));
+        let items = stream::poll_fn(move |cx| match first.take() {
+            Some(first) => Poll::Ready(Some(first)),
+            None => received.poll_recv(cx),
+        });
         // The value is the position of its stream.
         Ok(Encoded::new(Bytes::from_static(&[0]), vec![Box::pin(items)]))
     }
@@ -209,8 +209,8 @@ impl OutgoingCall {
         };
         match end {
             Ok(trailers) => {
-                pass(Wrapping { trailers: Some(encode_metadata(&trailers.unwrap_or_default())), ..Wrapping::default() })
-                    .await
+                let trailers = encode_metadata(&trailers.unwrap_or_default());
+                pass(Wrapping { trailers: Some(trailers), ..Wrapping::default() }).await
             }
             Err(status) if is_wrapped && is_answer(&status) => {
                 pass(Wrapping { status: Some(encode_status(&status)), ..Wrapping::default() }).await
@@ -224,7 +224,11 @@ impl OutgoingCall {
 async fn failure(reports: &mut Reports, mut begun: Option<oneshot::Sender<()>>) -> SystemError {
     loop {
         match reports.recv().await {
-            Some(Progress::Begun) => drop(begun.take().map(|begun| begun.send(()))),
+            Some(Progress::Begun) => {
+                if let Some(begun) = begun.take() {
+                    let _ = begun.send(());
+                }
+            }
             Some(Progress::Failed(error)) => return error,
             None => std::future::pending().await,
         }

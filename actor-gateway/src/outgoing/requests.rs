@@ -67,7 +67,10 @@ impl Requests {
             if let Some(progress) = progress.take() {
                 let _ = progress.send(Progress::Begun);
             }
-            first.take().map_or_else(|| lock(&shared).poll_item(attempt, cx), |first| Poll::Ready(Some(first)))
+            match first.take() {
+                Some(first) => Poll::Ready(Some(first)),
+                None => lock(&shared).poll_item(attempt, cx),
+            }
         }));
         self.cancellation = source.items.is_some().then(|| request.cancellation_handle());
         Some(request)
@@ -97,9 +100,10 @@ impl Source {
             return Poll::Ready(None);
         };
         self.is_used = true;
-        match item.and_then(|item| {
+        let message = item.and_then(|item| {
             part.to_message(&item).map_err(|error| SystemError::Opaque { text: error.to_string().into() })
-        }) {
+        });
+        match message {
             Ok(message) => Poll::Ready(Some(message.into())),
             Err(error) => {
                 self.is_cut = true;

@@ -20,7 +20,11 @@ use super::{
 };
 use crate::{
     catalog::names::{pascal, plain},
-    grpc::{binding::bind, envelope::append, pool},
+    grpc::{
+        binding::{Role, bind},
+        envelope::append,
+        pool,
+    },
 };
 
 /// The length that an answer of server reflection may have.
@@ -204,7 +208,8 @@ impl GrpcService {
             });
             let bound = rpc.and_then(|rpc| {
                 let path = format!("/{}/{}", self.name, rpc.name()).try_into().map_err(|_| "its name is not a path")?;
-                Ok((info.hash(), (Arc::new(bind(&rpc, info, &node.schema(method.types()), false)?), path)))
+                let bound = bind(&rpc, info, &node.schema(method.types()), Role::Client)?;
+                Ok((info.hash(), (Arc::new(bound), path)))
             });
             bound.map_err(|why| self.failed(format!("`{}`: {why}", info.name())))
         });
@@ -246,8 +251,11 @@ impl GrpcService {
 
     fn headers(&self) -> Result<MetadataMap, SystemError> {
         let mut headers = MetadataMap::new();
-        let added = self.headers.iter().try_for_each(|(name, value)| append(&mut headers, name, value));
-        added.map(|()| headers).map_err(|why| SystemError::BadAddress { address: "".into(), why: why.into() })
+        let bad = |why: String| SystemError::BadAddress { address: "".into(), why: why.into() };
+        for (name, value) in &self.headers {
+            append(&mut headers, name, value).map_err(bad)?;
+        }
+        Ok(headers)
     }
 
     async fn describe(&self, dialer: &Dialer, headers: &MetadataMap) -> Result<ServiceDescriptor, String> {

@@ -61,8 +61,8 @@ impl CallContext {
         let is_general =
             matches!(status.code(), Code::Unknown | Code::ResourceExhausted | Code::Internal | Code::Unavailable);
         let has_code = part.members().any(|(_, member)| member.number() == 1);
-        (is_of_application(status.code()) || is_general && has_code)
-            .then(|| part.to_value(&encode_status(status)).ok())?
+        let is_own = is_of_application(status.code()) || (is_general && has_code);
+        if is_own { part.to_value(&encode_status(status)).ok() } else { None }
     }
 
     pub(super) fn to_system_error(&self, status: &Status) -> SystemError {

@@ -23,7 +23,9 @@ impl ClientTls {
     pub(super) fn connector(&self) -> Result<TlsConnector, Box<dyn Error>> {
         let read = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
         let mut roots = RootCertStore::empty();
-        read(&self.trusted)?.into_iter().try_for_each(|certificate| roots.add(certificate))?;
+        for certificate in read(&self.trusted)? {
+            roots.add(certificate)?;
+        }
         if self.trusts_system {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }

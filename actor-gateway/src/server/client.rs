@@ -128,9 +128,9 @@ impl Access {
 
     /// Returns `true` for a page that any site could have made: one that only `*` or `null` admits.
     pub(crate) fn is_stranger(&self, headers: &HeaderMap) -> bool {
-        headers.get(header::ORIGIN).map(HeaderValue::as_bytes).is_some_and(|origin| {
-            origin == b"null" || !(self.lists(origin) || is_own(headers, &String::from_utf8_lossy(origin)))
-        })
+        let Some(origin) = headers.get(header::ORIGIN).map(HeaderValue::as_bytes) else { return false };
+        let is_known = self.lists(origin) || is_own(headers, &String::from_utf8_lossy(origin));
+        origin == b"null" || !is_known
     }
 
     /// Returns `true` for a site that is allowed by its name.
@@ -171,9 +171,12 @@ pub(crate) fn forget_cookies<B>(request: &mut Request<B>) {
     let is_explicit = starts(header::AUTHORIZATION, "bearer ")
         || ["application/json", "application/grpc"].iter().any(|start| starts(header::CONTENT_TYPE, start));
     let had_password = !is_explicit && request.headers_mut().remove(header::AUTHORIZATION).is_some();
-    if request.headers_mut().remove(header::COOKIE).is_some() || had_password {
+    let had_cookies = request.headers_mut().remove(header::COOKIE).is_some();
+    if had_cookies || had_password {
         let upgrade = std::mem::take(request.extensions_mut()).remove::<hyper::upgrade::OnUpgrade>();
-        upgrade.map(|upgrade| request.extensions_mut().insert(upgrade));
+        if let Some(upgrade) = upgrade {
+            request.extensions_mut().insert(upgrade);
+        }
     }
 }
 

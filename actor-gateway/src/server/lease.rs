@@ -70,7 +70,9 @@ impl Leases {
         let slots = lock(&self.open).remove(user).unwrap_or_default();
         // A page that came back at once might still have the cookie that the logout is about to delete.
         let failure = Failure::expired().with_header(header::RETRY_AFTER, "1");
-        slots.values().filter_map(Weak::upgrade).for_each(|slot| drop(slot.end(failure.clone())));
+        for slot in slots.values().filter_map(Weak::upgrade) {
+            drop(slot.end(failure.clone()));
+        }
         slots.len()
     }
 
@@ -108,7 +110,8 @@ impl Lease {
     /// Ends the lease with the failure that `keep` returns. That runs on a task of its own.
     pub(crate) fn keep(&mut self, keep: impl Future<Output = Failure> + Send + 'static) {
         let slot = self.slot.clone();
-        self.keeper = Some(tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.lapse(end))).abort_handle());
+        let keeper = tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.lapse(end)));
+        self.keeper = Some(keeper.abort_handle());
     }
 
     /// Returns the frames for as long as the lease lasts. At its end, the permit is dropped at once.
@@ -136,7 +139,8 @@ impl Stream for Lease {
         let held = lock(&self.slot.state).held.take();
         if let Some(mut held) = held {
             let next = held.0.poll_next_unpin(cx);
-            if self.slot.put(held) && next.is_ready() {
+            let is_valid = self.slot.put(held);
+            if is_valid && next.is_ready() {
                 return next;
             }
         }
@@ -148,7 +152,9 @@ impl Stream for Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.keeper.iter().for_each(AbortHandle::abort);
+        if let Some(keeper) = &self.keeper {
+            keeper.abort();
+        }
         self.slot.unlist();
         let mut state = lock(&self.slot.state);
         let _held = (state.held.take(), state.counted.take());
@@ -169,7 +175,8 @@ impl Slot {
     /// Ends the lease. After a 401, the stream is kept unread for a moment, because it makes its user present.
     fn lapse(&self, failure: Failure) {
         let may_return = self.user.is_some() && failure.status() == StatusCode::UNAUTHORIZED;
-        if let Some(frames) = self.end(failure).filter(|_| may_return) {
+        let frames = self.end(failure);
+        if may_return && let Some(frames) = frames {
             tokio::spawn(async move {
                 tokio::time::sleep(RENEWAL_TIME).await;
                 drop(frames);
@@ -180,21 +187,25 @@ impl Slot {
     /// Ends the lease, and returns its stream.
     fn end(&self, failure: Failure) -> Option<Frames> {
         self.unlist();
-        let (held, waker) = {
-            let mut state = lock(&self.state);
-            state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
-            state.counted = None;
-            (state.held.take(), state.waker.take())
-        };
+        let mut state = lock(&self.state);
+        state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
+        state.counted = None;
+        let held = state.held.take();
+        let waker = state.waker.take();
+        drop(state);
         let frames = held.map(|(frames, _)| frames);
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
         frames
     }
 
     fn unlist(&self) {
         let Some((leases, user)) = &self.user else { return };
         let mut open = lock(&leases.open);
-        if open.get_mut(user).is_some_and(|slots| slots.remove(&self.address()).is_some() && slots.is_empty()) {
+        let Some(slots) = open.get_mut(user) else { return };
+        let was_listed = slots.remove(&self.address()).is_some();
+        if was_listed && slots.is_empty() {
             open.remove(user);
         }
     }

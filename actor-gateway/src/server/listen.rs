@@ -192,8 +192,10 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             check = checks.changed() => if check.is_err() { break },
         }
         let count = http1_requests.load(Ordering::Relaxed);
+        let is_idle = at_last_check == Some(count);
+        at_last_check = Some(count);
         // HTTP/2 has pings for this.
-        if at_last_check.replace(count) == Some(count) && http2_requests.load(Ordering::Relaxed) == 0 {
+        if is_idle && http2_requests.load(Ordering::Relaxed) == 0 {
             if count == 0 {
                 break;
             }

@@ -38,8 +38,11 @@ impl Router {
             None if request.headers().contains_key(header::ORIGIN) => Box::pin(self.answer_page(request)).await,
             None => self.route(request).await,
         };
-        if is_head && let Some(length) = std::mem::take(response.body_mut()).size_hint().exact() {
-            response.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+        if is_head {
+            let body = std::mem::take(response.body_mut());
+            if let Some(length) = body.size_hint().exact() {
+                response.headers_mut().insert(header::CONTENT_LENGTH, length.into());
+            }
         }
         Ok(response)
     }
@@ -64,20 +67,14 @@ impl Router {
             "outcome",
             "idempotency-status",
             http::USER_TAG,
-            "*",
+            if is_trusted { "retry-after" } else { "*" },
         ];
         let cors = CorsLayer::new()
             .allow_origin(AllowOrigin::mirror_request())
             .allow_headers(AllowHeaders::mirror_request())
             .allow_credentials(is_trusted)
             .allow_methods([Verb::GET, Verb::POST])
-            .expose_headers(
-                exposed
-                    .into_iter()
-                    .map(|name| if is_trusted && name == "*" { "retry-after" } else { name })
-                    .map(HeaderName::from_static)
-                    .collect::<Vec<_>>(),
-            )
+            .expose_headers(exposed.map(HeaderName::from_static))
             .max_age(std::time::Duration::from_secs(3600));
         let is_preflight = *request.method() == Verb::OPTIONS;
         let route = |request| {
@@ -91,8 +88,9 @@ impl Router {
         if is_preflight && !is_trusted {
             let passed = self.shared.settings.passed.iter().map(|name| &**name);
             let names: Vec<_> = PAGE_HEADERS.split(' ').chain(passed).collect();
-            let names = HeaderValue::try_from(names.join(", "));
-            response.headers_mut().extend(names.map(|names| (header::ACCESS_CONTROL_ALLOW_HEADERS, names)));
+            if let Ok(names) = HeaderValue::try_from(names.join(", ")) {
+                response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_HEADERS, names);
+            }
         }
         response
     }
@@ -127,8 +125,8 @@ impl Router {
             Some(b"" | b"+proto") => {
                 Box::pin(grpc(shared, client, request.map(tonic::body::Body::new))).await.map(Body::new)
             }
-            Some(b"-web" | b"-web+proto") => Box::pin(grpc_web(shared, client, request, false)).await,
-            Some(b"-web-text" | b"-web-text+proto") => Box::pin(grpc_web(shared, client, request, true)).await,
+            Some(b"-web" | b"-web+proto") => Box::pin(grpc_web(shared, client, request, GRPC_WEB)).await,
+            Some(b"-web-text" | b"-web-text+proto") => Box::pin(grpc_web(shared, client, request, GRPC_WEB_TEXT)).await,
             Some(_) => {
                 let failure = Failure::new(Code::Unimplemented, "the messages of gRPC have to be Protocol Buffers");
                 failure
@@ -139,6 +137,10 @@ impl Router {
         }
     }
 }
+
+/// The content types of gRPC-Web: binary, and in base64.
+const GRPC_WEB: &str = "application/grpc-web";
+const GRPC_WEB_TEXT: &str = "application/grpc-web-text";
 
 /// The headers that web pages may send, besides those that methods can read.
 const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-timeout traceparent tracestate \
@@ -155,9 +157,14 @@ async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body:
     }
 }
 
-async fn grpc_web(shared: Arc<Shared>, client: Client, mut request: Request<Body>, is_text: bool) -> Response<Body> {
+async fn grpc_web(
+    shared: Arc<Shared>,
+    client: Client,
+    mut request: Request<Body>,
+    content: &'static str,
+) -> Response<Body> {
     // tonic-web knows the types only without parameters, and answers in base64 only if `accept` says so.
-    let content = HeaderValue::from_static(if is_text { "application/grpc-web-text" } else { "application/grpc-web" });
+    let content = HeaderValue::from_static(content);
     let headers = request.headers_mut();
     if !headers.get(header::ACCEPT).is_some_and(|accept| accept.as_bytes().starts_with(b"application/grpc-web")) {
         headers.insert(header::ACCEPT, content.clone());
@@ -173,8 +180,10 @@ async fn grpc_web(shared: Arc<Shared>, client: Client, mut request: Request<Body
 
 /// Answers the probes of Kubernetes and of load balancers, which have no token.
 fn probe(shared: &Shared, request: &Request<Body>) -> Option<Response<Body>> {
+    if !matches!(*request.method(), Verb::GET | Verb::HEAD) {
+        return None;
+    }
     let (status, text) = match request.uri().path() {
-        _ if !matches!(*request.method(), Verb::GET | Verb::HEAD) => return None,
         "/livez" => (StatusCode::OK, "alive"),
         "/readyz" => match shared.node.readiness() {
             Ok(()) => (StatusCode::OK, "ready"),

@@ -32,7 +32,11 @@ impl GatewayService {
         let watched = Arc::downgrade(&shared);
         tokio::spawn(async move {
             tokio::select! {
-                () = node.closed() => drop(watched.upgrade().map(|shared| shared.stop.send_replace(true))),
+                () = node.closed() => {
+                    if let Some(shared) = watched.upgrade() {
+                        shared.stop.send_replace(true);
+                    }
+                }
                 _ = stop.changed() => {}
             }
         });

@@ -74,17 +74,17 @@ impl Shared {
 
     /// Counts a request, or one that lasts as long as a stream does. It is over when the permit is dropped.
     pub(crate) fn permit(&self, is_stream: bool) -> Result<OwnedSemaphorePermit, Failure> {
-        let (permits, limit, what) = if is_stream {
-            (&self.streams, self.settings.streams_max(), "streams")
+        if is_stream {
+            self.stream_permit()
         } else {
-            (&self.requests, self.settings.requests_max, "requests")
-        };
-        let full = |_| {
-            let why = format!("the gateway serves {limit} {what} already (see `Gateway::{what}_max`)");
-            let failure = Failure::new(Code::ResourceExhausted, why);
-            if is_stream { failure.named("too-many-streams") } else { failure }
-        };
-        permits.clone().try_acquire_owned().map_err(full)
+            take_permit(&self.requests, self.settings.requests_max, "requests")
+        }
+    }
+
+    /// Counts an open stream, until the permit is dropped.
+    pub(crate) fn stream_permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        let permit = take_permit(&self.streams, self.settings.streams_max(), "streams");
+        permit.map_err(|failure| failure.named("too-many-streams"))
     }
 
     /// Counts a socket, until the permit is dropped.
@@ -98,7 +98,9 @@ impl Shared {
 
     /// Counts a request that has failed, if the gateway has refused it.
     pub(crate) fn note(&self, failure: &Failure) {
-        failure.refusal().into_iter().for_each(|reason| self.counters.count_refusal(reason));
+        if let Some(reason) = failure.refusal() {
+            self.counters.count_refusal(reason);
+        }
     }
 
     /// Waits until all sockets are closed.
@@ -111,4 +113,12 @@ impl Shared {
         let mut stop = self.stop.subscribe();
         async move { drop(stop.wait_for(|stop| *stop).await) }
     }
+}
+
+/// Takes one of the `limit` permits for requests or streams, or fails with the name of the setting.
+fn take_permit(permits: &Arc<Semaphore>, limit: usize, what: &str) -> Result<OwnedSemaphorePermit, Failure> {
+    permits.clone().try_acquire_owned().map_err(|_| {
+        let why = format!("the gateway serves {limit} {what} already (see `Gateway::{what}_max`)");
+        Failure::new(Code::ResourceExhausted, why)
+    })
 }

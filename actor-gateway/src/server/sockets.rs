@@ -94,7 +94,10 @@ impl Sockets {
     }
 
     pub(crate) fn report_lost(&self, name: &str) {
-        lock(&self.0).open.get(&Key::Name(name.into())).into_iter().for_each(|state| state.end(Fate::Lost));
+        let table = lock(&self.0);
+        if let Some(state) = table.open.get(&Key::Name(name.into())) {
+            state.end(Fate::Lost);
+        }
     }
 }
 

@@ -35,7 +35,9 @@ impl Drop for UserCall {
         let mut counts = lock(&calls.0);
         match counts.get_mut(user) {
             Some(count) if *count > 1 => *count -= 1,
-            _ => drop(counts.remove(user)),
+            _ => {
+                counts.remove(user);
+            }
         }
     }
 }

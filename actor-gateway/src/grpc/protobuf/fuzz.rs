@@ -21,8 +21,11 @@ type SampleParts = (
 );
 
 static PARTS: LazyLock<Vec<Part>> = LazyLock::new(|| {
-    let schemas =
-        [<Postcard as Codec<Sample>>::schema(false), <Postcard as Codec<(u8, serde_json::Value)>>::schema(false)];
+    let with_defaults = false;
+    let schemas = [
+        <Postcard as Codec<Sample>>::schema(with_defaults),
+        <Postcard as Codec<(u8, serde_json::Value)>>::schema(with_defaults),
+    ];
     schemas.iter().flat_map(Type::new).map(Part::result).collect()
 });
 

@@ -15,7 +15,7 @@ pub(crate) use self::{
     invalid::Invalid,
     part::{Envelope, Part},
     postcard::Reader,
-    read::check_strays,
+    read::{StraysIn, check_strays},
     types::{Absent, Format, Integer, Member, Named, Node, Type, number},
     wire::{Fields, VALUE, put_field},
 };

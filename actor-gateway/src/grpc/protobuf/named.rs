@@ -47,7 +47,9 @@ pub(super) fn without_names(ty: &Type, input: &mut Reader<'_>) -> Result<Option<
     let mut compact = Vec::new();
     Postcard::decode_named(&mut rest, 1, &DecodeContext::new(()), &mut trees).map_err(Invalid::new)?;
     input.take(input.0.len() - rest.len())?;
-    trees.iter().try_for_each(|tree| write(ty, 0, tree, &mut compact))?;
+    for tree in &trees {
+        write(ty, 0, tree, &mut compact)?;
+    }
     Ok(Some(compact))
 }
 
@@ -82,7 +84,9 @@ fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Inval
         (Node::Bytes, Tree::Bytes(bytes)) => put_bytes(bytes, out),
         (Node::Bytes, Tree::List(bytes)) => {
             put_varint(bytes.len() as u128, out);
-            bytes.iter().try_for_each(|byte| put_integer(signed(byte)?, Integer { is_signed: false, bits: 8 }, out))?;
+            for byte in bytes {
+                put_integer(signed(byte)?, Integer { is_signed: false, bits: 8 }, out)?;
+            }
         }
         (Node::Option(_), Tree::Unit) => out.push(0),
         (Node::Option(inner), _) => {
@@ -91,16 +95,21 @@ fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Inval
         }
         (Node::List(element), Tree::List(elements)) => {
             put_varint(elements.len() as u128, out);
-            elements.iter().try_for_each(|tree| write(ty, *element, tree, out))?;
+            for tree in elements {
+                write(ty, *element, tree, out)?;
+            }
         }
         (Node::Tuple(parts), Tree::List(elements)) if parts.len() == elements.len() => {
-            parts.iter().zip(elements).try_for_each(|(part, tree)| write(ty, *part, tree, out))?;
+            for (part, tree) in parts.iter().zip(elements) {
+                write(ty, *part, tree, out)?;
+            }
         }
         (Node::Map(key, value), Tree::Map(entries)) => {
             put_varint(entries.len() as u128, out);
-            entries
-                .iter()
-                .try_for_each(|entry| write(ty, *key, &entry.0, out).and_then(|()| write(ty, *value, &entry.1, out)))?;
+            for (key_tree, value_tree) in entries {
+                write(ty, *key, key_tree, out)?;
+                write(ty, *value, value_tree, out)?;
+            }
         }
         (Node::Struct(named), Tree::Map(entries)) => {
             for field in &named.members {

@@ -75,13 +75,15 @@ impl Part {
 
     pub(crate) fn to_value(&self, message: &[u8]) -> Result<Vec<u8>, Invalid> {
         let mut value = Vec::with_capacity(message.len());
-        self.read(&Fields::read(message)?, &mut value).map(|()| value)
+        self.read(&Fields::read(message)?, &mut value)?;
+        Ok(value)
     }
 
     pub(crate) fn to_message(&self, value: &[u8]) -> Result<Vec<u8>, Invalid> {
         let mut input = Reader(value);
         let mut message = Vec::with_capacity(value.len() + 8);
         self.write(&mut input, &mut message)?;
-        input.finish().map(|()| message)
+        input.finish()?;
+        Ok(message)
     }
 }

@@ -36,11 +36,14 @@ impl<'a> Reader<'a> {
 
     /// Reads any integer but a `u128`.
     pub(crate) fn integer(&mut self, Integer { is_signed, bits }: Integer) -> Result<i128, Invalid> {
-        Ok(match (is_signed, bits) {
-            (false, 8) => u8::from_le_bytes(self.array()?).into(),
-            (true, 8) => i8::from_le_bytes(self.array()?).into(),
-            (false, _) => self.varint()?.cast_signed(),
-            (true, _) => self.varint().map(|zigzag| (zigzag >> 1) ^ (zigzag & 1).wrapping_neg())?.cast_signed(),
+        Ok(match bits {
+            8 if is_signed => i8::from_le_bytes(self.array()?).into(),
+            8 => u8::from_le_bytes(self.array()?).into(),
+            _ if is_signed => {
+                let zigzag = self.varint()?;
+                ((zigzag >> 1) ^ (zigzag & 1).wrapping_neg()).cast_signed()
+            }
+            _ => self.varint()?.cast_signed(),
         })
     }
 
@@ -72,18 +75,21 @@ pub(crate) fn put_varint(mut number: u128, out: &mut Vec<u8>) {
 }
 
 /// Writes a number that has to fit into its type.
-pub(crate) fn put_integer(
-    number: i128,
-    Integer { is_signed, bits }: Integer,
-    out: &mut Vec<u8>,
-) -> Result<(), Invalid> {
-    if !matches!((is_signed, number >> (bits - u32::from(is_signed)).min(127)), (_, 0) | (true, -1)) {
-        return Err(Invalid::new(format!("{number} does not fit into `{}{bits}`", if is_signed { 'i' } else { 'u' })));
+pub(crate) fn put_integer(number: i128, integer: Integer, out: &mut Vec<u8>) -> Result<(), Invalid> {
+    let Integer { is_signed, bits } = integer;
+    let value_bits = if is_signed { bits - 1 } else { bits };
+    let high_bits = number >> value_bits.min(127);
+    let fits = high_bits == 0 || (is_signed && high_bits == -1);
+    if !fits {
+        return Err(Invalid::new(format!("{number} does not fit into `{}{bits}`", integer.letter())));
     }
-    match (is_signed, bits) {
-        (_, 8) => out.push(number as u8),
-        (false, _) => put_varint(number.cast_unsigned(), out),
-        (true, _) => put_varint(((number << 1) ^ (number >> 127)).cast_unsigned(), out),
+    if bits == 8 {
+        out.push(number as u8);
+    } else if is_signed {
+        let zigzag = (number << 1) ^ (number >> 127);
+        put_varint(zigzag.cast_unsigned(), out);
+    } else {
+        put_varint(number.cast_unsigned(), out);
     }
     Ok(())
 }

@@ -28,12 +28,14 @@ impl MessageReader<'_> {
         match ty.node(at) {
             Node::Unit => {}
             Node::Within(_) | Node::Positions(_) => {
-                ty.members(at).iter().try_for_each(|member| self.member(member, fields))?
+                for member in ty.members(at) {
+                    self.member(member, fields)?;
+                }
             }
             Node::Enum(named) => self.variant(named, fields)?,
             Node::Struct(Named { members, .. }) => {
                 if !ty.is_foreign {
-                    check_strays(members.iter().map(|member| (ty, member)), fields, false)?;
+                    check_strays(members.iter().map(|member| (ty, member)), fields, StraysIn::Struct)?;
                 }
                 for member in members {
                     // Nothing is sent for an empty list.
@@ -117,8 +119,10 @@ impl MessageReader<'_> {
             Node::List(element) => self.elements(*element, number, fields)?,
             Node::Tuple(parts) if ty.is_wrapped(at) => {
                 let count = self.elements(parts[0], number, fields)?;
-                let wrong = || Invalid::new(format!("expected {} elements, found {count}", parts.len()));
-                return if count == parts.len() { Ok(()) } else { Err(wrong()) };
+                if count != parts.len() {
+                    return Err(Invalid::new(format!("expected {} elements, found {count}", parts.len())));
+                }
+                return Ok(());
             }
             Node::Map(key, value) => {
                 for entry in fields.all(number) {
@@ -141,14 +145,21 @@ impl MessageReader<'_> {
     /// Reads a value that is not a list. If it is absent, it is zero or empty, unless it is a message.
     fn single(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
-        let (is_message, has_zero) = match ty.node(at) {
-            Node::Oneof(named) => return self.variant(named, fields),
-            Node::Char => (false, false),
-            Node::Enum(named) if ty.is_plain(named) => (false, ty.is_foreign),
-            Node::Bool | Node::Integer(..) | Node::F32 | Node::F64 | Node::String | Node::Bytes => (false, true),
-            Node::Unit | Node::Any(_) => (true, true),
-            Node::Within(member) => (true, ty.is_wrapped(member.node)),
-            _ => (true, ty.is_wrapped(at)),
+        let node = ty.node(at);
+        if let Node::Oneof(named) = node {
+            return self.variant(named, fields);
+        }
+        let is_message = match node {
+            Node::Enum(named) => !ty.is_plain(named),
+            Node::Bool | Node::Integer(..) | Node::F32 | Node::F64 | Node::Char | Node::String | Node::Bytes => false,
+            _ => true,
+        };
+        let has_zero = match node {
+            Node::Char => false,
+            Node::Enum(_) => !is_message && ty.is_foreign,
+            Node::Unit | Node::Any(_) => true,
+            Node::Within(member) => ty.is_wrapped(member.node),
+            _ => !is_message || ty.is_wrapped(at),
         };
         match fields.all(number).enumerate().last() {
             None if has_zero => self.element(at, self.zero(at)),
@@ -199,10 +210,11 @@ impl MessageReader<'_> {
         match (self.ty.node(at), content) {
             (Node::Bool, Content::Number(_, value)) => self.out.push((value != 0).into()),
             (Node::Integer(integer, format), Content::Number(_, value)) => {
-                let value = match (format, integer.is_signed) {
-                    (Format::ZigZag, _) => ((value >> 1).cast_signed() ^ -((value & 1).cast_signed())).into(),
-                    (Format::Fixed32, true) => (value as i32).into(),
-                    (Format::Signed, _) | (Format::Fixed64, true) => value.cast_signed().into(),
+                let value = match format {
+                    Format::ZigZag => ((value >> 1).cast_signed() ^ -((value & 1).cast_signed())).into(),
+                    Format::Signed => value.cast_signed().into(),
+                    Format::Fixed32 if integer.is_signed => (value as i32).into(),
+                    Format::Fixed64 if integer.is_signed => value.cast_signed().into(),
                     _ => i128::from(value),
                 };
                 put_integer(value, *integer, self.out)?;
@@ -239,6 +251,13 @@ impl MessageReader<'_> {
     }
 }
 
+/// The kind of message that [`check_strays`] looks at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StraysIn {
+    Request,
+    Struct,
+}
+
 /// Refuses a generated message whose unknown fields show that its sender has other `members` in mind.
 ///
 /// A field that is absent would be read as zero. So an unknown field of the same wire type is taken for that field under
@@ -246,7 +265,7 @@ impl MessageReader<'_> {
 pub(crate) fn check_strays<'a>(
     members: impl Iterator<Item = (&'a Type, &'a Member)> + Clone,
     fields: &Fields<'_>,
-    is_request: bool,
+    message: StraysIn,
 ) -> Done {
     let is_known = |number: &u32| members.clone().any(|(_, member)| member.numbers.contains(number));
     // One bit for each wire type of an unknown field.
@@ -263,17 +282,18 @@ pub(crate) fn check_strays<'a>(
             strays |= 1 << content.wire_type() as u8;
         }
     }
-    if strays == 0 || (has_known && !is_request) {
+    if strays == 0 || (has_known && message == StraysIn::Struct) {
         return Ok(());
     }
     let renamed = members.into_iter().find(|(ty, member)| {
         member.absent == Absent::Zero
             && !matches!(ty.node(member.node), Node::Option(_) | Node::Unit)
-            && strays & 1 << ty.wire_type(member.node) as u8 != 0
+            && strays & (1 << ty.wire_type(member.node) as u8) != 0
             && fields.number_of(member).is_none()
     });
+    let Some((_, member)) = renamed else { return Ok(()) };
     let why = "it is missing, and the message has an unknown field instead; was it renamed?";
-    renamed.map_or(Ok(()), |(_, member)| Err(Invalid::new(why).within(member.name())))
+    Err(Invalid::new(why).within(member.name()))
 }
 
 fn text(bytes: &[u8]) -> Result<&str, Invalid> {

@@ -54,6 +54,13 @@ pub(crate) struct Integer {
     pub(crate) bits: u32,
 }
 
+impl Integer {
+    /// Returns the letter with which the type's name begins.
+    pub(crate) fn letter(self) -> char {
+        if self.is_signed { 'i' } else { 'u' }
+    }
+}
+
 /// The form of an integer in a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Format {

@@ -32,7 +32,9 @@ impl<'a> MessageWriter<'a> {
         match self.ty.node(at) {
             Node::Unit => {}
             Node::Within(_) | Node::Positions(_) => {
-                self.ty.members(at).iter().try_for_each(|member| self.member(member, start))?
+                for member in self.ty.members(at) {
+                    self.member(member, start)?;
+                }
             }
             Node::Enum(named) => self.variant(named)?,
             Node::Struct(named) => {
@@ -53,7 +55,11 @@ impl<'a> MessageWriter<'a> {
                 self.out.extend(time.map_err(|_| Invalid::new("expected a time as in RFC 3339"))?.encode_to_vec());
             }
             _ if self.ty.is_wrapped(at) => self.field(at, VALUE)?,
-            Node::Tuple(parts) => (1..).zip(parts).try_for_each(|(number, part)| self.field(*part, number))?,
+            Node::Tuple(parts) => {
+                for (number, part) in (1..).zip(parts) {
+                    self.field(*part, number)?;
+                }
+            }
             _ => return Err(Invalid::wrong_type()),
         }
         Ok(())
@@ -114,9 +120,15 @@ impl<'a> MessageWriter<'a> {
                 self.elements(*element, count, number)
             }
             Node::Tuple(parts) if self.ty.is_wrapped(at) => self.elements(parts[0], parts.len(), number),
-            Node::Map(key, value) => (0..self.input.length()?).try_for_each(|_| {
-                self.nested(number, |this| this.element(*key, 1).and_then(|()| this.element(*value, 2)))
-            }),
+            Node::Map(key, value) => {
+                for _ in 0..self.input.length()? {
+                    self.nested(number, |this| {
+                        this.element(*key, 1)?;
+                        this.element(*value, 2)
+                    })?;
+                }
+                Ok(())
+            }
             _ => self.element(at, number),
         }
     }
@@ -132,9 +144,10 @@ impl<'a> MessageWriter<'a> {
     fn element(&mut self, at: u32, number: u32) -> Written {
         match (self.ty.node(at), self.ty.wire_type(at)) {
             (Node::Integer(integer, Format::Text), _) => {
-                let digits = match integer.is_signed {
-                    true => self.input.integer(*integer)?.to_string(),
-                    false => self.input.varint()?.to_string(),
+                let digits = if integer.is_signed {
+                    self.input.integer(*integer)?.to_string()
+                } else {
+                    self.input.varint()?.to_string()
                 };
                 put_field(number, digits.as_bytes(), self.out);
             }

@@ -60,6 +60,12 @@ pub(super) enum Expected {
     Other,
 }
 
+#[derive(Clone, Copy)]
+pub(super) enum Collection {
+    List,
+    Map,
+}
+
 /// A value with one place that is being worked on. All before that place is valid, but what follows it may be missing.
 pub(super) struct Draft<'a> {
     schema: &'a Schema,
@@ -97,26 +103,34 @@ impl<'a> Draft<'a> {
     /// Appends a part to the list or the object at the place, and returns its position.
     pub(super) fn push(&mut self, key: Json, value: Json) -> usize {
         match self.here() {
-            Json::List(parts) => (parts.len(), parts.push(value)).0,
-            Json::Object(entries) => (entries.len(), entries.push((key, value))).0,
+            Json::List(parts) => {
+                parts.push(value);
+                parts.len() - 1
+            }
+            Json::Object(entries) => {
+                entries.push((key, value));
+                entries.len() - 1
+            }
             _ => 0,
         }
     }
 
     /// Works on a part of the value at the place.
     pub(super) fn at<T>(&mut self, position: usize, work: impl FnOnce(&mut Self) -> T) -> T {
-        self.step(Some(position));
+        self.enter(position);
         let result = work(self);
-        self.step(None);
+        self.leave();
         result
     }
 
-    /// Moves the place to one of its parts, or back.
-    pub(super) fn step(&mut self, to: Option<usize>) {
-        match to {
-            Some(position) => self.path.push(position),
-            None => drop(self.path.pop()),
-        }
+    /// Moves the place to one of its parts.
+    pub(super) fn enter(&mut self, position: usize) {
+        self.path.push(position);
+    }
+
+    /// Moves the place back to the list or the object around it.
+    pub(super) fn leave(&mut self) {
+        self.path.pop();
     }
 
     pub(super) fn judge(&mut self) -> Verdict {
@@ -178,8 +192,10 @@ impl<'a> Draft<'a> {
 
     /// Finds out what the type expects at the place, from how it refuses other values.
     pub(super) fn expected(&mut self) -> Expected {
-        let wrong = [Json::True, Json::Number("0.5")].into_iter().find(|wrong| !self.accepts(wrong.clone()));
-        let Some(Verdict::Refused(why)) = wrong.map(|_| self.judge()) else { return Expected::Any };
+        if self.accepts(Json::True) && self.accepts(Json::Number("0.5")) {
+            return Expected::Any;
+        }
+        let Verdict::Refused(why) = self.judge() else { return Expected::Any };
         let Some((_, what)) = why.split_once(", expected ") else { return Expected::Other };
         let starts = |words: &[&str]| words.iter().any(|start| what.starts_with(start));
         match what {
@@ -248,7 +264,10 @@ impl<'a> Draft<'a> {
 
     /// Puts a variant of an enum without a tag at the place. Returns `None` if there is none with this index.
     pub(super) fn fill_variant(&mut self, index: u8) -> Option<bool> {
-        (!self.lacks_variant(Json::variant(index))).then(|| self.at(0, Self::fill))
+        if self.lacks_variant(Json::variant(index)) {
+            return None;
+        }
+        Some(self.at(0, Self::fill))
     }
 
     fn lacks_variant(&mut self, variant: Json) -> bool {
@@ -256,12 +275,20 @@ impl<'a> Draft<'a> {
     }
 
     /// Puts one element or entry with a valid value into the list or the map at the place.
-    pub(super) fn fill_part(&mut self, is_map: bool) -> bool {
-        let keys = TEXTS.map(|text| Json::Text(text.into())).into_iter().chain([Json::Index(0)]);
-        keys.take(if is_map { usize::MAX } else { 1 }).any(|key| {
-            *self.here() = if is_map { Json::Object(Vec::new()) } else { Json::List(Vec::new()) };
-            self.push_valid(key)
-        })
+    pub(super) fn fill_part(&mut self, collection: Collection) -> bool {
+        match collection {
+            Collection::List => {
+                *self.here() = Json::List(Vec::new());
+                self.push_valid(Json::Null)
+            }
+            Collection::Map => {
+                let mut keys = TEXTS.map(|text| Json::Text(text.into())).into_iter().chain([Json::Index(0)]);
+                keys.any(|key| {
+                    *self.here() = Json::Object(Vec::new());
+                    self.push_valid(key)
+                })
+            }
+        }
     }
 
     pub(super) fn push_valid(&mut self, key: Json) -> bool {
@@ -274,11 +301,16 @@ impl<'a> Draft<'a> {
         while let Some((position, expected)) = self.add_missing() {
             if let Some(tag) = self.as_tag(&expected) {
                 let before = self.here().clone();
-                let attempt = |index| {
+                for index in INDEXES {
                     *self.here() = before.clone();
-                    self.choose(position, tag(index)).then(|| self.complete())
-                };
-                return INDEXES.map_while(attempt).any(|is_complete| is_complete);
+                    if !self.choose(position, tag(index)) {
+                        break;
+                    }
+                    if self.complete() {
+                        return true;
+                    }
+                }
+                return false;
             }
             if !self.at(position, |draft| draft.accepts(Json::Null) || draft.fill_as(&expected)) {
                 return false;
@@ -303,9 +335,10 @@ impl<'a> Draft<'a> {
         let is_unread = |verdict: Verdict| {
             verdict == missing || matches!(verdict, Verdict::Refused(why) if why.starts_with("unknown field"))
         };
-        if self.at(position, |draft| {
+        let is_ignored = self.at(position, |draft| {
             [Json::True, Json::Number("0.5")].into_iter().all(|value| is_unread(draft.judge_with(value)))
-        }) {
+        });
+        if is_ignored {
             *self.here() = Json::Object(before);
             return None;
         }
@@ -347,16 +380,24 @@ impl Json {
             Self::Null => Piece::Null.put(out),
             Self::True => Piece::Bool(true).put(out),
             Self::Number(number) => Piece::Verbatim(number).put(out),
-            Self::Index(index) => Piece::Unsigned((*index).into(), false).put(out),
+            Self::Index(index) => {
+                let is_long = false;
+                Piece::Unsigned((*index).into(), is_long).put(out);
+            }
             Self::Text(text) => Piece::Text(text).put(out),
             Self::List(parts) => {
                 Piece::List.put(out);
-                parts.iter().for_each(|part| part.put(out));
+                for part in parts {
+                    part.put(out);
+                }
                 Piece::End.put(out);
             }
             Self::Object(entries) => {
                 Piece::Object.put(out);
-                entries.iter().flat_map(|(key, value)| [key, value]).for_each(|part| part.put(out));
+                for (key, value) in entries {
+                    key.put(out);
+                    value.put(out);
+                }
                 Piece::End.put(out);
             }
         }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::{
     Case, Field, Form, Hidden,
-    draft::{Draft, Expected, INDEXES, Json, Verdict},
+    draft::{Collection, Draft, Expected, INDEXES, Json, Verdict},
 };
 
 /// Returns what can be found out about the hidden parts of a type.
@@ -56,7 +56,8 @@ impl Explorer<'_> {
                 continue;
             }
             let position = match shape {
-                Shape::List(_) | Shape::Map(..) => self.draft.fill_part(matches!(shape, Shape::Map(..))).then_some(0),
+                Shape::List(_) => self.draft.fill_part(Collection::List).then_some(0),
+                Shape::Map(..) => self.draft.fill_part(Collection::Map).then_some(0),
                 Shape::Tuple(_) => self.draft.fill_some().then_some(index),
                 Shape::Enum(_, variants) => {
                     *self.draft.here() = Json::Object(vec![(Json::Text(variants[index].name().into()), Json::Null)]);
@@ -70,7 +71,9 @@ impl Explorer<'_> {
                 Shape::Struct(..) => None,
                 _ => return self.walk(part),
             };
-            position.into_iter().for_each(|position| self.at(position, |explorer| explorer.walk(part)));
+            if let Some(position) = position {
+                self.at(position, |explorer| explorer.walk(part));
+            }
         }
     }
 
@@ -79,12 +82,15 @@ impl Explorer<'_> {
         let mut seen = self.seen.clone();
         let mut next = vec![node];
         while let Some(node) = next.pop() {
-            if seen.get_mut(node as usize).is_some_and(|seen| !std::mem::replace(seen, true)) {
-                if is_hidden(self.schema, node) {
-                    return true;
-                }
-                next.extend(parts(self.schema.shape(node)));
+            let Some(is_seen) = seen.get_mut(node as usize) else { continue };
+            if *is_seen {
+                continue;
             }
+            *is_seen = true;
+            if is_hidden(self.schema, node) {
+                return true;
+            }
+            next.extend(parts(self.schema.shape(node)));
         }
         false
     }
@@ -92,9 +98,9 @@ impl Explorer<'_> {
     /// Works on a part of the value at the place, and then puts it back as it was.
     fn at<T>(&mut self, position: usize, work: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.draft.here().clone();
-        self.draft.step(Some(position));
+        self.draft.enter(position);
         let result = work(self);
-        self.draft.step(None);
+        self.draft.leave();
         *self.draft.here() = before;
         result
     }
@@ -129,16 +135,16 @@ impl Explorer<'_> {
             return self.add(Form::Object(name, Vec::new()));
         }
         let outline = self.outline(&expected);
-        let is_known = !matches!(outline.last(), Some(Form::Any));
-        if let Some(open) = self.open.iter().find(|open| is_known && open.name == name && open.outline == outline) {
+        if matches!(outline.last(), Some(Form::Any)) {
+            return self.add(Form::Any);
+        }
+        if let Some(open) = self.open.iter().find(|open| open.name == name && open.outline == outline) {
             return open.form;
         }
         let at = self.add(Form::Any);
-        if is_known {
-            self.open.push(Open { name, outline, form: at });
-            self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
-            self.open.pop();
-        }
+        self.open.push(Open { name, outline, form: at });
+        self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
+        self.open.pop();
         at
     }
 
@@ -159,8 +165,8 @@ impl Explorer<'_> {
         }
         // A type may write something else than it reads.
         Some(match (expected, self.draft.written()) {
-            (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(false)),
-            (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(true)),
+            (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(Collection::List)),
+            (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(Collection::Map)),
             (Expected::Tuple(length), None | Some(Value::Array(_))) => {
                 Form::Tuple((0..*length).map(|position| self.at(position, Self::form)).collect())
             }
@@ -190,8 +196,8 @@ impl Explorer<'_> {
             && self.draft.accepts(Json::List(vec![Json::Number("1"); written.len()]))
     }
 
-    fn form_of_part(&mut self, is_map: bool) -> usize {
-        if self.draft.fill_part(is_map) { self.at(0, Self::form) } else { self.add(Form::Any) }
+    fn form_of_part(&mut self, collection: Collection) -> usize {
+        if self.draft.fill_part(collection) { self.at(0, Self::form) } else { self.add(Form::Any) }
     }
 
     /// Returns the variants of an enum without a tag.
@@ -199,9 +205,14 @@ impl Explorer<'_> {
         let mut variants = Vec::new();
         for index in INDEXES {
             let Some(is_filled) = self.draft.fill_variant(index) else { return Some(variants) };
-            let (name, has_content) = match self.draft.written().filter(|_| is_filled)? {
-                Value::String(name) => (name, false),
-                Value::Object(variant) if variant.len() == 1 => (variant.into_iter().next()?.0, true),
+            let written = self.draft.written()?;
+            if !is_filled {
+                return None;
+            }
+            let has_content = written.is_object();
+            let name = match written {
+                Value::String(name) => name,
+                Value::Object(variant) if variant.len() == 1 => variant.into_iter().next()?.0,
                 _ => return None,
             };
             // With `#[serde(other)]`, all further indexes stand for the last variant.
@@ -218,7 +229,9 @@ impl Explorer<'_> {
     fn cases(&mut self, tags: &[String], cases: &mut Vec<Case>) -> Option<bool> {
         while let Some((position, expected)) = self.draft.add_missing() {
             let Some(tag) = self.draft.as_tag(&expected) else {
-                self.draft.at(position, Draft::fill).then_some(())?;
+                if !self.draft.at(position, Draft::fill) {
+                    return None;
+                }
                 continue;
             };
             let before = self.draft.here().clone();

@@ -44,7 +44,9 @@ pub(crate) fn arguments(
     }
     let mut values = vec![None; parameters.len()];
     let mut others = Vec::new();
-    while let (Some(Piece::Text(name)), Some(value)) = (Piece::take(&mut object), Piece::take_value(&mut object)) {
+    while let Some(Piece::Text(name)) = Piece::take(&mut object)
+        && let Some(value) = Piece::take_value(&mut object)
+    {
         match parameters.iter().zip(&mut values).find(|(parameter, _)| parameter.name == name) {
             Some((_, Some(_))) => return Err(format!("`{name}`: it occurs twice")),
             Some((_, slot)) => *slot = Some(value),
@@ -54,16 +56,19 @@ pub(crate) fn arguments(
     let mut arguments = Vec::with_capacity(pieces.len());
     for (parameter, value) in parameters.iter().zip(values) {
         Piece::Text(parameter.name).put(&mut arguments);
-        match (resumed.filter(|_| parameter.is_cursor), value) {
-            (Some(cursor), _) => Piece::Text(cursor).put(&mut arguments),
-            (_, Some(value)) => match &parameter.with_bytes {
-                Some(layout) => {
-                    let json = layout.print_argument(value).map_err(|why| format!("`{}`: {why}", parameter.name))?;
-                    arguments.extend(self::pieces(json.as_bytes())?);
-                }
-                None => arguments.extend_from_slice(value),
-            },
-            _ => absent(parameter, &others, query)?.put(&mut arguments),
+        if parameter.is_cursor
+            && let Some(cursor) = resumed
+        {
+            Piece::Text(cursor).put(&mut arguments);
+            continue;
+        }
+        match (value, &parameter.with_bytes) {
+            (Some(value), Some(layout)) => {
+                let json = layout.print_argument(value).map_err(|why| format!("`{}`: {why}", parameter.name))?;
+                arguments.extend(self::pieces(json.as_bytes())?);
+            }
+            (Some(value), None) => arguments.extend_from_slice(value),
+            (None, _) => absent(parameter, &others, query)?.put(&mut arguments),
         }
     }
     Ok(arguments)

@@ -61,19 +61,19 @@ impl Layout {
 
     /// Returns the JSON of one value, on one line.
     pub(crate) fn print(&self, pieces: &[u8], style: Style) -> Result<String, String> {
-        self.print_with(pieces, style, false)
+        Printer { style, ..Printer::new(self, pieces) }.print(self.start())
     }
 
     /// Returns a text that is the same for values that differ only in the order of hash maps and hash sets. Returns `None`
     /// if the type has none.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are compared"))]
     pub(crate) fn print_sorted(&self, pieces: &[u8], style: Style) -> Option<String> {
-        let has_opaque = self.root.as_ref()?.0.shapes().iter().any(|shape| matches!(shape, Shape::Opaque(_)));
-        (has_opaque || !self.unordered.is_empty()).then(|| self.print_with(pieces, style, true).ok())?
-    }
-
-    fn print_with(&self, pieces: &[u8], style: Style, sorts: bool) -> Result<String, String> {
-        Printer { style, sorts, ..Printer::new(self, pieces) }.print(self.start())
+        let (schema, _) = self.root.as_ref()?;
+        let has_opaque = schema.shapes().iter().any(|shape| matches!(shape, Shape::Opaque(_)));
+        if !has_opaque && self.unordered.is_empty() {
+            return None;
+        }
+        Printer { style, sorts: true, ..Printer::new(self, pieces) }.print(self.start()).ok()
     }
 
     /// Returns the JSON of a value as `serde_json` writes it.
@@ -146,19 +146,22 @@ impl<'a> Printer<'a> {
         match if is_map && piece == Piece::Object { Piece::Map } else { piece } {
             Piece::Null => self.put(()),
             Piece::Bool(value) => self.put(value),
-            Piece::Unsigned(number, true) if is_big(number) => self.out.extend(format!("{number}E0").bytes()),
-            Piece::Signed(number, true) if is_big(number.unsigned_abs()) => {
+            Piece::Unsigned(number, is_long) if is_long && is_big(number) => {
                 self.out.extend(format!("{number}E0").bytes())
             }
-            Piece::Unsigned(number, true) if has_texts => self.quote(number),
-            Piece::Signed(number, true) if has_texts => self.quote(number),
+            Piece::Signed(number, is_long) if is_long && is_big(number.unsigned_abs()) => {
+                self.out.extend(format!("{number}E0").bytes())
+            }
+            Piece::Unsigned(number, is_long) if is_long && has_texts => self.quote(number),
+            Piece::Signed(number, is_long) if is_long && has_texts => self.quote(number),
             Piece::Unsigned(number, _) => self.put(number),
             Piece::Signed(number, _) => self.put(number),
             Piece::F32(number) => self.float(number),
             Piece::F64(number) => self.float(number),
             Piece::Char(text) => self.put(text),
             Piece::Text(text) if self.is_argument && *form == Form::Plain(Shape::Bytes) => {
-                self.put(decode_base64(text, false).map_err(|_| "expected an array, or bytes in base64")?);
+                let is_strict = false;
+                self.put(decode_base64(text, is_strict).map_err(|_| "expected an array, or bytes in base64")?);
             }
             Piece::Text(text) => self.put(text),
             Piece::Bytes(bytes) if is_buffered => self.put(bytes),
@@ -181,14 +184,7 @@ impl<'a> Printer<'a> {
             Piece::Object | Piece::Map if matches!(form, Form::Object(..) | Form::Enum(_)) && has_names(self.input) => {
                 self.hidden_object(form, depth + 1)?;
             }
-            Piece::Object => self.parts(b"{}", false, |printer, _| {
-                let Some(Piece::Text(name)) = Piece::take(&mut printer.input) else { return Err(INCOMPLETE) };
-                let members = if let Shape::Struct(_, all) | Shape::Enum(_, all) = shape { &all[..] } else { &[] };
-                let member = members.iter().find(|member| member.names().any(|known| known == name));
-                printer.put(name);
-                printer.out.push(b':');
-                printer.value(member.map_or(inside, |member| Position::At(member.node())), depth + 1)
-            })?,
+            Piece::Object => self.object(shape, inside, depth + 1)?,
             Piece::Map => match (shape, form) {
                 (Shape::Map(key, value), _) => {
                     self.map(Position::At(*key), &|_| Position::At(*value), sorts, depth + 1)?
@@ -199,6 +195,19 @@ impl<'a> Printer<'a> {
             Piece::End => return Err(INCOMPLETE),
         }
         Ok(())
+    }
+
+    /// Prints a struct, or a variant with its content. `inside` is the position of the members that `shape` does not have.
+    fn object(&mut self, shape: &Shape, inside: Position, depth: usize) -> Printed {
+        let members = if let Shape::Struct(_, all) | Shape::Enum(_, all) = shape { &all[..] } else { &[] };
+        let sorts = false;
+        self.parts(b"{}", sorts, |printer, _| {
+            let Some(Piece::Text(name)) = Piece::take(&mut printer.input) else { return Err(INCOMPLETE) };
+            let member = members.iter().find(|member| member.names().any(|known| known == name));
+            printer.put(name);
+            printer.out.push(b':');
+            printer.value(member.map_or(inside, |member| Position::At(member.node())), depth)
+        })
     }
 
     /// Prints an object whose form was found out. Its tags say which fields it has.
@@ -231,14 +240,17 @@ impl<'a> Printer<'a> {
             has_names(self.input)
         };
         self.parts(if has_names { b"{}" } else { b"[]" }, sorts, |printer, _| {
-            let value =
-                value(if let Some(Piece::Text(name)) = Piece::take(&mut { printer.input }) { name } else { "" });
+            let mut ahead = printer.input;
+            let name = if let Some(Piece::Text(name)) = Piece::take(&mut ahead) { name } else { "" };
+            let value = value(name);
             if !has_names {
                 printer.out.push(b'[');
             }
             let start = printer.out.len();
             let style = printer.style;
-            printer.style.is_marked &= !has_names;
+            if has_names {
+                printer.style.is_marked = false;
+            }
             printer.value(key, depth)?;
             printer.style = style;
             if has_names && printer.out.get(start) != Some(&b'"') {
@@ -341,7 +353,8 @@ impl<'a> Printer<'a> {
 fn has_tags(input: &[u8], case: &Case) -> bool {
     case.tags.iter().all(|(tag, variant)| {
         let mut input = input;
-        while let (Some(Piece::Text(name)), Some(mut value)) = (Piece::take(&mut input), Piece::take_value(&mut input))
+        while let Some(Piece::Text(name)) = Piece::take(&mut input)
+            && let Some(mut value) = Piece::take_value(&mut input)
         {
             if name == tag {
                 return Piece::take(&mut value) == Some(Piece::Text(variant));

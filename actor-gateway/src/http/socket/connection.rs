@@ -131,7 +131,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                     pause = self.pace().map(|until| Box::pin(sleep_until(until)));
                     self.receive(message)?
                 }
-                Some(()) = futures_util::future::OptionFuture::from(pause.as_mut()) => pause.take().and(None),
+                Some(()) = futures_util::future::OptionFuture::from(pause.as_mut()) => {
+                    pause = None;
+                    None
+                }
                 () = &mut stopping, if before < Some(Closing::Stopping) => self.begin_closing(Closing::Stopping),
                 () = fate.wait_for(|fate| *fate == Fate::LoggedOut).map(drop), if before < Some(Closing::LoggedOut) => {
                     self.begin_closing(Closing::LoggedOut)
@@ -191,7 +194,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Sends the frame that closes the socket, or the answer to that of the client.
     async fn close(&mut self, end: End) {
-        let Some((code, reason)) = end else { return drop(self.socket.flush().await) };
+        let Some((code, reason)) = end else {
+            let _ = self.socket.flush().await;
+            return;
+        };
         if self.socket.close(Some(CloseFrame { code, reason: reason.into() })).await.is_ok() {
             // With unread data, the connection would be reset, and the client might lose the frame.
             while let Some(Ok(_)) = self.socket.next().await {}
@@ -205,8 +211,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let writing = async {
             let mut length = self.feed(first).await?;
             for _ in 1..MESSAGES_TOGETHER {
-                let next = (length < BYTES_TOGETHER).then(|| self.exchanges.next().now_or_never());
-                let Some(Some(Some(outgoing))) = next else { break };
+                if length >= BYTES_TOGETHER {
+                    break;
+                }
+                let Some(Some(outgoing)) = self.exchanges.next().now_or_never() else { break };
                 let message = self.finish(outgoing);
                 length += self.feed(message).await?;
             }
@@ -238,7 +246,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     fn finish(&mut self, Outgoing { text, ends }: Outgoing) -> Message {
-        ends.and_then(|id| self.open.remove(&id));
+        if let Some(id) = ends {
+            self.open.remove(&id);
+        }
         to_message(text)
     }
 
@@ -258,13 +268,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             _ => (now, 0),
         });
         let stalled_beats = self.stalled.map_or(0, |(_, beats)| beats);
-        match self.silent_beats.max(self.idle_beats).max(stalled_beats) {
-            _ if stalled_beats > 0 && self.flow.is_overfull() => {
-                Err(Some((CloseCode::Policy, "the replies are not read".into())))
-            }
-            ..=QUIET_BEATS_MAX => Ok(()),
-            _ => Err(Some((CloseCode::Normal, "the socket is not used".into()))),
+        if stalled_beats > 0 && self.flow.is_overfull() {
+            return Err(Some((CloseCode::Policy, "the replies are not read".into())));
         }
+        if self.silent_beats.max(self.idle_beats).max(stalled_beats) > QUIET_BEATS_MAX {
+            return Err(Some((CloseCode::Normal, "the socket is not used".into())));
+        }
+        Ok(())
     }
 
     /// Acts on what the client has sent. Returns the answer, if there is one at once.
@@ -281,12 +291,22 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         match message::parse(text.into()).map_err(violated)? {
             Order::Post(id, _) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
             Order::Post(id, post) => {
-                let refused = self.begin(id, post).inspect_err(|failure| self.handshake.shared.note(failure));
-                return Ok(refused.err().map(|failure| to_message(refusal(id, &failure))));
+                if let Err(failure) = self.begin(id, post) {
+                    self.handshake.shared.note(&failure);
+                    return Ok(Some(to_message(refusal(id, &failure))));
+                }
             }
             // The request may have ended meanwhile.
-            Order::Read(id, count) => self.open.get(&id).into_iter().for_each(|control| control.read(count)),
-            Order::Cancel(id) => self.open.remove(&id).into_iter().for_each(|control| control.cancel()),
+            Order::Read(id, count) => {
+                if let Some(control) = self.open.get(&id) {
+                    control.read(count);
+                }
+            }
+            Order::Cancel(id) => {
+                if let Some(control) = self.open.remove(&id) {
+                    control.cancel();
+                }
+            }
             Order::Ping => return Ok(Some(Message::text(HEARTBEAT))),
             Order::Mark(mark) => self.flow.confirm(mark),
             Order::Lost(name) => self.handshake.shared.leases.sockets.report_lost(&name),

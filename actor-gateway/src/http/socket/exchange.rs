@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 use tonic::Code;
 
 use super::{
-    flow::{Flow, Held, Waiter},
+    flow::{Flow, Held, NextPart, Waiter},
     message::{self, Post},
 };
 use crate::{
@@ -202,7 +202,7 @@ impl Exchange {
         // An event that has begun is finished in any case, so that a page that does not read it holds no memory here.
         if self.rest.is_none() && matches!(self.stage, Stage::Streaming(_)) {
             if self.control.unread.load(Ordering::Relaxed) >= UNREAD_MAX
-                || !self.flow.has_room(&self.control.waiter, true)
+                || !self.flow.has_room(&self.control.waiter, NextPart::InStream)
             {
                 return Poll::Pending;
             }
@@ -212,11 +212,13 @@ impl Exchange {
             self.stage = Stage::Over;
             return Poll::Ready(message::end(self.id));
         };
-        if !self.flow.has_room(&self.control.waiter, false) {
+        if !self.flow.has_room(&self.control.waiter, NextPart::Held) {
             return Poll::Pending;
         }
         let part = rest.split_to(if self.flow.is_paced { part_length(rest) } else { rest.len() });
-        self.rest.take_if(|(rest, _)| rest.is_empty());
+        if rest.is_empty() {
+            self.rest = None;
+        }
         self.control.unread.fetch_add(1, Ordering::Relaxed);
         Poll::Ready(message::part(self.id, &part))
     }
@@ -253,7 +255,9 @@ impl Stream for Exchange {
         }
         let text = ready!(self.poll_message(cx));
         let ends = matches!(self.stage, Stage::Over).then_some(self.id);
-        self.counted.take_if(|_| ends.is_some());
+        if ends.is_some() {
+            self.counted = None;
+        }
         Poll::Ready(Some(Outgoing { text, ends }))
     }
 }
@@ -261,7 +265,11 @@ impl Stream for Exchange {
 /// Returns the length of the next part of a text, which ends between two characters.
 fn part_length(text: &[u8]) -> usize {
     let is_inside = |at: usize| text.get(at).is_some_and(|byte| byte & 0xc0 == 0x80);
-    (PACED_PART_LENGTH..).find(|at| !is_inside(*at)).map_or(text.len(), |at| at.min(text.len()))
+    let mut length = PACED_PART_LENGTH;
+    while is_inside(length) {
+        length += 1;
+    }
+    length.min(text.len())
 }
 
 async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
@@ -280,5 +288,6 @@ async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
 /// Returns the answer to a request that has failed.
 pub(super) fn refusal(id: u64, failure: &Failure) -> Vec<u8> {
     let response = failure.to_response();
-    message::answer(id, (response.status().as_u16(), response.headers()), false, failure.to_json().as_bytes())
+    let is_open = false;
+    message::answer(id, (response.status().as_u16(), response.headers()), is_open, failure.to_json().as_bytes())
 }

@@ -58,6 +58,14 @@ pub(super) struct Waiter {
     is_listed: AtomicBool,
 }
 
+/// Where the part is that an exchange wants to write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum NextPart {
+    /// It has yet to be taken from its stream, which adds to the held bytes.
+    InStream,
+    Held,
+}
+
 /// Counts bytes as held, until this is dropped.
 pub(super) struct Held(Arc<Flow>, usize);
 
@@ -96,11 +104,13 @@ impl Flow {
         *self.held.borrow() >= OVERFULL
     }
 
-    /// Returns `true` if a part may be written. Otherwise, the waiter is woken later. A part that `is_new` has yet to be
-    /// taken from its stream.
-    pub(super) fn has_room(&self, waiter: &Arc<Waiter>, is_new: bool) -> bool {
+    /// Returns `true` if a part may be written. Otherwise, the waiter is woken later.
+    pub(super) fn has_room(&self, waiter: &Arc<Waiter>, part: NextPart) -> bool {
         let mut window = lock(&self.window);
-        let has_room = !(self.is_paced && (window.is_full() || (is_new && self.is_full())));
+        if !self.is_paced {
+            return true;
+        }
+        let has_room = !window.is_full() && (part == NextPart::Held || !self.is_full());
         if !has_room && !waiter.is_listed.swap(true, Ordering::Relaxed) {
             window.waiting.push(waiter.clone());
         }
@@ -112,10 +122,11 @@ impl Flow {
         let mut window = lock(&self.window);
         window.written += length as u64;
         let is_due = self.is_paced && window.written - window.marked >= window.length / 4;
-        is_due.then(|| {
-            window.marked = window.written;
-            window.marked
-        })
+        if !is_due {
+            return None;
+        }
+        window.marked = window.written;
+        Some(window.marked)
     }
 
     /// Notes that the client has received all up to a mark.
@@ -126,14 +137,13 @@ impl Flow {
         let time = window.measured_from.1.elapsed();
         // What is not marked yet has to fit, or no further mark would be written.
         let least = WINDOW_MIN.max(2 * (window.written - window.marked));
-        window.length = if time >= WINDOW_TIME {
+        let measured = if time >= WINDOW_TIME {
             window.measured_from = (window.received, Instant::now());
             (length as f64 * WINDOW_TIME.div_duration_f64(time)) as u64
         } else {
             window.length.max(length)
-        }
-        .max(least)
-        .min(WINDOW_MAX);
+        };
+        window.length = measured.max(least).min(WINDOW_MAX);
         window.wake();
     }
 

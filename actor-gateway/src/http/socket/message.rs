@@ -73,11 +73,26 @@ pub(super) fn parse(mut message: Bytes) -> Result<Order, Violation> {
     }
     let Head { id, path, headers, read, cancel, ping, mark, lost } =
         serde_json::from_slice(&head).map_err(|_| Violation::Malformed)?;
-    Ok(match (id, (path, read, cancel), (ping, mark, lost)) {
-        _ if headers.len() > HEADERS_MAX => return Err(Violation::LongHead),
-        (Some(id), (Some(path), None, false), _) => {
-            let path = path.starts_with('/').then(|| PathAndQuery::try_from(path).ok()).flatten();
-            let path = path.ok_or(Violation::Path)?.into();
+    if headers.len() > HEADERS_MAX {
+        return Err(Violation::LongHead);
+    }
+    let Some(id) = id else {
+        if path.is_some() || read.is_some() || cancel {
+            return Err(Violation::Malformed);
+        }
+        return match (mark, lost) {
+            (None, None) if ping => Ok(Order::Ping),
+            (Some(mark), None) if !ping => Ok(Order::Mark(mark)),
+            (None, Some(name)) if !ping => Ok(Order::Lost(name)),
+            _ => Err(Violation::Malformed),
+        };
+    };
+    Ok(match (path, read) {
+        (Some(path), None) if !cancel => {
+            if !path.starts_with('/') {
+                return Err(Violation::Path);
+            }
+            let path = PathAndQuery::try_from(path).map_err(|_| Violation::Path)?.into();
             // As in HTTP, the white space around a value is not a part of it.
             let header = |(name, value): (String, String)| {
                 HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value.trim_ascii()).ok())
@@ -85,11 +100,8 @@ pub(super) fn parse(mut message: Bytes) -> Result<Order, Violation> {
             let headers: Option<HeaderMap> = headers.into_iter().map(header).collect();
             Order::Post(id, headers.map(|headers| Box::new(Post { path, headers, body: message })))
         }
-        (Some(id), (None, Some(count), false), _) => Order::Read(id, count),
-        (Some(id), (None, None, true), _) => Order::Cancel(id),
-        (None, (None, None, false), (true, None, None)) => Order::Ping,
-        (None, (None, None, false), (false, Some(mark), None)) => Order::Mark(mark),
-        (None, (None, None, false), (false, None, Some(name))) => Order::Lost(name),
+        (None, Some(count)) if !cancel => Order::Read(id, count),
+        (None, None) if cancel => Order::Cancel(id),
         _ => return Err(Violation::Malformed),
     })
 }

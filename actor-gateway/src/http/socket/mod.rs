@@ -46,7 +46,8 @@ pub(crate) fn accept(
     let upgrade = request.extensions_mut().remove::<OnUpgrade>();
     let headers = request.headers();
     let is_socket = lists(headers, header::UPGRADE, "websocket") && lists(headers, header::SEC_WEBSOCKET_VERSION, "13");
-    let Some((upgrade, key)) = upgrade.zip(headers.get(header::SEC_WEBSOCKET_KEY)).filter(|_| is_socket) else {
+    let key = if is_socket { headers.get(header::SEC_WEBSOCKET_KEY) } else { None };
+    let Some((upgrade, key)) = upgrade.zip(key) else {
         let why = "expected a WebSocket: a proxy has to pass the headers `Upgrade` and `Connection` on";
         let failure = Failure::new(Code::InvalidArgument, why).with_http(StatusCode::UPGRADE_REQUIRED);
         return Err(failure.with_header(header::SEC_WEBSOCKET_VERSION, "13"));
@@ -58,9 +59,14 @@ pub(crate) fn accept(
     let answer = response.headers_mut();
     answer.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
     answer.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
-    answer.extend(derive_accept_key(key.as_bytes()).try_into().map(|key| (header::SEC_WEBSOCKET_ACCEPT, key)));
+    if let Ok(accept) = HeaderValue::try_from(derive_accept_key(key.as_bytes())) {
+        answer.insert(header::SEC_WEBSOCKET_ACCEPT, accept);
+    }
     let protocol = PROTOCOLS.into_iter().find(|name| lists(headers, header::SEC_WEBSOCKET_PROTOCOL, name));
-    answer.extend(protocol.map(|name| (header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(name))));
+    if let Some(name) = protocol {
+        answer.insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(name));
+    }
+    let is_paced = protocol == Some(PROTOCOLS[0]);
 
     // A page can keep its cookies out of a request, but not out of a handshake.
     if query::value(request.uri().query(), "cookies").is_some_and(|cookies| cookies == "omit") {
@@ -75,7 +81,7 @@ pub(crate) fn accept(
     let handshake = Handshake::new(shared, client, request.into_parts().0);
     tokio::spawn(async move {
         if let Ok(stream) = upgrade.await {
-            connection::serve(TokioIo::new(stream), handshake, protocol == Some(PROTOCOLS[0]), fate).await;
+            connection::serve(TokioIo::new(stream), handshake, is_paced, fate).await;
         }
         drop((permit, counted));
     });

@@ -57,16 +57,31 @@ pub(crate) fn without_types(listed: &[Listed]) -> String {
     let is_type =
         |line: &str| ["type ", "export type ", "export interface "].iter().any(|start| line.starts_with(start));
     let runtime = runtime().replace("class GatewayError<E = unknown>", "class GatewayError");
-    let code = runtime.split_inclusive("\n\n").filter(|paragraph| !paragraph.lines().any(is_type)).flat_map(str::lines);
-    let code =
-        code.filter(|line| !line.trim_start().starts_with("declare ") && !line.starts_with("  /**")).map(|line| {
-            let parts = line.split_once(" = ").and_then(|(left, value)| Some((left.split_once(": ")?.0, value)));
-            match parts.filter(|(name, _)| name.split_whitespace().rev().nth(1) == Some("const")) {
-                Some((name, value)) => format!("{name} = {value}\n"),
-                None => format!("{line}\n"),
+    let mut code = String::new();
+    for paragraph in runtime.split_inclusive("\n\n") {
+        if paragraph.lines().any(is_type) {
+            continue;
+        }
+        for line in paragraph.lines() {
+            if line.trim_start().starts_with("declare ") || line.starts_with("  /**") {
+                continue;
             }
-        });
-    format!("{}const services = {};\n", code.collect::<String>(), table(listed))
+            code.push_str(&without_annotation(line));
+            code.push('\n');
+        }
+    }
+    format!("{code}const services = {};\n", table(listed))
+}
+
+/// Turns `const name: Type = value` into `const name = value`. Any other line stays as it is.
+fn without_annotation(line: &str) -> String {
+    if let Some((left, value)) = line.split_once(" = ")
+        && let Some((declaration, _)) = left.split_once(": ")
+        && declaration.split_whitespace().rev().nth(1) == Some("const")
+    {
+        return format!("{declaration} = {value}");
+    }
+    line.into()
 }
 
 /// Returns the runtime as one file, without what stands in for the generated part.
@@ -106,12 +121,15 @@ fn kind(Listed { is_keyed, is_entity, endpoint, .. }: &Listed) -> &'static str {
 
 /// Says whether a call waits for earlier calls of its entity, and whether later ones wait for it.
 fn order(Listed { is_entity, endpoint, .. }: &Listed) -> &'static str {
-    match endpoint.is_read() {
-        _ if !is_entity => "free",
+    if !is_entity {
+        "free"
+    } else if endpoint.info.result().contains("Delegated") {
         // Its reply may wait for a later call.
-        _ if endpoint.info.result().contains("Delegated") => "waits",
-        true => "shared",
-        false => "alone",
+        "waits"
+    } else if endpoint.is_read() {
+        "shared"
+    } else {
+        "alone"
     }
 }
 
@@ -127,7 +145,9 @@ fn member(method: &Listed, components: &mut Components) -> String {
         _ => format!("Callable<{arguments}, Promise<{value}>{own}>"),
     };
     let mut docs = endpoint.info.docs().trim().to_owned();
-    docs.extend(error.map(|error| format!("\n@throws A `GatewayError` whose `error` is `{error}`: see `isErrorOf`.")));
+    if let Some(error) = error {
+        docs.push_str(&format!("\n@throws A `GatewayError` whose `error` is `{error}`: see `isErrorOf`."));
+    }
     format!("{}    {}: {ty};\n", comment(docs.trim()), property(endpoint.info.method()))
 }
 

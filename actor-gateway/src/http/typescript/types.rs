@@ -43,9 +43,8 @@ fn object(schema: &Value) -> String {
         format!(" {}{}: {};", json!(name), if is_required(name) { "" } else { "?" }, type_of(field))
     });
     // The type of such a signature has to include those of all fields.
-    let rest = schema["additionalProperties"].is_object().then(|| " [key: string]: unknown;".into());
-    let fields = fields.chain(rest);
-    format!("{{{} }}", fields.collect::<String>())
+    let rest = if schema["additionalProperties"].is_object() { " [key: string]: unknown;" } else { "" };
+    format!("{{{}{rest} }}", fields.collect::<String>())
 }
 
 /// Returns the doc comment of a method. No text ends it early.
