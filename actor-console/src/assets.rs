@@ -3,13 +3,17 @@
 /// A file of the page.
 pub(crate) struct Asset {
     pub(crate) path: &'static str,
-    pub(crate) kind: &'static str,
+    pub(crate) content_type: &'static str,
     pub(crate) text: &'static str,
 }
 
 macro_rules! assets {
     ($($kind:literal: $($file:literal)*;)*) => {
-        &[$($(Asset { path: concat!("/", $file), kind: $kind, text: include_str!(concat!("page/", $file)) },)*)*]
+        &[$($(Asset {
+            path: concat!("/", $file),
+            content_type: $kind,
+            text: include_str!(concat!("page/", $file)),
+        },)*)*]
     };
 }
 

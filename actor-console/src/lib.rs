@@ -18,12 +18,12 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod access;
-mod answer;
 mod assets;
 mod collector;
 mod console;
 mod metrics;
 mod requests;
+mod response;
 mod server;
 #[cfg(feature = "entities")]
 mod stored;

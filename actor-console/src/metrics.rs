@@ -12,7 +12,7 @@ use actor_transport::{
 };
 
 /// The content type of the format.
-pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 const SYSTEM: (&str, &str) = ("rpc_system_name", "distributed_actor");
 

@@ -10,10 +10,10 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     access::{Access, Permissions},
-    answer::{Answer, error, json, json_text},
     assets::asset,
     collector::Collector,
     metrics,
+    response::{TextResponse, error, json, json_text},
 };
 
 /// The page runs only its own scripts, and no other page may show it in a frame.
@@ -42,7 +42,7 @@ impl Requests {
         let mut response = Response::new(answer.text);
         *response.status_mut() = answer.status;
         let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.kind));
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.content_type));
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
@@ -56,7 +56,7 @@ impl Requests {
     }
 
     #[cfg_attr(not(feature = "entities"), expect(unused_variables, reason = "only an import has a body"))]
-    async fn route(&self, request: &Request<()>, body: Incoming) -> Result<Answer, Answer> {
+    async fn route(&self, request: &Request<()>, body: Incoming) -> Result<TextResponse, TextResponse> {
         let path = request.uri().path();
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
         if is_read && let Some(answer) = self.probe(path) {
@@ -64,14 +64,18 @@ impl Requests {
         }
         self.access.check_host(request.headers())?;
         if is_read && let Some(asset) = asset(path) {
-            return Ok(Answer { status: StatusCode::OK, kind: asset.kind, text: asset.text.into() });
+            return Ok(TextResponse {
+                status: StatusCode::OK,
+                content_type: asset.content_type,
+                text: asset.text.into(),
+            });
         }
         self.access.check_data(request.headers())?;
         let parts: Vec<_> = path.split('/').skip(1).collect();
         match parts.as_slice() {
             ["metrics"] if is_read => {
                 let text = self.collector.metrics().await?;
-                Ok(Answer { status: StatusCode::OK, kind: metrics::KIND, text })
+                Ok(TextResponse { status: StatusCode::OK, content_type: metrics::CONTENT_TYPE, text })
             }
             ["api", "cluster"] if is_read => {
                 Ok(json_text(StatusCode::OK, self.collector.cluster(self.permissions).await?))
@@ -104,7 +108,7 @@ impl Requests {
     }
 
     /// Answers the probes of Kubernetes and of load balancers, which have no token.
-    fn probe(&self, path: &str) -> Option<Answer> {
+    fn probe(&self, path: &str) -> Option<TextResponse> {
         let (status, text) = match path {
             "/livez" => (StatusCode::OK, "alive"),
             "/readyz" => match self.collector.node.readiness() {
@@ -113,10 +117,10 @@ impl Requests {
             },
             _ => return None,
         };
-        Some(Answer { status, kind: "text/plain; charset=utf-8", text: text.into() })
+        Some(TextResponse { status, content_type: "text/plain; charset=utf-8", text: text.into() })
     }
 
-    fn stop(&self, id: &ActorId) -> Result<Answer, Answer> {
+    fn stop(&self, id: &ActorId) -> Result<TextResponse, TextResponse> {
         if !self.permissions.may_stop {
             let why = "this console may not stop actors: it was built without `allow_stopping`";
             return Err(error(StatusCode::FORBIDDEN, why));
@@ -126,7 +130,7 @@ impl Requests {
     }
 }
 
-fn search(request: &Request<()>, length_max: usize) -> Result<String, Answer> {
+fn search(request: &Request<()>, length_max: usize) -> Result<String, TextResponse> {
     let search = parameter(request.uri().query().unwrap_or_default(), "search");
     if search.len() > length_max {
         return Err(error(StatusCode::BAD_REQUEST, &format!("search for at most {length_max} bytes")));
@@ -134,7 +138,7 @@ fn search(request: &Request<()>, length_max: usize) -> Result<String, Answer> {
     Ok(search)
 }
 
-fn parse(id: &str) -> Result<ActorId, Answer> {
+fn parse(id: &str) -> Result<ActorId, TextResponse> {
     id.parse().map_err(|failed: ParseIdError| error(StatusCode::BAD_REQUEST, &failed.to_string()))
 }
 

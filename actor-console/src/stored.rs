@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::{
     access::Permissions,
-    answer::{Answer, error, json, json_text},
+    response::{TextResponse, error, json, json_text},
 };
 
 /// Maximum number of keys in one answer.
@@ -21,7 +21,11 @@ const BODY_LENGTH_MAX: usize = 256 << 20;
 const BODY_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Lists the keys of `type` that begin with `prefix` and follow `after`.
-pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
+pub(crate) async fn keys(
+    node: &Node,
+    permissions: Permissions,
+    request: &Request<()>,
+) -> Result<TextResponse, TextResponse> {
     check_method(permissions, &Method::GET)?;
     let entities = node.stored_entities(&required(request, "type")?);
     let prefix = parameter(request, "prefix")?.unwrap_or_default();
@@ -45,7 +49,7 @@ pub(crate) async fn state(
     permissions: Permissions,
     request: &Request<()>,
     body: Incoming,
-) -> Result<Answer, Answer> {
+) -> Result<TextResponse, TextResponse> {
     check_method(permissions, request.method())?;
     let entities = node.stored_entities(&required(request, "type")?);
     let key = required(request, "key")?;
@@ -66,7 +70,11 @@ pub(crate) async fn state(
 /// Lists the open posts of the entity with `type` and `key`, retries them, or drops the one with `id`.
 ///
 /// Without a key, it lists the entities that have posts under way.
-pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
+pub(crate) async fn posts(
+    node: &Node,
+    permissions: Permissions,
+    request: &Request<()>,
+) -> Result<TextResponse, TextResponse> {
     check_method(permissions, request.method())?;
     let entities = node.stored_entities(&required(request, "type")?);
     let key = || required(request, "key");
@@ -83,7 +91,7 @@ pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Reque
     json(StatusCode::OK, &answer?)
 }
 
-fn check_method(permissions: Permissions, method: &Method) -> Result<(), Answer> {
+fn check_method(permissions: Permissions, method: &Method) -> Result<(), TextResponse> {
     let (is_allowed, verb, setting) = match *method {
         Method::GET | Method::HEAD => (permissions.may_read_entities, "read", "allow_reading_entities"),
         Method::PUT | Method::DELETE => (permissions.may_change_entities, "change", "allow_changing_entities"),
@@ -96,7 +104,7 @@ fn check_method(permissions: Permissions, method: &Method) -> Result<(), Answer>
     Ok(())
 }
 
-async fn text(body: Incoming) -> Result<String, Answer> {
+async fn text(body: Incoming) -> Result<String, TextResponse> {
     match timeout(BODY_TIME_MAX, Limited::new(body, BODY_LENGTH_MAX).collect()).await {
         Ok(Ok(body)) => String::from_utf8(body.to_bytes().into()).map_err(|_| bad("the body is not UTF-8")),
         Ok(Err(failed)) if failed.is::<LengthLimitError>() => {
@@ -108,12 +116,12 @@ async fn text(body: Incoming) -> Result<String, Answer> {
 }
 
 /// The empty text is a key like any other, so a missing one must not stand for it.
-fn required(request: &Request<()>, name: &str) -> Result<String, Answer> {
+fn required(request: &Request<()>, name: &str) -> Result<String, TextResponse> {
     parameter(request, name)?.ok_or_else(|| bad(&format!("the parameter `{name}` is missing")))
 }
 
 /// Returns a parameter of the query. One that could name another entity than was meant is refused.
-fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, Answer> {
+fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, TextResponse> {
     let pairs = request.uri().query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
     let mut values = pairs.filter(|(key, _)| *key == name).map(|(_, value)| value.replace('+', " "));
     let Some(value) = values.next() else { return Ok(None) };
@@ -124,6 +132,6 @@ fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, Answer
     value.map(|value| Some(value.into())).map_err(|_| bad(&format!("the parameter `{name}` is not UTF-8")))
 }
 
-fn bad(why: &str) -> Answer {
+fn bad(why: &str) -> TextResponse {
     error(StatusCode::BAD_REQUEST, why)
 }

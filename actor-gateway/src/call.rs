@@ -34,7 +34,7 @@ pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> 
 }
 
 /// How the values of a call are encoded.
-pub(crate) enum Form {
+pub(crate) enum Encoding {
     /// As between nodes.
     Compact(Option<WrittenArguments>),
     /// As the pieces of JSON.
@@ -49,13 +49,13 @@ pub(crate) async fn call(
     actor: &NamedActor,
     (method, error_form): (&'static MethodInfo, &ErrorForm),
     arguments: Encoded,
-    form: Form,
+    encoding: Encoding,
     options: &Options,
 ) -> Result<Encoded, Failure> {
-    let is_open = !arguments.streams.is_empty();
-    let is_json = matches!(form, Form::Json);
-    let called = try_call(shared, actor, method, arguments, form, options);
-    let result = if is_open {
+    let takes_stream = !arguments.streams.is_empty();
+    let is_json = matches!(encoding, Encoding::Json);
+    let called = try_call(shared, actor, method, arguments, encoding, options);
+    let result = if takes_stream {
         let until_end = Box::pin(async {
             tokio::select! {
                 result = called => Ok(result),
@@ -94,12 +94,12 @@ pub(crate) fn try_call(
     actor: &NamedActor,
     method: &'static MethodInfo,
     arguments: Encoded,
-    form: Form,
+    encoding: Encoding,
     options: &Options,
 ) -> impl Future<Output = Result<Encoded, CallError<Encoded>>> + use<> {
-    let (written, json) = match form {
-        Form::Compact(written) => (written, None),
-        Form::Json => (None, Some(&FORMS)),
+    let (written, json) = match encoding {
+        Encoding::Compact(written) => (written, None),
+        Encoding::Json => (None, Some(&FORMS)),
     };
     let call = options.to_call(shared);
     let after = call.timeout;

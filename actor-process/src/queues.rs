@@ -46,8 +46,9 @@ impl Queues {
     pub(crate) fn add(&mut self, Letter { mailbox, body, length, .. }: Letter) {
         let message = Message { number: self.mark(), body, length };
         // An empty queue serves the next mailbox that needs one. So there are never more than mailboxes in use at once.
-        let place = self.place(mailbox).or_else(|| self.queues.iter().position(|queue| queue.messages.is_empty()));
-        match place.and_then(|place| self.queues.get_mut(place)) {
+        let position =
+            self.position(mailbox).or_else(|| self.queues.iter().position(|queue| queue.messages.is_empty()));
+        match position.and_then(|position| self.queues.get_mut(position)) {
             Some(queue) => {
                 queue.mailbox = mailbox;
                 queue.messages.push_back(message);
@@ -58,8 +59,8 @@ impl Queues {
 
     /// Removes the first message of `mailbox`. Also returns its length.
     pub(crate) fn take_first<T: 'static>(&mut self, mailbox: Mailbox<T>) -> Option<(T, usize)> {
-        let place = self.place(mailbox.key)?;
-        let number = self.queues.get(place)?.messages.front()?.number;
+        let position = self.position(mailbox.key)?;
+        let number = self.queues.get(position)?.messages.front()?.number;
         self.take(mailbox, number)
     }
 
@@ -71,7 +72,7 @@ impl Queues {
         before: u64,
         mut guard: impl FnMut(&T) -> bool,
     ) -> Option<u64> {
-        let messages = &self.queues.get(self.place(mailbox.key)?)?.messages;
+        let messages = &self.queues.get(self.position(mailbox.key)?)?.messages;
         let first = if messages.front()?.number >= from { 0 } else { messages.partition_point(|m| m.number < from) };
         messages
             .range(first..)
@@ -82,13 +83,13 @@ impl Queues {
 
     /// Removes the message with this number from `mailbox`. Also returns its length.
     pub(crate) fn take<T: 'static>(&mut self, mailbox: Mailbox<T>, number: u64) -> Option<(T, usize)> {
-        let place = self.place(mailbox.key)?;
-        let messages = &mut self.queues.get_mut(place)?.messages;
+        let position = self.position(mailbox.key)?;
+        let messages = &mut self.queues.get_mut(position)?.messages;
         let Message { body, length, .. } = if messages.front()?.number == number {
             messages.pop_front()?
         } else {
-            let place = messages.binary_search_by_key(&number, |message| message.number).ok()?;
-            messages.remove(place)?
+            let position = messages.binary_search_by_key(&number, |message| message.number).ok()?;
+            messages.remove(position)?
         };
         if messages.is_empty() && messages.capacity() > KEPT_LENGTH_MAX {
             *messages = VecDeque::new();
@@ -104,7 +105,7 @@ impl Queues {
         left.into_iter().map(|(_, mailbox)| mailbox).collect()
     }
 
-    fn place(&self, mailbox: Key) -> Option<usize> {
+    fn position(&self, mailbox: Key) -> Option<usize> {
         self.queues.iter().position(|queue| queue.mailbox == mailbox)
     }
 }

@@ -84,15 +84,15 @@ impl<'a, R> Receive<'a, R> {
         self
     }
 
-    /// Returns the first message that matches, as the place of its case and its number.
+    /// Returns the first message that matches, as the position of its case and its number.
     fn poll_found(&mut self, cx: &mut Context<'_>) -> Poll<(usize, u64)> {
         let Self { handle, cases, from, .. } = self;
         handle.poll(cx, from, |queues, from| {
             let mut first = None;
-            for (place, case) in cases.iter_mut().enumerate() {
+            for (position, case) in cases.iter_mut().enumerate() {
                 let before = first.map_or(u64::MAX, |(_, number)| number);
                 if let Some(number) = case.find(queues, from, before) {
-                    first = Some((place, number));
+                    first = Some((position, number));
                 }
             }
             first
@@ -178,8 +178,8 @@ impl<R> Future for Receive<'_, R> {
         loop {
             let has_timed_out = has_waited && this.poll_expired(cx);
             if !has_timed_out {
-                if let Poll::Ready((place, number)) = this.poll_found(cx) {
-                    let case = this.cases.remove(place);
+                if let Poll::Ready((position, number)) = this.poll_found(cx) {
+                    let case = this.cases.remove(position);
                     let Some(value) = case.take(this.handle, number) else { continue };
                     return Poll::Ready(value);
                 }

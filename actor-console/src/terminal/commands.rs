@@ -10,7 +10,7 @@ use actor_transport::Node;
 
 /// A command about the entities of one type.
 pub(super) struct Command<'a> {
-    kind: &'a str,
+    entity_type: &'a str,
     action: Action<'a>,
 }
 
@@ -28,26 +28,26 @@ enum Action<'a> {
 impl<'a> Command<'a> {
     /// Returns the command that the words name. Unlike the name of a view, its name cannot be shortened.
     pub(super) fn parse(words: &[&'a str]) -> Option<Self> {
-        let (kind, action) = match *words {
-            ["keys", kind] => (kind, Action::Keys { prefix: "" }),
-            ["keys", kind, prefix] => (kind, Action::Keys { prefix }),
-            ["export", kind, key] => (kind, Action::Export { key }),
-            ["import", kind, key] => (kind, Action::Import { key, file: None }),
-            ["import", kind, key, file] => (kind, Action::Import { key, file: Some(file) }),
-            ["delete", kind, key] => (kind, Action::Delete { key }),
-            ["posts", kind] => (kind, Action::Senders),
-            ["posts", kind, key] => (kind, Action::Posts { key }),
-            ["retry", kind, key] => (kind, Action::Retry { key }),
-            ["drop", kind, key, _, ..] => (kind, Action::Drop { key, ids: words[3..].into() }),
+        let (entity_type, action) = match *words {
+            ["keys", entity_type] => (entity_type, Action::Keys { prefix: "" }),
+            ["keys", entity_type, prefix] => (entity_type, Action::Keys { prefix }),
+            ["export", entity_type, key] => (entity_type, Action::Export { key }),
+            ["import", entity_type, key] => (entity_type, Action::Import { key, file: None }),
+            ["import", entity_type, key, file] => (entity_type, Action::Import { key, file: Some(file) }),
+            ["delete", entity_type, key] => (entity_type, Action::Delete { key }),
+            ["posts", entity_type] => (entity_type, Action::Senders),
+            ["posts", entity_type, key] => (entity_type, Action::Posts { key }),
+            ["retry", entity_type, key] => (entity_type, Action::Retry { key }),
+            ["drop", entity_type, key, _, ..] => (entity_type, Action::Drop { key, ids: words[3..].into() }),
             _ => return None,
         };
-        Some(Self { kind, action })
+        Some(Self { entity_type, action })
     }
 
     pub(super) async fn run(self, node: &Node) -> Result<(), Box<dyn Error>> {
-        let entities = node.stored_entities(self.kind);
+        let entities = node.stored_entities(self.entity_type);
         let mut out = BufWriter::new(io::stdout());
-        let name = |key: &str| format!("{} {}", self.kind, quoted(key));
+        let name = |key: &str| format!("{} {}", self.entity_type, quoted(key));
         let mut written = Ok(());
         match self.action {
             Action::Keys { prefix } => {

@@ -11,25 +11,25 @@ use tokio::{
 };
 
 /// An answer of the console.
-pub(crate) struct Answer {
+pub(crate) struct WholeResponse {
     pub(crate) status: u16,
     pub(crate) head: String,
     pub(crate) body: String,
 }
 
-impl Answer {
+impl WholeResponse {
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.body).expect("an answer in JSON")
     }
 }
 
 /// Sends a request with these further header lines.
-pub(crate) async fn request(address: SocketAddr, line: &str, headers: &[&str]) -> Answer {
+pub(crate) async fn request(address: SocketAddr, line: &str, headers: &[&str]) -> WholeResponse {
     request_with(address, line, headers, "").await
 }
 
 /// Sends a request with a body.
-pub(crate) async fn request_with(address: SocketAddr, line: &str, headers: &[&str], body: &str) -> Answer {
+pub(crate) async fn request_with(address: SocketAddr, line: &str, headers: &[&str], body: &str) -> WholeResponse {
     let mut stream = TcpStream::connect(address).await.expect("the console listens");
     let host = if headers.iter().any(|header| header.starts_with("Host:")) {
         String::new()
@@ -44,9 +44,9 @@ pub(crate) async fn request_with(address: SocketAddr, line: &str, headers: &[&st
     stream.read_to_string(&mut answer).await.expect("the console answers");
     let (head, body) = answer.split_once("\r\n\r\n").expect("an answer has a head");
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("an answer has a status");
-    Answer { status, head: head.to_ascii_lowercase(), body: body.into() }
+    WholeResponse { status, head: head.to_ascii_lowercase(), body: body.into() }
 }
 
-pub(crate) async fn get(address: SocketAddr, path: &str) -> Answer {
+pub(crate) async fn get(address: SocketAddr, path: &str) -> WholeResponse {
     request(address, &format!("GET {path}"), &[]).await
 }

@@ -13,7 +13,7 @@ use crate::{
     http::{admission::Admission, idempotency::Idempotency, json::Style, readmission::Admitted},
     server::{
         client::Client,
-        lease::{Frames, Lease},
+        lease::{Lease, SentItems},
         shared::Shared,
         sockets::ListedSocket,
         user_calls::UserCall,
@@ -198,11 +198,11 @@ impl Options {
         )
     }
 
-    /// Returns the frames of the request's stream, for as long as its lease lasts.
-    pub(crate) fn hold(lease: Option<Lease>, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
+    /// Returns the items of the request's stream, for as long as its lease lasts.
+    pub(crate) fn hold(lease: Option<Lease>, items: SentItems, permit: OwnedSemaphorePermit) -> SentItems {
         match lease {
-            Some(lease) => lease.hold(frames, permit),
-            None => frames,
+            Some(lease) => lease.hold(items, permit),
+            None => items,
         }
     }
 

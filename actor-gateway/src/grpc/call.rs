@@ -18,7 +18,7 @@ use tonic::{Code, Response, Status, Streaming, metadata::MetadataMap};
 
 use super::status::{bad_result, of_envelope, of_method, to_status, unread};
 use crate::{
-    call::{Form, call, within},
+    call::{Encoding, call, within},
     catalog::{Target, entities, failure::Failure, method::Method, options::Options},
     grpc::{
         envelope::{Wrapping, decode_metadata},
@@ -28,7 +28,7 @@ use crate::{
 };
 
 /// Encoded messages that are sent to the client. A status of `OK` ends them with trailers.
-pub(super) type Answers = BoxStream<'static, Result<Bytes, Status>>;
+pub(super) type ResponseMessages = BoxStream<'static, Result<Bytes, Status>>;
 
 /// Why an item of the client could not be read. The call fails with it, even if the method ignores it.
 type BadItem = Arc<OnceLock<Status>>;
@@ -39,7 +39,7 @@ pub(super) async fn run(
     mut options: Options,
     mut messages: Box<Streaming<Bytes>>,
     permit: OwnedSemaphorePermit,
-) -> Result<Response<Answers>, Status> {
+) -> Result<Response<ResponseMessages>, Status> {
     // Such a client may wait for the answer before it sends anything.
     let first = if method.takes_items_only() {
         Bytes::new()
@@ -73,8 +73,8 @@ pub(super) async fn run(
     let arguments = Encoded::new(arguments, streams);
     options.reads_stream = bad_item.is_some();
     actor.want_names(method.wants_names());
-    let form = Form::Compact(method.written.clone());
-    let result = call(&shared, &actor, (method.info, &method.error_form), arguments, form, &options).await;
+    let encoding = Encoding::Compact(method.written.clone());
+    let result = call(&shared, &actor, (method.info, &method.error_form), arguments, encoding, &options).await;
     let bad_item = move || bad_item.as_ref()?.get().cloned();
     if let Some(status) = bad_item() {
         return Err(status);
@@ -87,7 +87,11 @@ pub(super) async fn run(
     }
     let Some(items) = result.streams.pop() else {
         let message = method.value.to_message(&result.body).map_err(bad_result)?.into();
-        return if envelope.is_some() { unwrap(Some(Ok(message)), stream::empty().boxed()) } else { Ok(once(message)) };
+        return if envelope.is_some() {
+            open_envelopes(Some(Ok(message)), stream::empty().boxed())
+        } else {
+            Ok(once(message))
+        };
     };
     let items = items.map(move |item| item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses)));
     let items = Options::hold(options.lease, items.boxed(), permit);
@@ -99,7 +103,7 @@ pub(super) async fn run(
         std::future::ready(bad_item().map(Err).or(item))
     });
     let mut items = items.boxed();
-    if envelope == Some(Envelope::Event) { unwrap(items.next().await, items) } else { Ok(Response::new(items)) }
+    if envelope == Some(Envelope::Event) { open_envelopes(items.next().await, items) } else { Ok(Response::new(items)) }
 }
 
 /// How many messages a request may have.
@@ -123,7 +127,7 @@ pub(super) async fn first(messages: &mut Streaming<Bytes>, count: MessageCount) 
     within(BODY_TIME_MAX, reading).await.unwrap_or_else(late).map_err(|status| unread(&status, Outcome::NotExecuted))
 }
 
-pub(super) fn once(message: Bytes) -> Response<Answers> {
+pub(super) fn once(message: Bytes) -> Response<ResponseMessages> {
     Response::new(stream::iter([Ok(message)]).boxed())
 }
 
@@ -144,7 +148,10 @@ fn items(method: &Arc<Method>, first: Option<Bytes>, messages: Box<Streaming<Byt
 }
 
 /// Takes the metadata and the status out of the messages that stand for a `GrpcResponse` or for `GrpcEvent`s.
-fn unwrap(first: Option<Result<Bytes, Status>>, rest: Answers) -> Result<Response<Answers>, Status> {
+fn open_envelopes(
+    first: Option<Result<Bytes, Status>>,
+    rest: ResponseMessages,
+) -> Result<Response<ResponseMessages>, Status> {
     let open =
         |message: Result<Bytes, Status>| Wrapping::decode(message?).map_err(|error| bad_result(Invalid::new(error)));
     let metadata = |message: Option<Vec<u8>>| decode_metadata(message.as_deref()).map_err(bad_result);

@@ -9,7 +9,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::{Response, Status, Streaming};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus};
 
-use super::call::{Answers, MessageCount, first, once};
+use super::call::{MessageCount, ResponseMessages, first, once};
 use crate::{Client, server::shared::Shared};
 
 /// The time between two looks at a service that a client watches.
@@ -19,7 +19,7 @@ pub(super) async fn check(
     shared: Arc<Shared>,
     client: Client,
     messages: Box<Streaming<Bytes>>,
-) -> Result<Response<Answers>, Status> {
+) -> Result<Response<ResponseMessages>, Status> {
     match status(&shared, &client, &service(messages).await?) {
         ServingStatus::ServiceUnknown => Err(Status::not_found("the gateway exposes no such service")),
         status => Ok(once(answer(status))),
@@ -31,7 +31,7 @@ pub(super) async fn watch(
     client: Client,
     messages: Box<Streaming<Bytes>>,
     permit: OwnedSemaphorePermit,
-) -> Result<Response<Answers>, Status> {
+) -> Result<Response<ResponseMessages>, Status> {
     let service = service(messages).await?;
     let stopping = shared.stopping();
     let changes = stream::unfold((None, (shared, client, service, permit)), |(last, watched)| async move {

@@ -14,7 +14,7 @@ use tonic_reflection::pb::v1::{
     ServiceResponse, server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
 };
 
-use super::call::Answers;
+use super::call::ResponseMessages;
 use crate::{Client, grpc::pool::STANDARD, server::shared::Shared};
 
 const BUILT_IN: [&str; 2] = ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection"];
@@ -23,7 +23,7 @@ pub(super) async fn answer_all(
     shared: Arc<Shared>,
     client: Client,
     questions: Box<Streaming<Bytes>>,
-) -> Result<Response<Answers>, Status> {
+) -> Result<Response<ResponseMessages>, Status> {
     let answers = questions.take_until(shared.stopping()).map(move |question| {
         let question =
             ServerReflectionRequest::decode(question?).map_err(|error| Status::invalid_argument(error.to_string()))?;

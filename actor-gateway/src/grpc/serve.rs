@@ -13,7 +13,7 @@ use tonic::{
 };
 
 use super::{
-    call::{self, Answers},
+    call::{self, ResponseMessages},
     health, reflection,
     status::to_status,
 };
@@ -85,18 +85,18 @@ fn handler(
     })
 }
 
-type Answering = BoxFuture<'static, Result<tonic::Response<Answers>, Status>>;
-type Handle = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> Answering + Send>;
+type PendingResponse = BoxFuture<'static, Result<tonic::Response<ResponseMessages>, Status>>;
+type Handle = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> PendingResponse + Send>;
 
 /// Handles one request. On the wire, a unary call is a stream of one message in each direction.
 struct Handler(Option<Handle>);
 
 impl StreamingService<Bytes> for Handler {
     type Response = Bytes;
-    type ResponseStream = Answers;
-    type Future = Answering;
+    type ResponseStream = ResponseMessages;
+    type Future = PendingResponse;
 
-    fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> Answering {
+    fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> PendingResponse {
         match self.0.take() {
             Some(handle) => handle(Box::new(request.into_inner())),
             None => Box::pin(std::future::ready(Err(Status::internal("the call has begun already")))),

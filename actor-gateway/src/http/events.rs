@@ -15,7 +15,7 @@ use axum::{
 use hyper::body::Frame;
 use tokio::time::{Instant, Sleep, sleep};
 
-use crate::server::{handover::Lasting, lease::Frames};
+use crate::server::{handover::Lasting, lease::SentItems};
 
 /// A comment is sent after this time, so that proxies and clients know that the stream is alive.
 const COMMENT_INTERVAL: Duration = Duration::from_secs(15);
@@ -28,7 +28,7 @@ pub(crate) const OVER: &str = "over";
 
 /// The kind of client that reads a stream.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Reader {
+pub(crate) enum EventClient {
     Plain,
     /// It may come back after an error, and so needs to know the error's status.
     Resuming,
@@ -38,14 +38,14 @@ pub(crate) enum Reader {
     EventSource,
 }
 
-impl Reader {
+impl EventClient {
     fn comment_interval(self) -> Duration {
         if self == Self::Watchful { PULSE_INTERVAL } else { COMMENT_INTERVAL }
     }
 }
 
 /// Returns the event for a value. `id` and `json` are one line each.
-pub(crate) fn frame(id: Option<&str>, json: &str) -> Bytes {
+pub(crate) fn event_text(id: Option<&str>, json: &str) -> Bytes {
     let id = id.map(|id| format!("id: {id}\n")).unwrap_or_default();
     [&id, "data: ", json, "\n\n"].concat().into()
 }
@@ -53,31 +53,31 @@ pub(crate) fn frame(id: Option<&str>, json: &str) -> Bytes {
 /// The body of a stream. Its last event is `end` or `error`.
 pub(crate) struct Events {
     /// `None` after the end.
-    frames: Option<Frames>,
-    reader: Reader,
+    items: Option<SentItems>,
+    client: EventClient,
     comment: Pin<Box<Sleep>>,
 }
 
 impl Events {
-    pub(crate) fn respond(frames: Frames, reader: Reader) -> Response<Body> {
-        let comment = Box::pin(sleep(reader.comment_interval()));
-        let events = Self { frames: Some(frames), reader, comment };
-        let content = if reader == Reader::Watchful { "text/event-stream; pulse" } else { "text/event-stream" };
+    pub(crate) fn respond(items: SentItems, client: EventClient) -> Response<Body> {
+        let comment = Box::pin(sleep(client.comment_interval()));
+        let events = Self { items: Some(items), client, comment };
+        let content = if client == EventClient::Watchful { "text/event-stream; pulse" } else { "text/event-stream" };
         let headers = [(header::CONTENT_TYPE, content), (header::CACHE_CONTROL, "no-cache")];
         // nginx would otherwise hold events back.
         let mut response = (headers, [("x-accel-buffering", "no")], Body::new(events)).into_response();
-        if reader != Reader::Plain {
+        if client != EventClient::Plain {
             response.extensions_mut().insert(Lasting);
         }
         response
     }
 
     fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let Some(frames) = &mut self.frames else { return Poll::Ready(None) };
-        let over = || if self.reader == Reader::EventSource { format!("id: {OVER}\n") } else { String::new() };
-        let last = match frames.as_mut().poll_next(cx) {
-            Poll::Ready(Some(Ok(frame))) => return Poll::Ready(Some(frame)),
-            Poll::Ready(Some(Err(failure))) if self.reader != Reader::Plain => {
+        let Some(items) = &mut self.items else { return Poll::Ready(None) };
+        let over = || if self.client == EventClient::EventSource { format!("id: {OVER}\n") } else { String::new() };
+        let last = match items.as_mut().poll_next(cx) {
+            Poll::Ready(Some(Ok(event))) => return Poll::Ready(Some(event)),
+            Poll::Ready(Some(Err(failure))) if self.client != EventClient::Plain => {
                 // After a refusal, the client may have a new cookie. Otherwise, its next request is refused, too.
                 let advice = match failure.status() {
                     _ if failure.is_transient() => "retry: 250\n".into(),
@@ -90,11 +90,11 @@ impl Events {
             Poll::Ready(None) => format!("event: end\n{}data: null\n\n", over()),
             Poll::Pending => {
                 ready!(self.comment.as_mut().poll(cx));
-                self.comment.as_mut().reset(Instant::now() + self.reader.comment_interval());
+                self.comment.as_mut().reset(Instant::now() + self.client.comment_interval());
                 return Poll::Ready(Some(Bytes::from_static(b":\n\n")));
             }
         };
-        self.frames = None;
+        self.items = None;
         Poll::Ready(Some(last.into()))
     }
 }

@@ -11,10 +11,10 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 
 use crate::{
-    call::{Form, UntilEnd, try_call},
+    call::{Encoding, UntilEnd, try_call},
     catalog::{entities::Entities, failure::Failure, options::Options},
-    http::{endpoint::Endpoint, events::frame},
-    server::{lease::Frames, shared::Shared},
+    http::{endpoint::Endpoint, events::event_text},
+    server::{lease::SentItems, shared::Shared},
 };
 
 /// Subscribes to a method. The first event is left out if it is the client's last one, which had the id `seen`.
@@ -28,7 +28,7 @@ pub(crate) async fn subscribe(
     options: Options,
     seen: Option<&str>,
     goes_on: bool,
-) -> Result<Frames, Failure> {
+) -> Result<SentItems, Failure> {
     let timeout = options.timeout(shared);
     let user = options.user().map(Into::into);
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
@@ -59,14 +59,14 @@ pub(crate) async fn subscribe(
 
 /// What is attached to a [`LiveValue`], whose bytes are the id of the event.
 struct Event {
-    frame: Bytes,
+    text: Bytes,
     failure: Option<Failure>,
 }
 
 fn event(value: &LiveValue, goes_on: bool) -> Result<Bytes, Failure> {
     match value.attached.downcast_ref() {
         Some(Event { failure: Some(failure), .. }) if !goes_on || failure.own.is_none() => Err(failure.clone()),
-        Some(Event { frame, .. }) => Ok(frame.clone()),
+        Some(Event { text, .. }) => Ok(text.clone()),
         None => Err(Failure::bad_result("it is not an event")),
     }
 }
@@ -82,10 +82,10 @@ impl Query {
     async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
         let arguments = Encoded::new(arguments.clone(), Vec::new());
-        let form = Form::Json;
+        let encoding = Encoding::Json;
         let style = options.style;
         let layout = &endpoint.value;
-        let printed = match try_call(shared, &actor, endpoint.info, arguments, form, options).await {
+        let printed = match try_call(shared, &actor, endpoint.info, arguments, encoding, options).await {
             Ok(result) => match layout.print(&result.body, style) {
                 Ok(json) => {
                     let sorted = layout.print_sorted(&result.body, style);
@@ -97,12 +97,12 @@ impl Query {
             Err(CallError::System(error)) => return Err(error),
         };
         let (id, event) = match printed {
-            Ok((id, json)) => (id.clone(), Event { frame: frame(Some(&id), &json), failure: None }),
+            Ok((id, json)) => (id.clone(), Event { text: event_text(Some(&id), &json), failure: None }),
             Err(failure) => {
                 let json = failure.to_event_json();
                 let id = id(&json);
-                let frame = [b"event: failure\n", &frame(Some(&id), &json)[..]].concat().into();
-                (id, Event { frame, failure: Some(failure) })
+                let text = [b"event: failure\n", &event_text(Some(&id), &json)[..]].concat().into();
+                (id, Event { text, failure: Some(failure) })
             }
         };
         Ok(LiveValue { bytes: id.into(), is_error: event.failure.is_some(), attached: Box::new(event) })

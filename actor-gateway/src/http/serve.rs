@@ -14,7 +14,7 @@ use tonic::Code;
 
 use crate::{
     Client,
-    call::{Form, call, within},
+    call::{Encoding, call, within},
     catalog::{
         entities::{self, Entities, KEY_LENGTH_MAX},
         failure::Failure,
@@ -22,12 +22,12 @@ use crate::{
     },
     http::{
         endpoint::{Endpoint, Listed},
-        events::{Events, OVER, Reader, frame},
+        events::{EventClient, Events, OVER, event_text},
         json::{self, Style},
         openapi, query, typescript,
     },
     server::{
-        lease::Frames,
+        lease::SentItems,
         shared::{BODY_TIME_MAX, Shared},
     },
 };
@@ -71,7 +71,7 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
         shared.note(&failure);
         if failure.is_transient() && is_get && wants_events(&head.headers) {
             // `EventSource` gives up after any other status than 200.
-            Events::respond(stream::iter([Err(failure)]).boxed(), Reader::EventSource)
+            Events::respond(stream::iter([Err(failure)]).boxed(), EventClient::EventSource)
         } else {
             failure.to_response()
         }
@@ -230,20 +230,20 @@ async fn answer(
     drop(body);
 
     let reader = if is_get {
-        Reader::EventSource
+        EventClient::EventSource
     } else if entity.is_none() && !options.style.is_marked {
-        Reader::Plain
+        EventClient::Plain
     } else if accepted_parameter(&head.headers, "pulse").is_some() {
-        Reader::Watchful
+        EventClient::Watchful
     } else {
-        Reader::Resuming
+        EventClient::Resuming
     };
     #[cfg(feature = "entities")]
     if is_live && let Some((entities, _)) = &entity {
         let entity = (*entities, actor.id());
         let lease = options.lease.take();
         let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");
-        let frames = crate::http::live::subscribe(
+        let events = crate::http::live::subscribe(
             shared,
             entity,
             &endpoint,
@@ -252,10 +252,11 @@ async fn answer(
             seen.as_deref(),
             goes_on,
         );
-        return Ok(Events::respond(Options::hold(lease, Box::pin(frames).await?, permit), reader));
+        return Ok(Events::respond(Options::hold(lease, Box::pin(events).await?, permit), reader));
     }
     let arguments = Encoded::new(arguments.into(), Vec::new());
-    let mut result = call(shared, &actor, (endpoint.info, &endpoint.error), arguments, Form::Json, &options).await?;
+    let mut result =
+        call(shared, &actor, (endpoint.info, &endpoint.error), arguments, Encoding::Json, &options).await?;
     match (result.streams.pop(), endpoint.item_out) {
         (None, None) => {
             let value = endpoint.value.print(&result.body, options.style).map_err(Failure::bad_result)?;
@@ -268,8 +269,8 @@ async fn answer(
             Ok(response)
         }
         (Some(items), Some(_)) => {
-            let frames = frames(items, shared.clone(), endpoint, options.style);
-            Ok(Events::respond(Options::hold(options.lease, frames, permit), reader))
+            let events = events(items, shared.clone(), endpoint, options.style);
+            Ok(Events::respond(Options::hold(options.lease, events, permit), reader))
         }
         _ => Err(Failure::bad_result("it contains a stream inside another value")),
     }
@@ -290,13 +291,13 @@ fn wants_events(headers: &HeaderMap) -> bool {
 }
 
 /// Returns an event for each item. If the method follows a log, the id of an event is the item's cursor.
-fn frames(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, style: Style) -> Frames {
-    let frames = items.map(move |item| {
+fn events(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, style: Style) -> SentItems {
+    let events = items.map(move |item| {
         let item = item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses))?;
         let id = if endpoint.cursor().is_some() { json::first_text(&item) } else { None };
-        Ok(frame(id, &endpoint.value.print(&item, style).map_err(Failure::bad_result)?))
+        Ok(event_text(id, &endpoint.value.print(&item, style).map_err(Failure::bad_result)?))
     });
-    frames.boxed()
+    events.boxed()
 }
 
 /// Returns the body of a request, uncompressed.

@@ -26,7 +26,7 @@ use crate::{catalog::failure::Failure, server::sockets::Sockets};
 const RENEWAL_TIME: Duration = Duration::from_secs(3);
 
 /// The items of a stream as they are sent, until a failure.
-pub(crate) type Frames = BoxStream<'static, Result<Bytes, Failure>>;
+pub(crate) type SentItems = BoxStream<'static, Result<Bytes, Failure>>;
 
 /// The leases of each user.
 #[derive(Default)]
@@ -97,14 +97,14 @@ struct Slot {
 #[derive(Default)]
 struct State {
     /// Taken out while it is polled, because it may run code that ends leases.
-    held: Option<Held>,
+    held: Option<HeldStream>,
     end: Option<Box<Failure>>,
     is_reported: bool,
     waker: Option<Waker>,
     counted: Option<Counted>,
 }
 
-type Held = (Frames, OwnedSemaphorePermit);
+type HeldStream = (SentItems, OwnedSemaphorePermit);
 
 impl Lease {
     /// Ends the lease with the failure that `keep` returns. That runs on a task of its own.
@@ -114,9 +114,9 @@ impl Lease {
         self.keeper = Some(keeper.abort_handle());
     }
 
-    /// Returns the frames for as long as the lease lasts. At its end, the permit is dropped at once.
-    pub(crate) fn hold(self, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
-        self.slot.put((frames, permit));
+    /// Returns the items for as long as the lease lasts. At its end, the permit is dropped at once.
+    pub(crate) fn hold(self, items: SentItems, permit: OwnedSemaphorePermit) -> SentItems {
+        self.slot.put((items, permit));
         self.boxed()
     }
 
@@ -164,7 +164,7 @@ impl Drop for Lease {
 
 impl Slot {
     /// Keeps a stream. Returns `false`, and drops it, if the lease has ended.
-    fn put(&self, held: Held) -> bool {
+    fn put(&self, held: HeldStream) -> bool {
         let mut state = lock(&self.state);
         if state.end.is_none() {
             state.held = Some(held);
@@ -175,17 +175,17 @@ impl Slot {
     /// Ends the lease. After a 401, the stream is kept unread for a moment, because it makes its user present.
     fn lapse(&self, failure: Failure) {
         let may_return = self.user.is_some() && failure.status() == StatusCode::UNAUTHORIZED;
-        let frames = self.end(failure);
-        if may_return && let Some(frames) = frames {
+        let items = self.end(failure);
+        if may_return && let Some(items) = items {
             tokio::spawn(async move {
                 tokio::time::sleep(RENEWAL_TIME).await;
-                drop(frames);
+                drop(items);
             });
         }
     }
 
     /// Ends the lease, and returns its stream.
-    fn end(&self, failure: Failure) -> Option<Frames> {
+    fn end(&self, failure: Failure) -> Option<SentItems> {
         self.unlist();
         let mut state = lock(&self.state);
         state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
@@ -193,11 +193,11 @@ impl Slot {
         let held = state.held.take();
         let waker = state.waker.take();
         drop(state);
-        let frames = held.map(|(frames, _)| frames);
+        let items = held.map(|(items, _)| items);
         if let Some(waker) = waker {
             waker.wake();
         }
-        frames
+        items
     }
 
     fn unlist(&self) {

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{net::TcpStream, sync::Notify};
 use transport_security::DevelopmentCa;
 
-use crate::web::{Answer, Web};
+use crate::web::{Web, WholeResponse};
 
 #[derive(Serialize, Deserialize)]
 enum Trouble {
@@ -108,7 +108,7 @@ async fn head_is_answered_like_get_and_other_verbs_are_not_allowed() {
     for path in ["/livez", "/readyz", "/openapi.json", "/desk.proto"] {
         let length = web.send(Request::get(path), "").await.body.len();
         let request = Request::head(format!("http://gateway{path}")).body(Full::default()).unwrap();
-        let with_http2 = Answer::of(Channel::to(web).await.0.send_request(request).await.unwrap()).await;
+        let with_http2 = WholeResponse::of(Channel::to(web).await.0.send_request(request).await.unwrap()).await;
         for head in [web.send(Request::head(path), "").await, with_http2] {
             assert_eq!((head.status, head.text()), (200, ""), "{path}");
             assert_eq!(head.headers["content-length"], length.to_string());
@@ -233,9 +233,9 @@ async fn errors_have_the_statuses_that_were_chosen_for_them() {
         assert!(web.post("/desk/broken", "").await.1.contains(r#""message":"lost""#));
 
         let mut channel = Channel::to(web).await;
-        let busy = Answer::of(channel.grpc("Fail").await).await.headers;
+        let busy = WholeResponse::of(channel.grpc("Fail").await).await.headers;
         assert_eq!(["grpc-status", "retry-after", "outcome"].map(|name| &busy[name]), ["8", "5", "executed"]);
-        assert_eq!(Answer::of(channel.grpc("Broken").await).await.headers["grpc-status"], "15");
+        assert_eq!(WholeResponse::of(channel.grpc("Broken").await).await.headers["grpc-status"], "15");
     }
 }
 
@@ -251,10 +251,10 @@ async fn open_streams_have_a_limit_of_their_own() {
     assert!(open.iter().all(|response| response.status() == 200 && !response.headers().contains_key("grpc-status")));
     let refused = web.begin(Request::post("/desk/quiet"), "").await;
     assert_eq!(refused.status(), 503);
-    assert!(Answer::of(refused).await.text().contains("251 streams"));
+    assert!(WholeResponse::of(refused).await.text().contains("251 streams"));
     assert_eq!(channel.grpc("Quiet").await.headers()["grpc-status"], "8");
     assert_eq!(web.post("/desk/length", "").await, (200, "7".into()));
-    assert_eq!(Answer::of(channel.grpc("Length").await).await.headers["grpc-status"], "0");
+    assert_eq!(WholeResponse::of(channel.grpc("Length").await).await.headers["grpc-status"], "0");
 }
 
 #[tokio::test]
@@ -267,7 +267,8 @@ async fn open_streams_end_with_a_last_event_when_the_gateway_stops() {
     let grpc = Channel::to(web).await.grpc("Quiet").await;
     let busy = web.begin(Request::post("/desk/endless"), "").await;
     // At the limit for requests in flight, the streams would be cut off instead.
-    let ((), quiet, busy, grpc) = tokio::join!(gateway.stop(), Answer::of(quiet), Answer::of(busy), Answer::of(grpc));
+    let ((), quiet, busy, grpc) =
+        tokio::join!(gateway.stop(), WholeResponse::of(quiet), WholeResponse::of(busy), WholeResponse::of(grpc));
     let last = "event: error\ndata: {\"code\":\"unavailable\",\"message\":\"the server is shutting down\",\"outcome\":\"executed\"}\n\n";
     assert_eq!(quiet.text(), last);
     assert!(busy.text().ends_with(last));

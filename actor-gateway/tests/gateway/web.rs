@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 pub(crate) struct Web(pub(crate) SocketAddr);
 
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct WholeResponse {
     pub(crate) status: u16,
     pub(crate) headers: HeaderMap,
     pub(crate) body: Bytes,
@@ -46,8 +46,8 @@ impl Web {
         self.send(Request::get("/openapi.json"), "").await.json()
     }
 
-    pub(crate) async fn send(self, request: Builder, body: impl Into<Bytes>) -> Answer {
-        Answer::of(self.begin(request, body).await).await
+    pub(crate) async fn send(self, request: Builder, body: impl Into<Bytes>) -> WholeResponse {
+        WholeResponse::of(self.begin(request, body).await).await
     }
 
     /// Returns when the head of the answer has arrived.
@@ -59,7 +59,7 @@ impl Web {
     }
 }
 
-impl Answer {
+impl WholeResponse {
     /// Reads the body. Trailers count as headers.
     pub(crate) async fn of(response: Response<Incoming>) -> Self {
         let (mut head, body) = response.into_parts();

@@ -123,19 +123,19 @@ impl<'a> Printer<'a> {
         Self { layout, style: Style::default(), sorts: false, is_argument: false, input, out }
     }
 
-    fn print(mut self, place: Position) -> Result<String, String> {
-        self.value(place, 0)?;
+    fn print(mut self, position: Position) -> Result<String, String> {
+        self.value(position, 0)?;
         String::from_utf8(self.out).map_err(|error| error.to_string())
     }
 
-    fn value(&mut self, place: Position, depth: usize) -> Printed {
+    fn value(&mut self, position: Position, depth: usize) -> Printed {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
         }
-        let place = self.resolve(place);
-        let (shape, inside) = self.shape(place);
-        let form = self.form(place);
-        let sorts = self.sorts && matches!(place, Position::At(node) if self.layout.unordered.contains(&node));
+        let position = self.resolve(position);
+        let (shape, inside) = self.shape(position);
+        let form = self.form(position);
+        let sorts = self.sorts && matches!(position, Position::At(node) if self.layout.unordered.contains(&node));
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
         // All integers of a `serde_json::Value` have 64 bits.
@@ -290,37 +290,37 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    /// Returns the place of a value without the options and newtypes around it.
-    fn resolve(&self, mut place: Position) -> Position {
-        let Some((schema, _)) = &self.layout.root else { return place };
+    /// Returns the position of a value without the options and newtypes around it.
+    fn resolve(&self, mut position: Position) -> Position {
+        let Some((schema, _)) = &self.layout.root else { return position };
         // A newtype may contain an option of itself.
         for _ in 0..=schema.shapes().len() {
             let hidden = |at| self.layout.hidden.as_ref()?.of_node(at);
-            place = match (place, self.form(place)) {
+            position = match (position, self.form(position)) {
                 (Position::At(at), _) => match (hidden(at), schema.shape(at)) {
                     (Some(form), _) => Position::Hidden(form),
                     (_, Shape::Option(inner) | Shape::Newtype(_, inner)) => Position::At(*inner),
                     (_, Shape::Opaque(_)) => Position::Buffered,
-                    _ => return place,
+                    _ => return position,
                 },
                 (_, Form::Nullable(inner)) => Position::Hidden(*inner),
-                _ => return place,
+                _ => return position,
             };
         }
         Position::Unknown
     }
 
-    /// Returns the shape at a place, and the place of parts that the shape does not have.
-    fn shape(&self, place: Position) -> (&'a Shape, Position) {
-        match (&self.layout.root, place) {
+    /// Returns the shape at a position, and the position of parts that the shape does not have.
+    fn shape(&self, position: Position) -> (&'a Shape, Position) {
+        match (&self.layout.root, position) {
             (Some((schema, _)), Position::At(at)) => (schema.shape(at), Position::Unknown),
             (_, Position::Hidden(_)) => (&Shape::Unit, Position::Buffered),
-            _ => (&Shape::Unit, place),
+            _ => (&Shape::Unit, position),
         }
     }
 
-    fn form(&self, place: Position) -> &'a Form {
-        match (&self.layout.hidden, place) {
+    fn form(&self, position: Position) -> &'a Form {
+        match (&self.layout.hidden, position) {
             (Some(hidden), Position::Hidden(at)) => hidden.form(at),
             _ => &Form::Any,
         }

@@ -137,9 +137,9 @@ enum Stage {
 }
 
 /// Dropping it cancels the call.
-struct Task(JoinHandle<Answer>);
+struct Task(JoinHandle<BegunResponse>);
 
-struct Answer {
+struct BegunResponse {
     first: Vec<u8>,
     /// A body that is too long for the first message.
     rest: Bytes,
@@ -185,7 +185,7 @@ impl Exchange {
 
     fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Vec<u8>> {
         if let Stage::Calling(task) = &mut self.stage {
-            let Ok(Answer { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
+            let Ok(BegunResponse { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
                 self.stage = Stage::Over;
                 let failure = Failure::new(Code::Unknown, "the request was interrupted");
                 return Poll::Ready(refusal(self.id, &failure.with_outcome(Outcome::Unknown)));
@@ -272,7 +272,7 @@ fn part_length(text: &[u8]) -> usize {
     length.min(text.len())
 }
 
-async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
+async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> BegunResponse {
     let (head, body) = response.into_parts();
     let (mut rest, stream) = match body.size_hint().exact() {
         // A body of a known length is in memory.
@@ -282,7 +282,12 @@ async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
     let held = flow.hold(rest.len());
     let is_whole = stream.is_none() && (!flow.is_paced || rest.len() <= PACED_PART_LENGTH);
     let body = if is_whole { std::mem::take(&mut rest) } else { Bytes::new() };
-    Answer { first: message::answer(id, (head.status.as_u16(), &head.headers), !is_whole, &body), rest, held, stream }
+    BegunResponse {
+        first: message::answer(id, (head.status.as_u16(), &head.headers), !is_whole, &body),
+        rest,
+        held,
+        stream,
+    }
 }
 
 /// Returns the answer to a request that has failed.

@@ -39,9 +39,9 @@ fn new() -> Vec<String> {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Link {
+struct ListNode {
     #[serde(alias = "tail")]
-    next: Option<Box<Link>>,
+    next: Option<Box<ListNode>>,
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
@@ -111,8 +111,8 @@ impl Bank {
     }
 
     #[distributed]
-    fn chain(&self) -> Link {
-        (0..50).fold(Link { next: None }, |link, _| Link { next: Some(link.into()) })
+    fn chain(&self) -> ListNode {
+        (0..50).fold(ListNode { next: None }, |rest, _| ListNode { next: Some(rest.into()) })
     }
 
     #[distributed]

@@ -111,10 +111,10 @@ pub(crate) async fn reflect(address: SocketAddr) -> (Vec<String>, DescriptorPool
     (names, pool)
 }
 
-pub(super) type Answer = Response<UnsyncBoxBody<Bytes, Infallible>>;
+pub(super) type MockResponse = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
 /// Starts a server that answers each request with a function.
-pub(super) async fn mock<F: Future<Output = Answer> + Send + 'static>(
+pub(super) async fn mock<F: Future<Output = MockResponse> + Send + 'static>(
     answer: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
 ) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -134,7 +134,7 @@ pub(super) async fn mock<F: Future<Output = Answer> + Send + 'static>(
 }
 
 /// Returns an answer with these frames, which ends with `status`.
-pub(super) fn answer(frames: Vec<u8>, status: &Status) -> Answer {
+pub(super) fn answer(frames: Vec<u8>, status: &Status) -> MockResponse {
     let mut trailers = HeaderMap::new();
     status.add_header(&mut trailers).unwrap();
     let body = Full::from(frames).with_trailers(std::future::ready(Some(Ok(trailers))));

@@ -9,26 +9,26 @@ use crate::access::Refusal;
 const JSON: &str = "application/json";
 
 /// An answer, before it is a response.
-pub(crate) struct Answer {
+pub(crate) struct TextResponse {
     pub(crate) status: StatusCode,
-    pub(crate) kind: &'static str,
+    pub(crate) content_type: &'static str,
     pub(crate) text: String,
 }
 
-impl From<Refusal> for Answer {
+impl From<Refusal> for TextResponse {
     fn from(refusal: Refusal) -> Self {
         let status = if refusal == Refusal::Token { StatusCode::UNAUTHORIZED } else { StatusCode::FORBIDDEN };
         error(status, &refusal.to_string())
     }
 }
 
-impl From<serde_json::Error> for Answer {
+impl From<serde_json::Error> for TextResponse {
     fn from(failed: serde_json::Error) -> Self {
         error(StatusCode::INTERNAL_SERVER_ERROR, &failed.to_string())
     }
 }
 
-impl From<SystemError> for Answer {
+impl From<SystemError> for TextResponse {
     fn from(failed: SystemError) -> Self {
         let status = match failed {
             SystemError::UnknownActor { .. } | SystemError::WrongNode { .. } | SystemError::UnknownNode { .. } => {
@@ -42,14 +42,14 @@ impl From<SystemError> for Answer {
     }
 }
 
-pub(crate) fn error(status: StatusCode, text: &str) -> Answer {
+pub(crate) fn error(status: StatusCode, text: &str) -> TextResponse {
     json_text(status, serde_json::json!({ "error": text }).to_string())
 }
 
-pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Result<Answer, Answer> {
+pub(crate) fn json(status: StatusCode, value: &impl Serialize) -> Result<TextResponse, TextResponse> {
     Ok(json_text(status, serde_json::to_string(value)?))
 }
 
-pub(crate) fn json_text(status: StatusCode, text: String) -> Answer {
-    Answer { status, kind: JSON, text }
+pub(crate) fn json_text(status: StatusCode, text: String) -> TextResponse {
+    TextResponse { status, content_type: JSON, text }
 }
