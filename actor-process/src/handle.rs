@@ -1,4 +1,7 @@
-//! What a process's function works with.
+//! The handle with which a process's function receives its messages.
+//!
+//! A message passes three stations: the mailbox of the actor, the [`Inbox`] to which the actor delivers it, and the
+//! [`Queues`] into which the handle sorts it by its typed mailbox.
 
 use std::{
     fmt,
@@ -27,7 +30,7 @@ pub struct Handle {
     context: Arc<Context<Process>>,
     inbox: Arc<Inbox>,
     queues: Queues,
-    /// Empty. Exchanged for the vector of messages that have arrived.
+    /// Empty between calls. It is swapped with the inbox's vector of messages, so both keep their allocations.
     arrived: Vec<Letter>,
 }
 
@@ -53,6 +56,8 @@ impl Handle {
             if !has_budget(cx) {
                 return Poll::Pending;
             }
+            // The queues need only one look. After it, `poll_arrived` returns this mailbox's next message instead of
+            // sorting it.
             let sorted = if has_looked { None } else { self.queues.take_first(mailbox) };
             has_looked = true;
             let (message, length) = match sorted {
@@ -82,6 +87,7 @@ impl Handle {
             }
             for letter in self.arrived.drain(..) {
                 if first.is_none() && letter.mailbox == mailbox.key {
+                    // The message skips the queues, but uses up its number like any other.
                     self.queues.mark();
                     first = letter.open();
                 } else {
@@ -93,6 +99,8 @@ impl Handle {
     }
 
     /// Calls `find` with the messages that have arrived from number `from` on, until it finds something.
+    ///
+    /// Advances `from` past the messages that `find` has rejected, so that each is examined once.
     pub(crate) fn poll<F>(
         &mut self,
         cx: &mut TaskContext<'_>,
@@ -117,9 +125,10 @@ impl Handle {
         self.inbox.has_room()
     }
 
-    /// Waits until all messages that were sent so far have arrived. Returns `None` if they have.
+    /// Returns a future that waits until all messages sent so far are in the inbox, or `None` if they already are.
     ///
-    /// Most messages arrive while they are sent. Others wait in the actor's own mailbox, until it is the actor's turn.
+    /// Most messages reach the inbox during the call that sends them. Others wait in the actor's own mailbox until the
+    /// actor runs.
     pub(crate) fn arrivals(&self) -> Option<BoxFuture<'static, ()>> {
         let pid = self.pid();
         let process = Pid::local(&pid)?;

@@ -21,7 +21,7 @@ pub(crate) struct Inbox {
     arrived: Mutex<Arrived>,
     /// The number of messages that the process holds, sorted or not.
     held: AtomicUsize,
-    /// The length of those that came from other nodes.
+    /// The encoded bytes of the held messages. Only messages from other nodes are encoded.
     length: AtomicUsize,
     held_max: usize,
 }
@@ -50,6 +50,7 @@ impl Inbox {
         Self { arrived: Mutex::default(), held: AtomicUsize::new(0), length: AtomicUsize::new(0), held_max }
     }
 
+    /// Adds a message, even if the process is full. The caller has to hold further ones back after [`Delivered::Full`].
     pub(crate) fn deliver(&self, letter: Letter) -> Delivered {
         let mut arrived = lock(&self.arrived);
         if arrived.is_closed {
@@ -69,7 +70,7 @@ impl Inbox {
     /// Moves everything that has arrived into the empty `letters`. If that is nothing, returns `false`, and wakes
     /// `receiver` when there is something.
     pub(crate) fn collect(&self, letters: &mut Vec<Letter>, receiver: Option<&Waker>) -> bool {
-        // Dropped after the lock.
+        // Declared before the guard, so that a replaced waker is dropped outside the lock.
         let _replaced;
         let mut arrived = lock(&self.arrived);
         if arrived.letters.is_empty() {
@@ -88,7 +89,8 @@ impl Inbox {
 
     /// Makes room after a message of this length has been taken.
     pub(crate) fn taken(&self, length: usize) {
-        // Judged by the values that are replaced: the inbox may fill up between a look and the change.
+        // Use the values that the subtractions return. After a separate load, the inbox could fill up, and the sender
+        // would never be woken.
         let was_full = self.held.fetch_sub(1, Relaxed) >= self.held_max;
         let was_too_long = length > 0 && self.length.fetch_sub(length, Relaxed) >= LENGTH_MAX;
         if was_full || was_too_long {
@@ -99,10 +101,10 @@ impl Inbox {
 
     /// Waits until there is room, or the process has ended.
     pub(crate) fn poll_room(&self, sender: &Waker) -> Poll<()> {
-        // Dropped after the lock.
+        // Declared before the guard, so that a replaced waker is dropped outside the lock.
         let _replaced;
         let mut arrived = lock(&self.arrived);
-        // Checked under the lock: a message that is taken later finds the waker.
+        // Checked under the lock, so a later call of `taken` finds the waker that is stored below.
         if arrived.is_closed || self.has_room() {
             return Poll::Ready(());
         }
@@ -110,7 +112,7 @@ impl Inbox {
         Poll::Pending
     }
 
-    /// Refuses further messages, and returns those that nothing has taken.
+    /// Refuses further messages, and returns those that were not collected.
     pub(crate) fn close(&self) -> Vec<Letter> {
         let mut arrived = lock(&self.arrived);
         arrived.is_closed = true;

@@ -16,7 +16,8 @@ pub struct Letter {
     pub(crate) body: Body,
     /// The length of the encoded message; 0 if it was not encoded.
     pub(crate) length: usize,
-    /// The structure of the message, if it leaves its node.
+    /// A hash of the structure of the message's type, which the receiving node checks. 0 if the message stays on its
+    /// node.
     pub(crate) structure: u64,
     /// `false` if its receiver has release 0.1.0, which reads no values with names.
     pub(crate) reads_names: bool,

@@ -1,4 +1,4 @@
-//! Mailboxes: what messages are sorted by.
+//! Typed mailboxes, by which a process sorts its messages.
 
 use std::{
     any::{Any, TypeId},
@@ -79,6 +79,7 @@ impl<T: Send + 'static> Mailbox<T> {
     /// Creates a mailbox for messages that stay on their node.
     #[must_use]
     pub fn local() -> Self {
+        // The number 0 belongs to `ENDED`.
         static NEXT: AtomicU64 = AtomicU64::new(1);
         Self::of(Key::Local(NEXT.fetch_add(1, Ordering::Relaxed)))
     }
@@ -222,6 +223,7 @@ impl GlobalMailbox {
 
     /// Returns the mailbox with this name.
     pub(crate) fn named(name: &str) -> Result<&'static Self, String> {
+        // `None` marks a name that several mailboxes have.
         static BY_NAME: OnceLock<HashMap<&str, Option<&GlobalMailbox>>> = OnceLock::new();
         let by_name = BY_NAME.get_or_init(|| {
             let mut by_name = HashMap::new();

@@ -1,4 +1,4 @@
-//! The actor that a process is.
+//! The actor behind a process. It runs the function as its main task, and delivers messages to the inbox.
 
 use std::{convert::Infallible, error::Error, fmt, future::poll_fn, sync::Arc, task::Poll};
 
@@ -65,7 +65,7 @@ pub struct Process {
     running: Option<Running>,
 }
 
-/// The function of a process, which takes what its handle consists of.
+/// The function of a process. It builds its [`Handle`](crate::Handle) from the context and the inbox.
 type Run = Box<dyn FnOnce(Arc<Context<Process>>, Arc<Inbox>) -> BoxFuture<'static, Result<(), Failure>> + Send>;
 
 /// The error that a process ends with.
@@ -100,6 +100,8 @@ impl Process {
         match self.inbox.deliver(letter) {
             Delivered::HasRoom => {}
             Delivered::Full => {
+                // `make_room` is urgent and takes `&mut self`, so it runs next, and holds further deliveries up while
+                // it waits.
                 if let Some(me) = me.upgrade() {
                     // If this fails, the process is about to end.
                     let _ = me.make_room().send();
@@ -127,6 +129,7 @@ impl Process {
         let (runs, ended) = oneshot::channel();
         let inbox = self.inbox.clone();
         let task = ctx.spawn_main(|context| async move {
+            // Dropped with this future, which ends the wait in `stop`.
             let _runs = runs;
             let context = Arc::new(context);
             if let Err(error) = run(context.clone(), inbox).await {
@@ -141,7 +144,8 @@ impl Process {
         self.deliver(Letter::new(ENDED.key, (who, how)));
     }
 
-    /// Makes a shutdown drop the function together with the hooks of other actors, so that its last messages are delivered.
+    /// Drops the function, and waits for that. In a shutdown, this happens while other actors run their hooks, so the
+    /// function's last messages are still delivered.
     #[on_stop]
     async fn stop(&mut self) {
         if let Some(Running { task, ended, .. }) = &mut self.running {

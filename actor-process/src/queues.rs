@@ -45,7 +45,8 @@ impl Queues {
 
     pub(crate) fn add(&mut self, Letter { mailbox, body, length, .. }: Letter) {
         let message = Message { number: self.mark(), body, length };
-        // An empty queue serves the next mailbox that needs one. So there are never more than mailboxes in use at once.
+        // A mailbox without a queue takes over an empty one. So the list grows only with the mailboxes that have
+        // messages at the same time.
         let position =
             self.position(mailbox).or_else(|| self.queues.iter().position(|queue| queue.messages.is_empty()));
         match position.and_then(|position| self.queues.get_mut(position)) {
@@ -73,7 +74,11 @@ impl Queues {
         mut guard: impl FnMut(&T) -> bool,
     ) -> Option<u64> {
         let messages = &self.queues.get(self.position(mailbox.key)?)?.messages;
-        let first = if messages.front()?.number >= from { 0 } else { messages.partition_point(|m| m.number < from) };
+        let first = if messages.front()?.number >= from {
+            0
+        } else {
+            messages.partition_point(|message| message.number < from)
+        };
         messages
             .range(first..)
             .take_while(|message| message.number < before)

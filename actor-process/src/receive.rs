@@ -39,7 +39,8 @@ struct Otherwise<'a, R> {
     after: Duration,
     /// The timer, once it runs.
     expiry: Option<Pin<Box<Sleep>>>,
-    /// Set once a receive without time has found nothing: ready when the messages that were sent before have arrived.
+    /// Set once a receive with a time of zero has found nothing. Ready when the messages sent before that are in the
+    /// inbox.
     arrivals: Option<BoxFuture<'static, ()>>,
     then: Box<dyn FnOnce() -> R + Send + 'a>,
 }
@@ -90,6 +91,7 @@ impl<'a, R> Receive<'a, R> {
         handle.poll(cx, from, |queues, from| {
             let mut first = None;
             for (position, case) in cases.iter_mut().enumerate() {
+                // A later case wins only with an earlier message.
                 let before = first.map_or(u64::MAX, |(_, number)| number);
                 if let Some(number) = case.find(queues, from, before) {
                     first = Some((position, number));
@@ -99,8 +101,9 @@ impl<'a, R> Receive<'a, R> {
         })
     }
 
-    /// Waits for messages that were accepted and have not arrived yet, if the receive has no time to wait for them
-    /// otherwise. They cannot arrive at a process that is full.
+    /// Waits for the messages in the actor's own mailbox, which a receive with a time of zero still has to look at.
+    ///
+    /// Does not wait if the process is full, because they could not arrive.
     fn poll_arrivals(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let Some(Otherwise { arrivals, .. }) = &mut self.otherwise else { return Poll::Ready(()) };
         if arrivals.is_none() {
@@ -173,7 +176,11 @@ impl<R> Future for Receive<'_, R> {
         if !has_budget(cx) {
             return Poll::Pending;
         }
+        // Once the timer runs, it is checked before the messages. So one that arrives at the deadline waits for the
+        // next receive.
         let has_waited = this.otherwise.as_ref().is_some_and(|otherwise| otherwise.expiry.is_some());
+        // With a time of zero, the receive gives up only after one more look, when all accepted messages are in the
+        // inbox.
         let mut has_all = this.otherwise.as_ref().is_none_or(|otherwise| !otherwise.after.is_zero());
         loop {
             let has_timed_out = has_waited && this.poll_expired(cx);

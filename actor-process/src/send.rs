@@ -39,8 +39,8 @@ impl<T: Send + 'static> Mailbox<T> {
         if !to.is_local() {
             return to.deliver(self.addressed(letter, to)?).send();
         }
-        // An idle process takes the message here, which saves the detour over another task. Dropping a cast that waits
-        // for room withdraws its message.
+        // Poll a cast by hand: an idle process then takes the message on this task. If the cast has to wait for room,
+        // it is dropped, which withdraws its message.
         let mut cast = pin!(runtime::coop::unconstrained(to.deliver(letter).cast()));
         // The first poll of a cast may yield to other tasks although the message was delivered.
         for _ in 0..2 {
@@ -51,7 +51,7 @@ impl<T: Send + 'static> Mailbox<T> {
         Err(SystemError::Overloaded { what: format!("process {to} has no room").into() })
     }
 
-    /// Prepares a letter for its way. Fails if it has to be encoded, and cannot be.
+    /// Adds what another node needs to decode the letter. Fails if the process is remote, and the mailbox is local.
     fn addressed(self, letter: Letter, to: &Pid) -> Result<Letter, SystemError> {
         if to.is_local() {
             return Ok(letter);
