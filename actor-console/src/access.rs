@@ -41,10 +41,12 @@ impl Access {
         self.token.is_some()
     }
 
-    /// Checks the host name in a request. A web page can let its own name point to this machine, and would then count
-    /// as the same origin. Its requests carry that name.
+    /// Checks the host name in a request, against DNS rebinding.
+    ///
+    /// A foreign page can point its own name to this machine, and then counts as the same origin. Its requests still
+    /// carry that name.
     pub(crate) fn check_host(&self, headers: &HeaderMap) -> Result<(), Refusal> {
-        // Every browser sends the header.
+        // Every browser sends the header, so a request without it is not from a page.
         let Some(host) = text(headers, &HOST) else { return Ok(()) };
         let name = without_port(host);
         let is_address = name.parse::<Ipv4Addr>().is_ok()

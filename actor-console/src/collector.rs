@@ -1,4 +1,4 @@
-//! Collects the reports of all nodes, on request alone.
+//! Collects the reports of all nodes. Nothing is collected between requests.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ const FOUND_MAX: usize = 300;
 
 pub(crate) struct Collector {
     pub(crate) node: Node,
-    /// The latest answer for the page. Requests wait here for the collection under way.
+    /// The latest report for the page, with its time. Locked during a collection, so that other requests share its
+    /// result.
     latest: Mutex<Option<(Instant, String)>>,
     /// Held during a search, so that only one is under way.
     searching: Mutex<()>,
@@ -66,7 +67,7 @@ pub(crate) struct NodeReport {
     pub(crate) dead: bool,
 }
 
-/// What the nodes are asked for.
+/// The reports to request from each node. One that is `None` is skipped.
 #[derive(Clone)]
 pub(crate) struct Questions {
     pub(crate) snapshot: Option<SnapshotRequest>,
@@ -146,6 +147,7 @@ impl Collector {
             let found = diagnosis.into_iter().flat_map(|diagnosis| diagnosis.entities);
             entities.extend(found.map(|entity| FoundEntity { node: node.clone(), entity }));
         }
+        // The exact key comes first, then loaded entities, because `false` sorts before `true`.
         entities
             .sort_by_cached_key(|FoundEntity { entity, .. }| (entity.key != text, !entity.loaded, entity.key.clone()));
         let more = entities.len() > FOUND_MAX;
@@ -162,7 +164,8 @@ impl Collector {
     }
 }
 
-/// Returns the ids and names of the cluster's members. A node without a cluster has those that it is connected to.
+/// Returns the ids and names of the cluster's members. Without other members, returns this node and its connected
+/// peers.
 fn members(node: &Node) -> Vec<(NodeId, String)> {
     let view = node.cluster().view();
     let mut all: Vec<_> = view.members().iter().map(|member| (member.id(), member.name().to_owned())).collect();
@@ -182,6 +185,8 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
     }
     let mut reports = asked.join_all().await;
     let dead: Vec<_> = reports.iter().flat_map(|report| &report.diagnosis).flat_map(|one| one.dead.clone()).collect();
+    // The entry for a dead member replaces the error of asking it. A member that has answered after all keeps its
+    // report.
     for member in dead {
         reports.retain(|report| report.node != member.node || report.snapshot.is_some());
         if reports.iter().all(|report| report.node != member.node) {
@@ -212,7 +217,7 @@ async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> N
         dead: false,
     };
     let ask = async {
-        // First, because it measures the round trips.
+        // The diagnosis comes first, because it measures the round trips that the snapshot reports.
         if let Some(request) = &questions.diagnosis {
             report.diagnosis = node.diagnose(id, request).await.ok();
         }

@@ -93,6 +93,7 @@ struct Text {
 }
 
 impl Text {
+    /// Begins a metric. The following lines belong to it.
     fn head(&mut self, Metric(name, kind, help): Metric) {
         let (unit, kind) = match kind {
             Counter => ("_total", "counter"),
@@ -108,6 +109,7 @@ impl Text {
         self.line("", labels, value);
     }
 
+    /// Writes a metric that has one line for each value of a label.
     fn each<'a>(&mut self, metric: Metric, label: &str, values: impl Iterator<Item = (&'a String, u64)>) {
         self.head(metric);
         for (name, value) in values {
@@ -115,7 +117,7 @@ impl Text {
         }
     }
 
-    /// The format wants the number of calls up to each bound, and not those of each bucket.
+    /// Writes the lines of a histogram. Prometheus expects cumulative buckets: each counts all calls up to its bound.
     fn histogram(&mut self, labels: Labels<'_>, latency: &Histogram) {
         let mut calls = 0_u64;
         for (at, bound) in Histogram::BOUNDS.iter().enumerate() {

@@ -23,7 +23,7 @@ const SEARCH_LENGTH_MAX: usize = 200;
 /// The longest key that an entity can have.
 const KEY_LENGTH_MAX: usize = 1024;
 
-/// What the console answers with.
+/// Checks each request, and routes it to its handler.
 pub(crate) struct Requests {
     collector: Collector,
     access: Access,
@@ -37,6 +37,7 @@ impl Requests {
 
     pub(crate) async fn answer(&self, request: Request<Incoming>) -> Response<String> {
         let (head, body) = request.into_parts();
+        // Handlers borrow the head, and the one that needs the body takes it.
         let request = Request::from_parts(head, ());
         let answer = self.route(&request, body).await.unwrap_or_else(|failed| failed);
         let mut response = Response::new(answer.text);
@@ -63,6 +64,7 @@ impl Requests {
             return Ok(answer);
         }
         self.access.check_host(request.headers())?;
+        // The files of the page need no token, because it is the page that asks its user for one.
         if is_read && let Some(asset) = asset(path) {
             return Ok(TextResponse {
                 status: StatusCode::OK,

@@ -1,4 +1,4 @@
-//! Answers to requests, and their errors.
+//! The console's responses, and the statuses of its errors.
 
 use actor_core::SystemError;
 use hyper::StatusCode;
@@ -8,7 +8,8 @@ use crate::access::Refusal;
 
 const JSON: &str = "application/json";
 
-/// An answer, before it is a response.
+/// A response without the headers that all responses share. Handlers return one as their error, too, so they can use
+/// `?`.
 pub(crate) struct TextResponse {
     pub(crate) status: StatusCode,
     pub(crate) content_type: &'static str,

@@ -48,7 +48,7 @@ async fn serve(stream: TcpStream, requests: Arc<Requests>) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIME_MAX);
     let mut connection = pin!(http.serve_connection(TokioIo::new(stream), answer));
-    // An error concerns this client alone.
+    // The connection's own result is ignored, because an error there concerns only this client.
     if timeout(CONNECTION_TIME_MAX, connection.as_mut()).await.is_err() {
         connection.as_mut().graceful_shutdown();
         let _ = timeout(LAST_ANSWER_TIME_MAX, connection).await;

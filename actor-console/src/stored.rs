@@ -43,7 +43,8 @@ pub(crate) async fn keys(
 
 /// Exports, imports or deletes the entity with `type` and `key`.
 ///
-/// A form of another site can send neither `PUT` nor `DELETE`, and a script would need a consent that is never given.
+/// Changes use `PUT` and `DELETE`, which another site cannot send. A form has no such methods, and a script needs the
+/// consent of CORS, which the console never gives.
 pub(crate) async fn state(
     node: &Node,
     permissions: Permissions,
@@ -77,6 +78,7 @@ pub(crate) async fn posts(
 ) -> Result<TextResponse, TextResponse> {
     check_method(permissions, request.method())?;
     let entities = node.stored_entities(&required(request, "type")?);
+    // `GET` works without a key, so only the other methods ask for it.
     let key = || required(request, "key");
     let answer = match *request.method() {
         Method::PUT => entities.retry_posts(&key()?).await.map(|()| json!({ "retried": true })),
@@ -115,12 +117,13 @@ async fn text(body: Incoming) -> Result<String, TextResponse> {
     }
 }
 
-/// The empty text is a key like any other, so a missing one must not stand for it.
+/// Returns a parameter, or fails if it is missing. There is no default, because the empty text is a valid key.
 fn required(request: &Request<()>, name: &str) -> Result<String, TextResponse> {
     parameter(request, name)?.ok_or_else(|| bad(&format!("the parameter `{name}` is missing")))
 }
 
-/// Returns a parameter of the query. One that could name another entity than was meant is refused.
+/// Returns a parameter of the query. Fails if it occurs twice or is not UTF-8, because a guess could name the wrong
+/// entity.
 fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, TextResponse> {
     let pairs = request.uri().query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
     let mut values = pairs.filter(|(key, _)| *key == name).map(|(_, value)| value.replace('+', " "));

@@ -1,4 +1,4 @@
-//! The commands that list, export, import and delete stored entities, and that see to their posts.
+//! The commands that list, export, import and delete stored entities, and that list, retry and drop their posts.
 
 use std::{
     error::Error,
@@ -48,6 +48,7 @@ impl<'a> Command<'a> {
         let entities = node.stored_entities(self.entity_type);
         let mut out = BufWriter::new(io::stdout());
         let name = |key: &str| format!("{} {}", self.entity_type, quoted(key));
+        // Errors of the output are kept apart from those of the cluster, because a closed pipe is not a failure.
         let mut written = Ok(());
         match self.action {
             Action::Keys { prefix } => {
@@ -107,7 +108,8 @@ impl<'a> Command<'a> {
     }
 }
 
-/// Returns a key as it is, or quoted if it has control characters.
+/// Returns a key as it is, or quoted if it has control characters. A key that begins with a quote is quoted, too, so
+/// that a reader can tell the two forms apart.
 fn as_line(key: String) -> String {
     if key.starts_with('"') || key.contains(char::is_control) { quoted(&key) } else { key }
 }

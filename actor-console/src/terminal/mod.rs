@@ -43,7 +43,7 @@ pub async fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
     let contact = node.connect(*address).await?;
 
     let mut input = BufReader::new(stdin()).lines();
-    let mut reads = true;
+    let mut has_input = true;
     let mut before = Vec::new();
     loop {
         let now = collect(&node, contact, &view).await?;
@@ -56,7 +56,7 @@ pub async fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
         print!("\x1b[2J\x1b[H{text}\n{}\n> ", View::HELP);
         std::io::Write::flush(&mut stdout())?;
         before = now;
-        if !reads {
+        if !has_input {
             tokio::time::sleep(PERIOD).await;
             continue;
         }
@@ -65,7 +65,7 @@ pub async fn run(arguments: &[String]) -> Result<(), Box<dyn Error>> {
             Ok(line) => match line?.as_deref().map(str::trim) {
                 Some("q" | "quit" | "exit") => return Ok(()),
                 Some(line) => view = View::parse(line).unwrap_or(view),
-                None => reads = false,
+                None => has_input = false,
             },
         }
     }

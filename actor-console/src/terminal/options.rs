@@ -76,6 +76,7 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
     Ok((builder(&options)?, rest))
 }
 
+/// Configures the terminal's node. Options become variables for `from_vars`, and override those that `--env` reads.
 fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
     let prefix = options.get("--env").map(|prefix| prefix.trim_end_matches('_'));
     let variable = |name: &str| format!("{}_{name}", prefix.unwrap_or("ACTOR_CONSOLE"));
@@ -97,6 +98,7 @@ fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
     }
     if !values.is_empty() {
         builder = builder.from_vars(prefix.unwrap_or("ACTOR_CONSOLE"), values).map_err(|error| {
+            // The error names variables. Show the option instead, unless the value has come from the environment.
             let given = OPTIONS.iter().filter(|(option, _)| prefix.is_none() || options.contains_key(option));
             given.fold(error.to_string(), |text, (option, name)| text.replace(&variable(name), option))
         })?;

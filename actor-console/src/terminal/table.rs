@@ -52,7 +52,7 @@ impl Table {
     }
 }
 
-/// Text from the cluster must not control the terminal.
+/// Cuts a cell to its length, and blanks its control characters. Text from the cluster must not control the terminal.
 fn printable(text: &str) -> String {
     let mut text: String = text.chars().map(|one| if one.is_control() { ' ' } else { one }).collect();
     if let Some((end, _)) = text.char_indices().nth(CELL_MAX) {

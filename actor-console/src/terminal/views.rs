@@ -78,6 +78,7 @@ impl View {
     }
 }
 
+/// Returns the snapshots of the nodes that have answered.
 fn up(reports: &[NodeReport]) -> impl Iterator<Item = &NodeSnapshot> {
     reports.iter().filter_map(|report| report.snapshot.as_ref())
 }
@@ -121,10 +122,11 @@ fn nodes(now: &[NodeReport], before: &[NodeReport]) -> String {
             node.dead_letters.to_string(),
         ]);
     }
+    // All nodes are listed. The table adds one row for its titles, which must not overflow.
     table.text(usize::MAX - 1, "no nodes")
 }
 
-/// Lists the problems in whole lines, because their causes come last.
+/// Lists the problems as lines. A table would cut off their causes, which come last.
 fn problems(now: &[NodeReport]) -> String {
     let all =
         diagnosed(now).flat_map(|(node, diagnosis)| diagnosis.problems.iter().map(move |problem| (node, problem)));
@@ -151,7 +153,7 @@ fn stores(now: &[NodeReport]) -> String {
     table.text(ROWS_MAX, "no node hosts entities")
 }
 
-/// Lists the posts in whole lines, because their causes come last.
+/// Lists the failing posts as lines. A table would cut off their causes, which come last.
 fn failing_posts(now: &[NodeReport]) -> String {
     let stores = diagnosed(now).flat_map(|(_, diagnosis)| &diagnosis.stores);
     let posts: Vec<_> = stores.flat_map(|store| &store.failing_posts).collect();
@@ -197,6 +199,7 @@ fn connections(now: &[NodeReport]) -> String {
     table.text(ROWS_MAX, "no connections")
 }
 
+/// Adds up the served calls of all nodes, by actor type and method.
 fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), Method> {
     let mut all = BTreeMap::<_, Method>::new();
     for one in up(reports).flat_map(|node| &node.methods).filter(|method| method.side == Side::Callee) {
@@ -324,6 +327,7 @@ fn method_name(path: &str) -> String {
 /// Returns a type without the path of its modules.
 fn short(name: &str) -> String {
     let mut short = String::new();
+    // Each part is one path with the `<`, `,` or `>` behind it, so generic arguments are shortened, too.
     for part in name.split_inclusive(|one: char| !one.is_alphanumeric() && one != '_' && one != ':') {
         short.push_str(part.rsplit("::").next().unwrap_or(part));
     }
