@@ -24,7 +24,9 @@ use crate::{
     server::shared::Shared,
 };
 
-/// Waits for a future, but not longer than `time`. A future that never waits needs no timer, and most calls are one.
+/// Waits for a future, but not longer than `time`.
+///
+/// Most calls are ready at their first poll, so the timer is set only after that.
 pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> Result<F::Output, Elapsed> {
     let first = poll_fn(|cx| Poll::Ready(Pin::new(&mut future).poll(cx)));
     match first.await {
@@ -35,7 +37,7 @@ pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> 
 
 /// How the values of a call are encoded.
 pub(crate) enum Encoding {
-    /// As between nodes.
+    /// In the encoding that nodes use among themselves. The schemas say which fields of the arguments may be absent.
     Compact(Option<WrittenArguments>),
     /// As the pieces of JSON.
     Json,
@@ -88,7 +90,7 @@ pub(crate) async fn call(
     }
 }
 
-/// Calls a method, and returns its result as it is.
+/// Calls a method within the request's time. Unlike [`call`], it does not turn errors into a [`Failure`].
 pub(crate) fn try_call(
     shared: &Shared,
     actor: &NamedActor,
@@ -110,16 +112,19 @@ pub(crate) fn try_call(
 
 /// The items of a stream, which fails when the gateway stops.
 pub(crate) struct UntilEnd<E> {
-    /// `None` after that.
+    /// `None` once the stream has failed for that reason.
     items: Option<BoxStream<'static, Result<Bytes, E>>>,
+    /// Checked before each item. Any change means that the gateway stops.
     stop: watch::Receiver<bool>,
-    /// Polling it takes a lock, so it only wakes a stream that waits.
+    /// Wakes a waiting stream when the gateway stops. Polling it takes a lock, so it is polled only if no item is
+    /// ready.
     end: BoxFuture<'static, ()>,
 }
 
 impl<E> UntilEnd<E> {
     pub(crate) fn new(items: BoxStream<'static, Result<Bytes, E>>, shared: &Shared) -> Self {
         let mut stop = shared.stop.subscribe();
+        // A new receiver counts the current value as seen, so it would miss an earlier stop.
         if *stop.borrow() {
             stop.mark_changed();
         }

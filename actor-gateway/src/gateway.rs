@@ -150,6 +150,7 @@ impl Gateway {
     {
         let name = name.into();
         let node = self.node.clone();
+        // All entities of a type have the same methods, so the one with the empty key describes them.
         let any = node.entity::<A>("");
         let mut gateway = self.expose_found(name.clone(), move || Some(any.clone()));
         let entities = crate::catalog::entities::Entities {
@@ -485,7 +486,7 @@ impl Gateway {
         typescript::client(&http::list(&shared, &Client::new(self.node.id(), ANYWHERE)))
     }
 
-    /// Checks the settings of a gateway at this address.
+    /// Checks the settings for a gateway at this address, and builds the state that its connections share.
     fn start(self, address: SocketAddr) -> Result<Arc<Shared>, GatewayError> {
         let Self { node, settings, .. } = self;
         let is_public = !address.ip().is_loopback();

@@ -32,7 +32,7 @@ pub(crate) const REFUSALS: [&str; 6] = [
 #[derive(Default)]
 pub(crate) struct ErrorForm {
     layout: Layout,
-    /// Set if they can hold an error of the system.
+    /// The schema of the error, if it can hold a [`SystemError`] that the method passes on.
     relaying: Option<Schema>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct Failure {
 /// The error that a method has returned.
 #[derive(Debug, Clone)]
 pub(crate) struct OwnError {
-    /// The error in the form of its call.
+    /// The error in the encoding of its call, from which gRPC makes the details of its status.
     pub(crate) encoded: Bytes,
     json: String,
 }
@@ -103,17 +103,21 @@ impl Failure {
             Ok(_) => return Self::bad_result("the error contains a stream"),
             Err(why) => return Self::bad_result(why),
         };
+        // The default message is the error's JSON, or its text if that is a string. It is for people, so it has no
+        // marks.
         let text = print(Style { is_marked: false, ..style }).unwrap_or_default();
         let message = serde_json::from_str(&text).unwrap_or(text);
         let relayed = || relayed::find(form.relaying.as_ref()?, &print(Style::default()).ok()?);
         let chosen = verdict.and_then(|verdict| verdict.downcast().ok()).map(|status| *status);
         let own = Some(Box::new(OwnError { encoded: error.body, json }));
         let failure = Self { outcome: Outcome::Executed, own, ..Self::new(Code::FailedPrecondition, message) };
+        // The status that the application has chosen comes before that of a system's error which is passed on.
         failure.with_status(chosen.or_else(|| relayed().as_ref().map(ErrorStatus::from)))
     }
 
     /// Reports the error that ends a stream, with the status that the application has chosen.
     pub(crate) fn of_stream(error: &SystemError, statuses: &Statuses) -> Self {
+        // The gateway's own shutdown keeps its status, whatever the application would choose.
         let is_ours = *error == SystemError::ShuttingDown;
         Self::from(error.clone()).with_status(if is_ours { None } else { statuses.of(error) })
     }
@@ -163,7 +167,7 @@ impl Failure {
         Self { code, http: Some(http), message: message.unwrap_or(self.message), headers, ..self }
     }
 
-    /// Returns whether the method ran, as callers read it.
+    /// Returns the word that tells clients whether the method ran.
     pub(crate) fn outcome(&self) -> &'static str {
         match self.outcome {
             Outcome::NotExecuted => "not-executed",
@@ -173,7 +177,7 @@ impl Failure {
     }
 
     pub(crate) fn to_json(&self) -> String {
-        // A `Value` would round the error's long integers.
+        // The JSON is joined as text, because a `serde_json::Value` would round the error's long integers.
         let error = match &self.own {
             Some(own) => format!(r#""error":{}"#, own.json),
             None => format!(r#""code":"{}""#, self.name()),
@@ -181,7 +185,7 @@ impl Failure {
         format!(r#"{{{error},"message":{},"outcome":"{}"}}"#, json!(self.message), self.outcome())
     }
 
-    /// Returns the JSON for an event, which also has what a response has in its head.
+    /// Returns the JSON for a server-sent event. An event has no head, so the status and `Retry-After` become fields.
     pub(crate) fn to_event_json(&self) -> String {
         let wait = self.headers.iter().find(|(name, _)| name == header::RETRY_AFTER);
         let wait = match wait.and_then(|(_, value)| value.to_str().ok()) {
@@ -199,7 +203,7 @@ impl Failure {
         self.name.map_or_else(|| format!("{:?}", self.code).to_kebab_case(), Into::into)
     }
 
-    /// Returns the reason for which the request counts as refused.
+    /// Returns the entry of [`REFUSALS`] under which the metrics count this failure, if it is a refusal.
     pub(crate) fn refusal(&self) -> Option<&'static str> {
         if self.outcome != Outcome::NotExecuted {
             return None;
@@ -237,7 +241,7 @@ impl Failure {
         let mut response = Response::new(Body::from(self.to_json()));
         *response.status_mut() = status;
         response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        // A browser would keep a 410 for its next user.
+        // A browser may cache some errors, such as 410, and show them to its next user.
         response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
         if status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));

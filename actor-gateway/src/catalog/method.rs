@@ -102,7 +102,7 @@ impl Method {
         self.value.ty.has_tagged_content || self.errors.iter().any(|(_, error)| error.ty.has_tagged_content)
     }
 
-    /// Returns the place of the method's own error in the message with this name.
+    /// Returns the part that translates the method's own error to and from the message with this name.
     pub(crate) fn error(&self, message: &str) -> Option<&Part> {
         self.errors.iter().find(|(name, _)| name == message).map(|(_, part)| part)
     }
@@ -114,7 +114,7 @@ impl Method {
         }
         let mut arguments = Vec::new();
         for parameter in &self.parameters {
-            // A stream is its position among the streams, and there is only one.
+            // A stream is encoded as its index among the call's streams. There is only one, so that is 0.
             if parameter.ty.is_stream { arguments.push(0) } else { parameter.read(fields, &mut arguments)? }
         }
         Ok(arguments)
@@ -133,12 +133,13 @@ impl Method {
         Ok(item)
     }
 
-    /// Returns the first message of a request.
+    /// Returns the first message of a request to another server, from the encoded arguments.
     pub(crate) fn to_request(&self, arguments: &[u8]) -> Result<Vec<u8>, Invalid> {
         let mut input = Reader(arguments);
         let mut message = Vec::new();
         for parameter in &self.parameters {
             if parameter.ty.is_stream {
+                // Skip the index of the stream. Its items have messages of their own.
                 input.varint()?;
             } else {
                 parameter.write(&mut input, &mut message)?;

@@ -34,16 +34,17 @@ use crate::{
     server::settings::Settings,
 };
 
-/// Descriptions that are kept. If there are more, all are forgotten, and made again when they are needed.
+/// The size of the cache of services. A full cache is cleared, and fills again on demand.
 const KNOWN_MAX: usize = 10_000;
 
 /// The actors of a node, by the names under which they are registered.
 pub(crate) struct Catalog {
     node: Node,
     settings: Settings,
-    /// The services by their full names, until another actor has the name.
+    /// A cache of the services, by their full names. An entry is stale once its name belongs to another actor.
     known: RwLock<HashMap<String, Arc<Service>>>,
-    /// The name that was the first to have each generated service. `job-queue` and `job_queue` would have the same.
+    /// The actor's name that first got each generated service name. It keeps it if another name, such as `job_queue`
+    /// beside `job-queue`, would get the same one.
     claims: Mutex<HashMap<String, String>>,
 }
 
@@ -62,7 +63,7 @@ pub(crate) struct Service {
 
 /// The method that the path of a gRPC call leads to.
 pub(crate) struct Target {
-    /// For entities, one that stands for all.
+    /// For entities, this is a placeholder with their methods. The request's key selects the real one.
     pub(crate) actor: NamedActor,
     pub(crate) service: Arc<Service>,
     pub(crate) method: Arc<Method>,
@@ -92,7 +93,7 @@ impl Catalog {
             };
             checked.map_err(|why| (contract.name.clone(), why))?;
         }
-        // One actor of each type will do.
+        // Generating a descriptor for one actor of each type is enough. The hashes of its methods identify the type.
         let mut types = HashSet::new();
         for (full_name, name) in self.service_names() {
             if let Some(actor) = self.actor(&name)
@@ -173,6 +174,7 @@ impl Catalog {
         self.known.read().unwrap_or_else(PoisonError::into_inner).get(full_name).cloned()
     }
 
+    /// Returns the name of the actor that serves the service with this full name.
     fn owner(&self, full_name: &str) -> Option<String> {
         self.known(full_name).map(|service| service.name.clone()).or_else(|| self.service_names().remove(full_name))
     }
@@ -184,9 +186,12 @@ impl Catalog {
         let mut all: BTreeMap<_, _> =
             contracts.clone().map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
         let mut claims = actor_wire::lock(&self.claims);
+        // Forget the claims of actors that are gone. `names` is sorted.
         if claims.len() > KNOWN_MAX + names.len() {
             claims.retain(|_, name| names.binary_search(name).is_ok());
         }
+        // Actors without a contract get a generated service. If its usual name is taken, the package gets a hash of the
+        // actor's name.
         for name in names.into_iter().filter(|name| contracts.clone().all(|(known, _)| known != name)) {
             let (package, service) = service(&name);
             let usual = format!("{package}.{service}");
@@ -210,6 +215,7 @@ impl Catalog {
         (!service.methods.is_empty()).then_some(service)
     }
 
+    /// Returns the service of an actor from the cache, or builds it. Fails if the actor does not fit its contract.
     fn describe(&self, full_name: &str, name: &str, actor: &NamedActor) -> Result<Arc<Service>, String> {
         if let Some(service) = self.known(full_name).filter(|service| service.id == actor.id()) {
             return Ok(service);
@@ -238,7 +244,7 @@ impl Service {
         is_keyed: bool,
     ) -> Result<Self, String> {
         let mut all: Vec<_> = actor.methods().into_iter().map(|(info, types)| (info, node.schema(types))).collect();
-        // The actor's own method is the first one with its name.
+        // If methods share a name, the actor's own one is listed first. The sort is stable, so that one stays.
         all.sort_by_key(|(info, _)| info.method());
         all.dedup_by_key(|(info, _)| info.method());
         let mut methods = Vec::new();
@@ -292,7 +298,7 @@ impl Service {
         self.generated.get_or_init(generate).as_ref()
     }
 
-    /// Returns the service with some of its methods.
+    /// Returns a copy of the service with only the wanted methods, also in its descriptor.
     fn only(&self, is_wanted: impl Fn(&Method) -> bool) -> Option<Self> {
         let methods: Vec<_> = self.methods.iter().filter(|method| is_wanted(method)).cloned().collect();
         let contract = self.contract.as_ref().map(|contract| {

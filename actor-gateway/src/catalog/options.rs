@@ -1,4 +1,4 @@
-//! What the headers of a request say about its call: the time, the trace, and who makes it.
+//! The options of a call, from the headers of its request: the timeout, the trace, and the user.
 
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -26,20 +26,22 @@ pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");
 /// The metadata that names the user.
 const USER: &str = "user";
 
+/// The options of one call. [`read`](Self::read) takes them from the headers, and [`admit`](Self::admit) adds the user.
 pub(crate) struct Options {
     scope: CallScope,
     address: SocketAddr,
-    /// What the method can read, apart from the trace's state.
+    /// A copy of the passed headers and the hook's metadata in `scope`. Live values are shared by it.
     metadata: Vec<(String, String)>,
     timeout: Option<Duration>,
     trace: Option<TraceParent>,
-    /// Set until the hook was asked.
+    /// The request for the hook, until `admit` takes it.
     admission: Option<Box<Admission>>,
-    /// Set until it is known whose key it is. Without a user, it is that of the token.
+    /// The idempotency key and the client's token, until `admit` knows the key's owner and turns it into `repeat`.
     idempotency: Option<Box<(Idempotency, String)>>,
     repeat: Option<Repeat>,
-    /// The socket of the request, and whether the request has a token. Set until the user is known.
+    /// The socket of the request, and whether the request has a token, until `admit` reports the user to the socket.
     socket: Option<(Arc<ListedSocket>, bool)>,
+    /// Counts the call against its user's limit, until the options are dropped.
     user_call: Option<UserCall>,
     /// `true` if the request has an idempotency key, but its actor is not an entity.
     pub(crate) ignores_key: bool,
@@ -129,8 +131,11 @@ impl Options {
         }
     }
 
-    /// Asks the hook whether the request may call the entity with this key, and who makes it.
+    /// Asks the hook whether the request may go on, and who its user is. Then applies that user's limits.
+    ///
+    /// `key` is the key of the entity, or empty for a single actor.
     pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, key: &str) -> Result<(), Failure> {
+        // The hook's metadata, which tells the owners of idempotency keys apart if it has no user.
         let mut identity = Vec::new();
         if let Some(hook) = &shared.hook
             && let Some(mut request) = self.admission.take()
@@ -178,7 +183,7 @@ impl Options {
                 None => format!("{identity:?}"),
             };
             self.repeat = Some(key.of_user(&owner));
-            // So that the entity counts this client's keys apart from those of others.
+            // The entity limits the keys of each user. Without a user, it needs this name to tell clients apart.
             let name = || OnceKey::scoped(&owner, OnceId::OWNER).to_bits().to_string();
             if self.user().is_none()
                 && let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, &name())
@@ -210,12 +215,13 @@ impl Options {
         self.scope.metadata_value(USER)
     }
 
-    /// Returns a text by which a client can tell users apart. Requests without a user have one, too.
+    /// Returns a hash of the user, by which a client notices that its user has changed. Without a user, it is `none`.
     pub(crate) fn user_tag(&self) -> String {
         self.user().map_or_else(|| "none".into(), |user| format!("{:016x}", stable_hash(&[user.as_bytes()])))
     }
 
-    /// Returns the options for calls that serve many requests, and a text that is equal for those which may share them.
+    /// Returns the options for a call whose result many subscribers share, and a key. Requests with equal keys may
+    /// share.
     ///
     /// Unless the method `is_personal`, it learns nothing of the client.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are shared"))]
@@ -273,7 +279,8 @@ fn invalid(why: impl ToString) -> Failure {
     Failure::new(Code::InvalidArgument, why)
 }
 
-/// Returns all values of a header. A value that is no text must not look like an absent one.
+/// Returns all values of a header, joined with commas. A value that is not text fails, so that it cannot pass as
+/// absent.
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<Cow<'a, str>>, Failure> {
     let mut joined: Option<Cow<'a, str>> = None;
     for value in headers.get_all(name) {

@@ -1,4 +1,4 @@
-//! Failures of the system that a method has met in a call of its own, and passes on.
+//! The status for a [`SystemError`] that a method got from a call of its own, and returns as its error.
 
 use std::any::type_name;
 
@@ -8,7 +8,9 @@ use serde_json::Value;
 
 use crate::catalog::error_status::ErrorStatus;
 
-/// How the errors begin that say a call may be sent again. A method that has run passes them on as text alone.
+/// The beginnings of the errors after which a call may be retried.
+///
+/// If method A calls B and passes such an error on, A has run. So the error arrives as `Opaque`, with only its text.
 const UNAVAILABLE: [&str; 6] = [
     "overloaded: ",
     "the node is shutting down",
@@ -23,11 +25,13 @@ pub(crate) fn may_hold(schema: &Schema) -> bool {
     (0..schema.shapes().len() as u32).any(|at| is_system_error(schema, at))
 }
 
-/// Returns the system's error that a method's error is, or has as its variant: as in `CallError`, or with `#[from]`.
+/// Finds a [`SystemError`] in a method's error. It may be the whole error, or be inside newtypes and variants, as in
+/// `CallError` or with `#[from]`.
 pub(crate) fn find(schema: &Schema, json: &str) -> Option<SystemError> {
     let whole: Value = serde_json::from_str(json).ok()?;
     let mut at = 0;
     let mut value = &whole;
+    // The loop is bounded, because a type may contain itself.
     for _ in schema.shapes() {
         match schema.shape(at) {
             _ if is_system_error(schema, at) => return SystemError::deserialize(value).ok(),
@@ -47,7 +51,7 @@ fn is_system_error(schema: &Schema, at: u32) -> bool {
     schema.type_name(at) == Some(type_name::<SystemError>())
 }
 
-/// Returns `true` for the text of an error that has said that its call may be sent again.
+/// Returns `true` for an `Opaque` error that was a retryable one before a method passed it on.
 pub(crate) fn was_unavailable(error: &SystemError) -> bool {
     let SystemError::Opaque { text } = error else { return false };
     UNAVAILABLE.iter().any(|start| text.starts_with(start)) || text.ends_with("its actors are gone")

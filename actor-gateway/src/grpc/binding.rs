@@ -1,4 +1,7 @@
 //! Matches the types of a method with the messages of an existing `.proto` file, by the names of their fields.
+//!
+//! A [`Type`] begins with the structure of the Rust type. A [`Binder`] appends nodes that have the field numbers and
+//! formats of the file, and the reader and writer of messages follow those. In errors, "there" means in that file.
 
 use actor_core::{MethodInfo, MethodSchema};
 use prost::Message as _;
@@ -64,6 +67,7 @@ pub(crate) fn bind(
     if !is_served && let Some((name, _)) = signature.parameters.iter().find(|(_, ty)| ty.has_tagged_content) {
         return Err(format!("`{name}` has an enum with `#[serde(tag, content)]`, which cannot be sent to a service"));
     }
+    // The items of a stream have messages of their own, so a stream does not count as a neighbor.
     let are_alone = signature.parameters.iter().filter(|(_, ty)| !ty.is_stream).count() <= 1;
     let parameters = signature.parameters.into_iter().map(|(name, ty)| {
         let occupancy = if are_alone || ty.is_stream { Occupancy::Alone } else { Occupancy::WithOthers };
@@ -113,6 +117,7 @@ fn check_streams(rpc: &MethodDescriptor, signature: &Signature<'_>) -> Result<()
 /// Finds the messages that can hold an error: those with the name of its type or its method, and the status itself.
 fn errors(rpc: &MethodDescriptor, ty: &Type, usage: Use) -> Vec<(String, Part)> {
     let name = match ty.node(0) {
+        // The method's error is a `GrpcStatus`, whose fields already have the numbers of the status.
         Node::Struct(named) if named.is_ours() => {
             return vec![(STATUS.into(), Part { ty: Binder::new(ty.clone(), usage).ty, message: 0, envelope: None })];
         }
@@ -133,7 +138,7 @@ fn errors(rpc: &MethodDescriptor, ty: &Type, usage: Use) -> Vec<(String, Part)> 
     parts.collect()
 }
 
-/// Checks all members of one message together.
+/// Checks that the members fit a message together: no needed field lacks a member, and no two members conflict.
 fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>) -> Result<(), String> {
     for field in message.fields() {
         let name = field.full_name();
@@ -180,6 +185,7 @@ impl Binder {
         Ok(Part { ty: self.ty, message, envelope: None })
     }
 
+    /// Matches the result of a method. In a `GrpcResponse` or a `GrpcEvent`, only the second member is the message.
     fn result(mut self, message: &MessageDescriptor) -> Result<Part, String> {
         let mut outer = self.ty.node(0).clone();
         let is_stream = self.ty.is_stream;
@@ -201,7 +207,9 @@ impl Binder {
         Ok(Part { ty: self.ty, message: at, envelope })
     }
 
-    /// Finds the place of a value: the field with its name, the whole message, or the only field.
+    /// Finds where a value is in a message, and returns the new node for that.
+    ///
+    /// It tries the field with the value's name, then the whole message, then the message's only field.
     fn place(&mut self, at: u32, name: &str, message: &MessageDescriptor, occupancy: Occupancy) -> Result<u32, String> {
         let is_alone = occupancy == Occupancy::Alone;
         let mut own = Member::new(name, 0, at);
@@ -218,9 +226,12 @@ impl Binder {
             Ok(member) => return Ok(self.ty.push(Node::Within(member))),
             Err(why) => why,
         };
+        // If the value's name is that of a nested message, the user has meant that field, and should see its error.
+        // That does not hold if the value has a field of this name itself, or for a response.
         let has_namesake = self.ty.members(at).iter().any(|member| plain(member.name()) == plain(name));
         let is_meant = field.as_ref().is_some_and(|field| field.kind().as_message().is_some()) && !has_namesake;
         if is_alone && (!is_meant || self.usage == Use::Receives) {
+            // A failed attempt may have left nodes there that it has not finished.
             self.known.clear();
             match self.content(at, message) {
                 Ok(node) => return Ok(self.ty.push(node)),
@@ -254,6 +265,7 @@ impl Binder {
         Ok(match (self.ty.node(at).clone(), known, &fields[..]) {
             (Node::Unit, ..) => Node::Unit,
             (Node::Any(_), "Value", _) => Node::Any(None),
+            // 5 and 6 are the fields `struct_value` and `list_value` of a `google.protobuf.Value`.
             (Node::Any(_), "Struct", _) => Node::Any(Some(5)),
             (Node::Any(_), "ListValue", _) => Node::Any(Some(6)),
             (Node::Any(_), ..) => {
@@ -261,6 +273,7 @@ impl Binder {
             }
             (Node::String, "Timestamp", _) => Node::Timestamp,
             (Node::Struct(mut named), "Timestamp" | "Duration", _) if is_time(&named, known) => {
+                // Both messages have `int64 seconds = 1` and `int32 nanos = 2`.
                 for (member, (number, bits)) in named.members.iter_mut().zip([(1, 64), (2, 32)]) {
                     let node = self.ty.push(Node::Integer(Integer { is_signed: false, bits }, Format::Signed));
                     *member = Member::new(member.name(), number, node);
@@ -298,6 +311,7 @@ impl Binder {
         self.oneof(member, message, &oneof.fields().collect::<Vec<_>>())
     }
 
+    /// Matches a member with this field, and decides what the member is if a message lacks the field.
     fn field_member(&mut self, member: &Member, field: &FieldDescriptor) -> Result<Member, String> {
         let node = self.field(member.node, field)?;
         let is_optional = matches!(self.ty.node(node), Node::Option(_) | Node::Ignored);
@@ -306,6 +320,7 @@ impl Binder {
         } else if field.is_required() || member.absent == Absent::Refused {
             Absent::Refused
         } else if field.field_descriptor_proto().default_value.is_some() || field.kind().as_enum().is_some() {
+            // Keep a message that has only the field's default, for the reader to use in place of the absent field.
             let mut like = DynamicMessage::new(field.parent_message().clone());
             like.try_set_field(field, field.default_value()).map_err(|error| error.to_string())?;
             Absent::Like(like.encode_to_vec())
@@ -340,6 +355,7 @@ impl Binder {
                     let field = field.ok_or_else(|| no_field(variant, message))?;
                     Ok((field.number(), this.single(variant.node, &field)?))
                 })?;
+                // Fields without a variant then belong to no member, so `check` reports them.
                 if self.usage == Use::Serves && !named.is_open {
                     numbers.retain(|number| named.members.iter().any(|variant| variant.number() == *number));
                 }
@@ -393,7 +409,7 @@ impl Binder {
         Ok(self.ty.push(node))
     }
 
-    /// Matches a value that is there once.
+    /// Matches a value with one occurrence of a field: a plain field, or an element of a repeated one.
     fn single(&mut self, at: u32, field: &FieldDescriptor) -> Result<u32, String> {
         let node = self.ty.node(at).clone();
         let name = field.name();
@@ -436,6 +452,7 @@ impl Binder {
                 if let Some((.., known)) = self.known.iter().find(|known| known.0 == at && known.1 == message) {
                     return Ok(*known);
                 }
+                // Reserve the node before its content is matched, so that a message that contains itself finds it.
                 let place = self.ty.push(Node::Unit);
                 self.known.push((at, message.clone(), place));
                 self.ty.nodes[place as usize] = self.content(at, &message).map_err(|why| format!("`{name}`: {why}"))?;

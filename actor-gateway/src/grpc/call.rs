@@ -33,6 +33,7 @@ pub(super) type ResponseMessages = BoxStream<'static, Result<Bytes, Status>>;
 /// Why an item of the client could not be read. The call fails with it, even if the method ignores it.
 type BadItem = Arc<OnceLock<Status>>;
 
+/// Serves one call of a method: reads its arguments, admits it, calls the actor, and translates the result.
 pub(super) async fn run(
     shared: Arc<Shared>,
     Target { mut actor, service, method }: Target,
@@ -40,7 +41,7 @@ pub(super) async fn run(
     mut messages: Box<Streaming<Bytes>>,
     permit: OwnedSemaphorePermit,
 ) -> Result<Response<ResponseMessages>, Status> {
-    // Such a client may wait for the answer before it sends anything.
+    // If the only parameter is a stream, its client may wait for the response before it sends a message.
     let first = if method.takes_items_only() {
         Bytes::new()
     } else {
@@ -51,6 +52,7 @@ pub(super) async fn run(
     let fields = Fields::read(&first).map_err(invalid)?;
     let mut arguments = Bytes::from(method.to_arguments(&fields).map_err(invalid)?);
     if let Some(entities) = shared.settings.entities.get(&service.name) {
+        // The key is the first argument of the generated method, and is cut off before the real one is called.
         let mut rest = Reader(&arguments);
         let key = entities::key(rest.bytes().map_err(invalid)?).map_err(to_status)?;
         options.admit(&shared, key).await.inspect_err(|failure| shared.note(failure)).map_err(to_status)?;
@@ -95,6 +97,7 @@ pub(super) async fn run(
     };
     let items = items.map(move |item| item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses)));
     let items = Options::hold(options.lease, items.boxed(), permit);
+    // `None` marks the end, so that a bad item of the client also replaces a normal end of the stream.
     let items = items.map(Some).chain(stream::iter([None])).filter_map(move |item| {
         let item = item.map(|item| match item {
             Ok(item) => method.value.to_message(&item).map(Bytes::from).map_err(bad_result),

@@ -71,6 +71,7 @@ impl GrpcContract {
         for rpc in service.methods().filter(|rpc| self.unimplemented.iter().all(|name| name != rpc.name())) {
             let find =
                 |style: fn(&str) -> String| methods.iter().find(|(info, _)| style(info.method()) == style(rpc.name()));
+            // Prefer the method whose generated name is that of the rpc. Otherwise ignore case and underscores.
             let method = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
                 let name = heck::AsSnakeCase(rpc.name());
                 format!("the actor has no method `{name}`: add it, or call `without`")

@@ -30,7 +30,7 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
     file.file.name = Some(format!("{}.proto", package.replace('.', "/")));
     file.file.package = Some(package.into());
     file.file.syntax = Some("proto3".into());
-    // The messages of the methods keep their names, whatever the types are called.
+    // The methods' messages take their names first, so that a user's type with such a name cannot displace them.
     let mut messages = Vec::new();
     let mut rpcs = Vec::new();
     for method in methods {
@@ -86,18 +86,20 @@ struct FileBuilder {
     taken: HashSet<String>,
     /// The Rust types that would have each name.
     paths: HashMap<String, HashSet<&'static str>>,
-    /// The full names of the types that are described, by what tells them apart.
+    /// The full names of the types that have a message or an enum already, by the key that `add_type` makes.
     described: HashMap<String, String>,
 }
 
 impl FileBuilder {
     fn add_message(&mut self, name: &str, members: &[(&Type, &Member)], form: MessageForm) {
         let is_choice = form == MessageForm::Choice;
+        // Reserve the position, so that the message comes before those of its fields.
         let position = self.file.message_type.len();
         self.file.message_type.push(DescriptorProto::default());
         let mut message = DescriptorProto { name: Some(name.into()), ..DescriptorProto::default() };
         let wanted = members.iter().map(|(_, member)| {
             let name = identifier(member.name());
+            // A name that needed no change has the first claim to itself.
             let rank = if name == member.name() { 0 } else { 1 };
             (rank, member.number(), name)
         });
@@ -123,6 +125,7 @@ impl FileBuilder {
                 {
                     let inner = if let Node::Option(inner) = node { *inner } else { member.node };
                     let field = self.single(ty, inner, &context);
+                    // In a descriptor, an `optional` field of proto3 is the only member of a `oneof` of its own.
                     message.oneof_decl.push(oneof(format!("_{field_name}")));
                     let oneof_index = Some(message.oneof_decl.len() as i32 - 1);
                     FieldDescriptorProto { oneof_index, proto3_optional: Some(true), ..field }
@@ -199,7 +202,8 @@ impl FileBuilder {
             Node::Struct(named) | Node::Enum(named) if !named.name.is_empty() => {
                 let name = type_name(named);
                 let members = named.members.iter().map(Member::name);
-                // No type gets a name that would mean another one in a version with fewer types.
+                // If types share a name, all of them get their module as a prefix. If one kept the plain name, that
+                // name could mean another type in a version with fewer types.
                 let is_ambiguous = self.paths.get(&name).is_some_and(|paths| paths.len() > 1);
                 let module = if is_ambiguous {
                     named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1))
@@ -210,6 +214,7 @@ impl FileBuilder {
                 (key, module.map(pascal).unwrap_or_default() + name.as_str())
             }
             Node::Unit => (String::new(), "Nothing".into()),
+            // A type without a name is identified by its node, and by the address of the `Type` that has it.
             _ => (format!("{ty:p} {at}"), context.into()),
         };
         if let Some(known) = self.described.get(&key) {
@@ -236,6 +241,7 @@ impl FileBuilder {
         full_name
     }
 
+    /// Adds an enum. proto3 needs a value 0, which is `UNSPECIFIED`. The names of version 0.1.0 stay as aliases.
     fn add_enum(&mut self, name: String, named: &Named) {
         let variants =
             || std::iter::once(("Unspecified", 0)).chain(named.members.iter().map(|m| (m.name(), m.number())));
@@ -276,7 +282,7 @@ impl FileBuilder {
         });
     }
 
-    /// Takes a name in the package.
+    /// Reserves a name in the package, with a number after it if it is taken.
     fn unused(&mut self, name: &str) -> String {
         let mut names = std::iter::once(name.to_owned()).chain((2..).map(|number| format!("{name}{number}")));
         names.find(|name| self.taken.insert(name.clone())).unwrap_or_default()
@@ -291,8 +297,10 @@ fn type_name(named: &Named) -> String {
     pascal(&format!("{} {}", named.name, words.join(" ")))
 }
 
-/// Makes names differ in more than case and underscores, as protoc demands. Each comes with a rank and its number. Of two
-/// that are alike, the later one in that order gets its number appended.
+/// Makes names differ in more than case and underscores, as protoc demands.
+///
+/// Each entry is a rank, a field number and a name. Of two names that are alike, the one with the lower rank and number
+/// stays, and the other gets its number appended. The result has the order of `wanted`.
 fn distinct(mut wanted: Vec<(u8, u32, String)>) -> Vec<String> {
     let mut order = wanted.iter_mut().collect::<Vec<_>>();
     let mut seen = HashSet::new();

@@ -12,7 +12,7 @@ const IMPLICIT: i32 = 2;
 const LEGACY_REQUIRED: i32 = 3;
 const DELIMITED: i32 = 2;
 
-/// Decodes a file. One of an edition becomes proto2, with the same meaning where [`has_presence`] is asked.
+/// Decodes a file, and turns one of an edition into proto2. Use [`has_presence`] for its fields, not the pool's method.
 pub(crate) fn decode_file(encoded: &[u8]) -> Result<FileDescriptorProto, DecodeError> {
     let mut file = FileDescriptorProto::decode(encoded)?;
     let view = FileView::decode(encoded)?;
@@ -35,13 +35,18 @@ pub(crate) fn has_presence(field: &FieldDescriptor) -> bool {
     field.supports_presence() && !is_implicit
 }
 
-/// proto2 has no word for implicit presence. Such a field is marked as not `proto3_optional`, which changes nothing else.
+/// Rewrites the fields of a message as proto2. `outer` are the inherited features, or `None` if the file has no
+/// edition.
+///
+/// proto2 cannot express implicit presence. Such a field gets `proto3_optional: Some(false)` as a mark, which only
+/// [`has_presence`] reads.
 fn apply(message: &mut DescriptorProto, view: &MessageView, outer: Option<Features>) {
     let features = outer.map(|outer| outer.with(view.options.as_ref().and_then(|options| options.features)));
     let is_in_map = is_map_entry(message);
     let entries = message.nested_type.iter().filter(|nested| is_map_entry(nested));
     let maps: Vec<_> = entries.map(|entry| format!(".{}.{}", message.name(), entry.name())).collect();
     for (field, view) in message.field.iter_mut().zip(&view.fields) {
+        // A file may have this value by itself, and it must not be taken for the mark.
         if field.proto3_optional == Some(false) {
             field.proto3_optional = None;
         }
@@ -52,7 +57,7 @@ fn apply(message: &mut DescriptorProto, view: &MessageView, outer: Option<Featur
             Some(LEGACY_REQUIRED) if field.label() == Label::Optional => field.set_label(Label::Required),
             _ => {}
         }
-        // Maps keep their length, whatever their file says.
+        // Maps are always written with a length, even if their file asks for groups.
         let is_map = maps.iter().any(|map| field.type_name().ends_with(map));
         if features.message_encoding == Some(DELIMITED) && field.r#type() == Type::Message && !is_map && !is_in_map {
             field.set_type(Type::Group);

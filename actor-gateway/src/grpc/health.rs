@@ -53,7 +53,8 @@ async fn service(mut messages: Box<Streaming<Bytes>>) -> Result<String, Status> 
     request.map(|request| request.service).map_err(|error| Status::invalid_argument(error.to_string()))
 }
 
-/// An empty name stands for the whole gateway, which is all that a client without a token learns of.
+/// Returns the status of a service, or of the whole gateway for an empty name. A client without a valid token learns
+/// only the latter.
 fn status(shared: &Shared, client: &Client, service: &str) -> ServingStatus {
     let is_known = || shared.settings.access.authenticate(client).is_ok() && shared.catalog.serves(client, service);
     if !shared.node.is_ready() {

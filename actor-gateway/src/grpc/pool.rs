@@ -37,6 +37,7 @@ pub(crate) fn files(set: &[u8]) -> Result<Vec<FileDescriptorProto>, String> {
 pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<ServiceDescriptor, String> {
     let mut imports: Vec<_> = files.iter().flat_map(|file| file.dependency.clone()).collect();
     let mut files: BTreeMap<_, _> = files.into_iter().map(|file| (file.name().to_owned(), file)).collect();
+    // Add the standard files that are imported but missing, and what those import.
     while let Some(name) = imports.pop() {
         if let Some(file) = STANDARD.get_file_by_name(&name)
             && !files.contains_key(&name)
@@ -50,6 +51,7 @@ pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<Ser
         let count = file.dependency.len();
         file.dependency.retain(|import| files.contains_key(import));
         if file.dependency.len() < count {
+            // These two lists hold indexes into `dependency`, which have shifted.
             file.public_dependency = (0..file.dependency.len() as i32).collect();
             file.weak_dependency = Vec::new();
         }

@@ -56,6 +56,7 @@ pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<
     }
 }
 
+/// Chooses the handler for a request. Sets `ignores_key` if the request has an idempotency key that has no effect.
 fn handler(
     shared: Arc<Shared>,
     client: Client,

@@ -60,7 +60,9 @@ fn failure(code: Code, message: &str, outcome: Outcome) -> Failure {
     Failure::new(code, message).with_outcome(outcome)
 }
 
-/// What `Gateway::error_status` has chosen comes before the code in the message.
+/// Merges an encoded `GrpcStatus` and a further detail into a failure.
+///
+/// The status sets the code only if the failure still has the default one. So `Gateway::error_status` comes first.
 fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Result<Status, Invalid> {
     let (mut status, metadata) = decode_status(status)?;
     status.details.extend(detail);
@@ -95,7 +97,7 @@ fn with_details(failure: Failure, details: Vec<Any>) -> Status {
     Status::with_details_and_metadata(code, message, details.into(), metadata)
 }
 
-/// Returns as much of a text as takes `size` bytes in a header.
+/// Cuts a text so that it takes at most `size` bytes after percent-encoding, and marks the cut with dots.
 fn cut(text: &str, size: usize) -> String {
     let mut used = 0;
     for (at, character) in text.char_indices() {

@@ -16,10 +16,10 @@ use crate::{
     },
 };
 
-/// Actors whose endpoints are kept. If there are more, all are forgotten, and made again when they are needed.
+/// The number of actors whose endpoints are cached. A full cache is cleared, and fills again on demand.
 const KNOWN_MAX: usize = 10_000;
 
-/// The endpoints that were used, by the names of their actors, each with the actor that had the name then.
+/// A cache of endpoints, by the names of their actors. An entry is stale once its name belongs to another actor.
 #[derive(Default)]
 pub(crate) struct Endpoints(RwLock<HashMap<Box<str>, Known>>);
 
@@ -44,7 +44,7 @@ impl Endpoints {
         {
             return Some(endpoint.clone());
         }
-        // The actor's own method is the first one.
+        // If methods share a name, the actor's own one is listed first.
         let (info, types) = actor.methods().into_iter().find(|(info, _)| info.method() == method)?;
         let endpoint = Arc::new(Endpoint::new(node, info, types));
         let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
@@ -61,6 +61,7 @@ impl Endpoints {
     }
 }
 
+/// One method, with all that is needed to read its arguments from JSON and to print its results.
 pub(crate) struct Endpoint {
     pub(crate) info: &'static MethodInfo,
     /// Why JSON cannot carry the method's types.
@@ -84,12 +85,14 @@ pub(crate) struct Endpoint {
 
 impl Endpoint {
     fn new(node: &Node, info: &'static MethodInfo, types: MethodTypes) -> Self {
+        // Both schemas are needed: only the compact one shows streams, and only the other has the forms of JSON.
         let compact = node.schema(types);
         let schema = node.json_schema(types, &FORMS);
         let both = || compact.parameters().zip(schema.parameters()).map(|((_, compact), (_, json))| (compact, json));
         let items_in = both().map(|(compact, json)| item(compact, json)).collect();
         let is_optional = |schema| matches!(whole(schema), Shape::Option(_) | Shape::Unit);
         let item_out = item(compact.value(), schema.value());
+        // A method follows a log if it takes `&self` and one cursor, and its items are pairs that begin with a cursor.
         let has_cursors = item_out.is_some_and(|item| match schema.value().shape(item) {
             Shape::Tuple(parts) => parts.len() == 2 && is_cursor(schema.value(), parts[0]),
             _ => false,
@@ -154,7 +157,8 @@ impl Endpoint {
     }
 }
 
-/// Returns `true` for the cursor of a log, or an option of it. Gateways are also built without that type.
+/// Returns `true` for the cursor of a log, or an option of it. It goes by the name, because this crate cannot import
+/// it.
 fn is_cursor(schema: &Schema, at: u32) -> bool {
     let name = schema.type_name(at).unwrap_or_default();
     let name = name.strip_prefix("core::option::Option<").and_then(|name| name.strip_suffix('>')).unwrap_or(name);
@@ -174,6 +178,7 @@ fn item(compact: &Schema, json: &Schema) -> Option<u32> {
 /// Returns the shape of a type, without the newtypes around it.
 fn whole(schema: &Schema) -> &Shape {
     let mut shape = schema.shape(0);
+    // The loop is bounded, because a newtype may contain itself.
     for _ in schema.shapes() {
         let Shape::Newtype(_, inner) = shape else { break };
         shape = schema.shape(*inner);

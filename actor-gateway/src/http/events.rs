@@ -29,10 +29,11 @@ pub(crate) const OVER: &str = "over";
 /// The kind of client that reads a stream.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum EventClient {
+    /// It reads the stream once, and does not resume it.
     Plain,
-    /// It may come back after an error, and so needs to know the error's status.
+    /// It may resume after an error, and so needs to know the error's status.
     Resuming,
-    /// The same, with a pulse.
+    /// It may resume, and has asked for frequent comments, by which it notices a dead connection.
     Watchful,
     /// It has sent `GET`, and may come back after any end.
     EventSource,
@@ -78,7 +79,8 @@ impl Events {
         let last = match items.as_mut().poll_next(cx) {
             Poll::Ready(Some(Ok(event))) => return Poll::Ready(Some(event)),
             Poll::Ready(Some(Err(failure))) if self.client != EventClient::Plain => {
-                // After a refusal, the client may have a new cookie. Otherwise, its next request is refused, too.
+                // `EventSource` reconnects unless the stream is marked as over. After 401 or 403 it may, because it
+                // could have a new cookie. If it has none, its next request is refused, which stops it.
                 let advice = match failure.status() {
                     _ if failure.is_transient() => "retry: 250\n".into(),
                     StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => String::new(),

@@ -34,7 +34,7 @@ pub(crate) struct HookThreads(Vec<HookThread>);
 struct HookThread {
     /// The gateway's limits on requests and streams also limit this queue.
     queue: mpsc::UnboundedSender<Question>,
-    /// Each open question has a clone.
+    /// Each pending question holds a clone, so the count of references is the thread's load.
     load: Arc<()>,
 }
 
@@ -89,5 +89,6 @@ async fn answer(hook: &Hook, question: Question) {
         // The client may have given up.
         let _ = answer.send(decision);
     };
+    // A panic drops `answer`, which `ask` reports. The thread goes on with its other questions.
     let _ = AssertUnwindSafe(decide).catch_unwind().await;
 }

@@ -28,6 +28,7 @@ pub(crate) struct Components {
 struct Sampled<'a> {
     schema: &'a Schema,
     hidden: &'a Hidden,
+    /// For each node, the sampled values that have its shape, and those that have another one.
     fitting: Vec<Vec<&'a Value>>,
     others: Vec<Vec<&'a Value>>,
     /// The newtypes that are being described.
@@ -101,6 +102,7 @@ impl Components {
     fn component(&mut self, key: (String, Box<str>), name: &str, describe: impl FnOnce(&mut Self) -> Value) -> Value {
         if !self.names.contains_key(&key) {
             let name = unused(&pascal(name), |name| self.named.contains_key(name));
+            // Enter the name before the type is described, so that a type that contains itself can refer to it.
             self.names.insert(key.clone(), name.clone());
             self.named.insert(name.clone(), Value::Null);
             let schema = describe(self);
@@ -146,6 +148,7 @@ impl Components {
         }
     }
 
+    /// Describes a node: what its type reads, and also what the samples show that it writes instead.
     fn schema(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
         let schema = ty.schema;
         let read = match schema.shape(at) {
@@ -183,6 +186,7 @@ impl Components {
         tuple(parts.iter().map(|part| self.reference(ty, *part)).collect())
     }
 
+    /// Describes a struct. The samples show which fields are always written, never written, or written but not read.
     fn fields(&mut self, ty: &mut Sampled<'_>, at: u32, fields: &[Member]) -> Value {
         let samples: Vec<_> = ty.fitting[at as usize].iter().copied().filter_map(Value::as_object).collect();
         let mut properties = Map::new();
@@ -225,6 +229,7 @@ impl<'a> Sampled<'a> {
             members.iter().find(|member| member.names().any(|known| known == name)).map(Member::node)
         };
         let shape = self.schema.shape(at);
+        // `None` if the value does not have the node's shape.
         let parts: Option<Vec<(u32, &Value)>> = match (shape, value) {
             (Shape::Opaque(_), _) | (Shape::Unit | Shape::Option(_), Value::Null) => Some(Vec::new()),
             (Shape::Option(inner) | Shape::Newtype(_, inner), _) => (depth < 256).then(|| vec![(*inner, value)]),

@@ -32,6 +32,7 @@ pub(crate) async fn subscribe(
     let timeout = options.timeout(shared);
     let user = options.user().map(Into::into);
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
+    // Subscriptions with equal keys share their events: the same gateway, style, client and arguments.
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
     let request =
         LiveRequest { entity, method: endpoint.info, key: [form.as_bytes(), &arguments].concat(), user, timeout };
@@ -63,6 +64,7 @@ struct Event {
     failure: Option<Failure>,
 }
 
+/// Returns the event to send for a value, or the failure that ends the stream.
 fn event(value: &LiveValue, goes_on: bool) -> Result<Bytes, Failure> {
     match value.attached.downcast_ref() {
         Some(Event { failure: Some(failure), .. }) if !goes_on || failure.own.is_none() => Err(failure.clone()),
@@ -71,6 +73,7 @@ fn event(value: &LiveValue, goes_on: bool) -> Result<Bytes, Failure> {
     }
 }
 
+/// The call that is repeated to get each new value.
 struct Query {
     shared: Arc<Shared>,
     endpoint: Arc<Endpoint>,
@@ -109,7 +112,8 @@ impl Query {
     }
 }
 
-/// All gateways compute one id for a value, so a client that reconnects through another gets no value twice.
+/// Returns the id of an event. All gateways compute the same one, so a client that reconnects through another gateway
+/// does not get its last value twice.
 fn id(json: &str) -> String {
     format!("{:016x}", stable_hash(&[json.as_bytes()]))
 }

@@ -80,7 +80,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
 /// Returns the path for the name of an actor.
 pub(crate) fn path(actor: &str) -> String {
     let escape = |segment| utf8_percent_encode(segment, ESCAPED).to_string();
-    // Clients would remove such segments.
+    // Clients would remove empty segments, `.` and `..` from a URL. So a name with one of them has its slashes escaped.
     let slash = if actor.split('/').any(|segment| matches!(segment, "" | "." | "..")) { "%2F" } else { "/" };
     format!("/{}", actor.split('/').map(escape).collect::<Vec<_>>().join(slash))
 }
@@ -112,7 +112,10 @@ fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
     })
 }
 
-/// `has_statuses` is `true` if the method's own error may come with any status.
+/// Describes the `POST` of a method.
+///
+/// With `has_statuses`, the method's own error may come with any status. If it `takes_key`, it has an
+/// `Idempotency-Key`.
 fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, components: &mut Components) -> Value {
     let request = components.request(endpoint);
 

@@ -17,7 +17,7 @@ pub(crate) struct Admitted {
     name: Box<str>,
     key: Box<str>,
     method: &'static MethodInfo,
-    /// What the hook has set, in order.
+    /// The metadata that the hook has set, sorted, for comparison with its later answers.
     metadata: Vec<(String, String)>,
     expires: Option<Instant>,
 }
@@ -69,12 +69,13 @@ impl Admitted {
         });
         let mut admitted = hook.ask(request, shared.node_settings().call_timeout).await?;
         admitted.metadata.sort();
+        // The earlier expiry counts, so the hook cannot extend a stream.
         self.expires = self.expires.into_iter().chain(admitted.expires).min();
         if admitted.metadata == self.metadata { Ok(()) } else { Err(Failure::expired()) }
     }
 }
 
-/// Copies a value, which would otherwise keep the connection's whole buffer.
+/// Copies the bytes of a header. A clone would share the connection's read buffer, and keep all of it alive.
 pub(crate) fn copied(value: &HeaderValue) -> HeaderValue {
     HeaderValue::from_bytes(value.as_bytes()).unwrap_or_else(|_| value.clone())
 }

@@ -40,7 +40,7 @@ pub(crate) const USER_TAG: &str = "gateway-user";
 /// The method that a path leads to.
 struct Target<'a> {
     name: &'a str,
-    /// For entities, one that stands for all.
+    /// For entities, this is a placeholder with their methods. The key in `entity` selects the real one.
     actor: NamedActor,
     entity: Option<(&'a Entities, String)>,
     endpoint: Arc<Endpoint>,
@@ -52,6 +52,7 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
     let sent = head.uri.path().strip_prefix('/').unwrap_or_default();
     let path = percent_decode_str(sent).decode_utf8_lossy();
     let is_get = matches!(head.method, Verb::GET | Verb::HEAD);
+    // The router answers a `GET` of the probes. They are listed here so that other HTTP methods fail with 405.
     let is_document = matches!(&*path, "openapi.json" | "client.ts" | "client.js" | "livez" | "readyz");
     let mut notes = HeaderMap::new();
     let answer = if is_document || path.ends_with(".proto") {
@@ -138,6 +139,7 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
         name = known;
         entity = Some((entities, entities::key(&key)?.to_owned()));
     } else if all.contains_key(name) {
+        // The path names entities, but no key. This fails with the error for an empty one.
         entities::key(&[])?;
     }
     let actor = shared.catalog.actor(name).ok_or_else(|| unknown(name, method))?;
@@ -164,8 +166,10 @@ fn unknown(name: &str, method: &str) -> Failure {
 }
 
 impl Target<'_> {
-    /// Web pages can make a browser send GET without asking the gateway first. Only an entity's reads are known to change
-    /// nothing.
+    /// Returns `true` if the method may be called with `GET`.
+    ///
+    /// Any web page can make a browser send `GET` without a preflight. So it is only for the reads of entities, which
+    /// are known to change nothing.
     fn takes_get(&self) -> bool {
         self.entity.is_some() && self.endpoint.is_read()
     }
@@ -206,7 +210,7 @@ async fn answer(
     if accepted_parameter(&head.headers, "user=").is_some_and(|tag| tag != options.user_tag().as_bytes()) {
         return Err(Failure::new(Code::Aborted, "the user has changed since the call was made").named("user-changed"));
     }
-    // A hook may admit reads without asking who the user is.
+    // A hook may admit reads without asking who the user is. So only a change can report that there is no user.
     if options.style.is_marked
         && (options.user().is_some() || endpoint.info.is_exclusive())
         && let Ok(tag) = HeaderValue::try_from(options.user_tag())
@@ -226,7 +230,7 @@ async fn answer(
     let query = if is_get { None } else { head.uri.query() };
     let seen = head.headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
     let arguments = json::arguments(&endpoint.parameters, &body, query, seen.as_deref()).map_err(invalid)?;
-    // The call may wait for long.
+    // Free the body now, because the call may take long.
     drop(body);
 
     let reader = if is_get {
@@ -318,6 +322,7 @@ async fn read(body: Body, headers: &HeaderMap, limit: usize) -> Result<Bytes, Fa
         _ if body.is_empty() || serde_json::from_slice::<serde::de::IgnoredAny>(&body).is_ok() => Ok(body),
         "gzip" | "x-gzip" => {
             let mut plain = Vec::new();
+            // Read one byte more than the limit, to tell a body that fits exactly from one that is too long.
             let mut reader = flate2::bufread::MultiGzDecoder::new(&body[..]).take((limit as u64).saturating_add(1));
             let broken = |error| Failure::new(Code::InvalidArgument, format_args!("the body is not gzip: {error}"));
             if reader.read_to_end(&mut plain).map_err(broken)? > limit { Err(too_long()) } else { Ok(plain.into()) }

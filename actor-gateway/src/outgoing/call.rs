@@ -105,7 +105,7 @@ struct OutgoingCall {
 }
 
 impl OutgoingCall {
-    /// Sends the request, and waits for the headers of the response.
+    /// Sends the request, and waits for the headers of the response. Retries if the server has refused it unread.
     async fn send(&mut self) -> Result<Response<Streaming<Bytes>>, Status> {
         let mut result = Err(Status::internal("the request was not sent"));
         for _ in 0..ATTEMPTS_MAX {
@@ -165,19 +165,20 @@ impl OutgoingCall {
                 }
                 ended = self.forward(&items) => ended.err(),
             };
+            // Cancel an open request now, because the send below may wait for the reader.
             drop(self);
             if let Some(error) = error {
                 let _ = items.send(Err(error)).await;
             }
         });
-        // A request that never left is an error of the call.
+        // If the task ends before the request has left, its error fails the call instead of the stream.
         let first = if has_begun.await.is_ok() { None } else { received.recv().await.transpose()? };
         let mut first = first.map(Ok);
         let items = stream::poll_fn(move |cx| match first.take() {
             Some(first) => Poll::Ready(Some(first)),
             None => received.poll_recv(cx),
         });
-        // The value is the position of its stream.
+        // A stream is encoded as its index among the call's streams.
         Ok(Encoded::new(Bytes::from_static(&[0]), vec![Box::pin(items)]))
     }
 

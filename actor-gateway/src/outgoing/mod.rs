@@ -1,4 +1,4 @@
-//! The other way round: gRPC services that are called like actors.
+//! Calls the gRPC services of other programs as if they were actors.
 
 mod call;
 mod connection;

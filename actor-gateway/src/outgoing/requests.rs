@@ -36,7 +36,9 @@ struct Source {
     progress: mpsc::UnboundedSender<Progress>,
     /// The number of the attempt that may take items.
     attempt: u32,
+    /// `true` once an item was taken. The request cannot be repeated after that.
     is_used: bool,
+    /// `true` if the items have failed, or were dropped before their end.
     is_cut: bool,
 }
 
@@ -88,7 +90,10 @@ impl Drop for Requests {
 }
 
 impl Source {
-    /// A stream that is not complete never ends, so that the server sees a call that was cancelled.
+    /// Returns the next message for an attempt.
+    ///
+    /// A stream that was cut off stays pending. If it ended, the server would take it for complete instead of
+    /// cancelled.
     fn poll_item(&mut self, attempt: u32, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         if self.is_cut || attempt != self.attempt {
             return Poll::Pending;

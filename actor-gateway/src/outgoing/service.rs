@@ -202,6 +202,7 @@ impl GrpcService {
             let info = method.called();
             let find =
                 |style: fn(&str) -> String| service.methods().find(|rpc| style(rpc.name()) == style(info.method()));
+            // Prefer the rpc with the method's generated name. Otherwise ignore case and underscores.
             let rpc = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
                 let names: Vec<_> = service.methods().map(|rpc| rpc.name().to_owned()).collect();
                 format!("the service has no method `{}`, but {}", pascal(info.method()), names.join(", "))

@@ -14,7 +14,8 @@ use crate::{
     grpc::envelope::{code_name, encode_status},
 };
 
-/// How tonic's statuses begin for an answer that it cannot read. They differ from those of a server in nothing else.
+/// The beginnings of tonic's messages for a response that it cannot read. Only the text tells these from a server's
+/// status.
 const UNREADABLE: [&str; 5] = [
     "Content is compressed with",
     "Error, decoded message length too large",
@@ -48,6 +49,7 @@ impl CallContext {
         }
     }
 
+    /// Returns the method's own error: from a detail that fits its type, or else from the status itself.
     fn own_error(&self, status: &Status) -> Option<Vec<u8>> {
         let details = tonic_types::Status::decode(status.details()).unwrap_or_default().details;
         let mut details = details.iter().filter(|detail| !detail.type_url.ends_with(STATUS));
@@ -57,7 +59,8 @@ impl CallContext {
             return detailed;
         }
         let part = self.method.error(STATUS)?;
-        // These may come from gRPC or from a proxy, too. Only an error that has the code can tell them from the others.
+        // These codes may also come from gRPC or from a proxy. They become the method's error only if its type keeps
+        // the code (field 1 of the status), so that the caller can tell.
         let is_general =
             matches!(status.code(), Code::Unknown | Code::ResourceExhausted | Code::Internal | Code::Unavailable);
         let has_code = part.members().any(|(_, member)| member.number() == 1);

@@ -90,6 +90,7 @@ impl Access {
     /// Checks the client's token.
     pub(crate) fn authenticate(&self, client: &Client) -> Result<(), Failure> {
         let token = client.token().unwrap_or_default();
+        // All tokens are compared, so that the time does not show which one has matched.
         if self.tokens.is_empty() || self.tokens.iter().fold(false, |found, known| found | is_same(known, token)) {
             return Ok(());
         }
@@ -102,6 +103,7 @@ impl Access {
             return false;
         }
         let Some(authorize) = &self.authorize else { return true };
+        // A function that panics refuses the call.
         catch_panic(|| authorize(client, actor, method)).unwrap_or(false)
     }
 
@@ -109,8 +111,8 @@ impl Access {
     pub(crate) fn check_site(&self, headers: &HeaderMap) -> Result<(), Failure> {
         let Some(origin) = headers.get(header::ORIGIN) else { return Ok(()) };
         let origin = String::from_utf8_lossy(origin.as_bytes());
-        // Any site can give its own name the gateway's address. Its pages then look like the gateway's own, but have no
-        // credentials. So this alone does not admit them to a gateway that asks for none.
+        // With DNS rebinding, the pages of any site look like the gateway's own, although they have no credentials. So
+        // the own origin counts only if a hook or the surrounding server can ask for credentials.
         if (is_own(headers, &origin) && (self.has_hook || self.is_mounted))
             || self.origins.iter().any(|known| **known == *"*")
             || self.lists(origin.as_bytes())
@@ -138,10 +140,11 @@ impl Access {
         self.origins.iter().any(|known| is_same_site(known, &String::from_utf8_lossy(origin)))
     }
 
-    /// Refuses the `GET` of a web page that has not named its site, as it need not for an image or a script.
+    /// Refuses a `GET` from a page of another site that has no `Origin`. Browsers send none for images and scripts.
     pub(crate) fn check_read(&self, headers: &HeaderMap) -> Result<(), Failure> {
         let is_foreign = headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site");
-        // A site that has given its own name the address of this machine.
+        // A host name with a domain may be that of a foreign site, which has pointed it to this machine (DNS
+        // rebinding).
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
         let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
         let is_renamed = name.contains('.') && !name.ends_with(".localhost") && name.parse::<Ipv4Addr>().is_err();
@@ -167,12 +170,14 @@ pub(crate) fn forget_cookies<B>(request: &mut Request<B>) {
         let value = request.headers().get(name).and_then(|value| value.as_bytes().get(..start.len()));
         value.is_some_and(|value| value.eq_ignore_ascii_case(start.as_bytes()))
     };
-    // These types need a preflight, whose answer has not allowed the browser's credentials.
+    // Keep an `Authorization` that the page has set itself. A browser adds no bearer token. Nor does it add a password
+    // to these content types, because they need a preflight, and that has not allowed credentials.
     let is_explicit = starts(header::AUTHORIZATION, "bearer ")
         || ["application/json", "application/grpc"].iter().any(|start| starts(header::CONTENT_TYPE, start));
     let had_password = !is_explicit && request.headers_mut().remove(header::AUTHORIZATION).is_some();
     let had_cookies = request.headers_mut().remove(header::COOKIE).is_some();
     if had_cookies || had_password {
+        // Drop all extensions but the one that a WebSocket needs.
         let upgrade = std::mem::take(request.extensions_mut()).remove::<hyper::upgrade::OnUpgrade>();
         if let Some(upgrade) = upgrade {
             request.extensions_mut().insert(upgrade);

@@ -1,6 +1,7 @@
 //! Takes a connection of HTTP/1.1 from hyper when all that is left to send are the events of a subscription.
 //!
-//! hyper keeps two buffers and its state for each connection, which are several times the rest of a subscriber.
+//! hyper keeps two buffers and its state for each connection. They take several times the memory that a subscriber
+//! needs otherwise. So hyper only borrows the connection, and gives it back once it has sent the head of the response.
 
 use std::{
     convert::Infallible,
@@ -84,6 +85,7 @@ pub(crate) struct Lent<S> {
 }
 
 impl<S: Unpin> Lent<S> {
+    /// Polls the stream. After the handover, it stays pending until hyper's connection is dropped.
     fn with<T>(&mut self, poll: impl FnOnce(Pin<&mut S>) -> Poll<T>) -> Poll<T> {
         self.loan.as_mut().map_or(Poll::Pending, |(stream, _)| poll(Pin::new(stream)))
     }

@@ -1,4 +1,7 @@
 //! The right of a client to an open stream. It ends even while the client does not read.
+//!
+//! A stream is polled only while its client reads. So the stream lives in a [`Slot`], from which another task can take
+//! it: after a logout, at an expiry, or when the hook refuses it. The client then gets the failure as its next item.
 
 use std::{
     collections::HashMap,
@@ -86,9 +89,11 @@ impl Leases {
 pub(crate) struct Lease {
     slot: Arc<Slot>,
     expires: Option<Instant>,
+    /// The task that asks the hook again, and ends the lease.
     keeper: Option<AbortHandle>,
 }
 
+/// The part of a lease that its stream shares with those who may end it.
 struct Slot {
     user: Option<(Arc<Leases>, Arc<str>)>,
     state: Mutex<State>,
@@ -99,6 +104,7 @@ struct State {
     /// Taken out while it is polled, because it may run code that ends leases.
     held: Option<HeldStream>,
     end: Option<Box<Failure>>,
+    /// `true` once the stream has yielded `end`. After that, it is over.
     is_reported: bool,
     waker: Option<Waker>,
     counted: Option<Counted>,
@@ -157,6 +163,7 @@ impl Drop for Lease {
         }
         self.slot.unlist();
         let mut state = lock(&self.slot.state);
+        // The stream is dropped after the lock, because it may run code that ends leases.
         let _held = (state.held.take(), state.counted.take());
         drop(state);
     }
@@ -172,7 +179,8 @@ impl Slot {
         state.end.is_none()
     }
 
-    /// Ends the lease. After a 401, the stream is kept unread for a moment, because it makes its user present.
+    /// Ends the lease. After a 401, the stream is kept unread for `RENEWAL_TIME`, so that its user stays in
+    /// `ctx.present()` while the client renews its token.
     fn lapse(&self, failure: Failure) {
         let may_return = self.user.is_some() && failure.status() == StatusCode::UNAUTHORIZED;
         let items = self.end(failure);

@@ -105,6 +105,7 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     }
     shared.stop.send_replace(true);
     drop((listener, open));
+    // Each connection holds a permit, so this waits until all have ended.
     let _ = connections.acquire_many(connections_max).await;
     shared.sockets_closed().await;
 }
@@ -143,7 +144,7 @@ async fn http_connection(
     requests: Router,
     mut checks: watch::Receiver<()>,
 ) -> Result<(), BoxError> {
-    // In a box, so that a subscriber does not keep its memory.
+    // Boxed, so that hyper's state is freed at a handover instead of staying a part of this future.
     let Some((stream, body)) = Box::pin(serve_requests(stream, requests, &mut checks)).await? else { return Ok(()) };
     let overdue = async {
         while checks.changed().await.is_ok() {}
@@ -157,8 +158,9 @@ async fn http_connection(
 
 /// Serves a connection until it ends or is idle, or returns it with the lasting body of its last response.
 ///
-/// hyper's own limit for headers would set a timer for each request, and begins only when the first bytes have shown
-/// which version of HTTP the client speaks.
+/// A connection is idle if no request has arrived between two `checks`. hyper's own limit for headers is not used. It
+/// would set a timer for each request, and begins only when the first bytes have shown which version of HTTP the client
+/// speaks.
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     requests: Router,
@@ -194,7 +196,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         let count = http1_requests.load(Ordering::Relaxed);
         let is_idle = at_last_check == Some(count);
         at_last_check = Some(count);
-        // HTTP/2 has pings for this.
+        // A connection of HTTP/2 may stay idle, because its pings find dead clients.
         if is_idle && http2_requests.load(Ordering::Relaxed) == 0 {
             if count == 0 {
                 break;

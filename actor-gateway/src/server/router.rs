@@ -57,7 +57,7 @@ impl Router {
         if access.is_stranger(request.headers()) {
             forget_cookies(&mut request);
         }
-        // Cookies and any headers are for the hook. A site that only `*` admits gets neither.
+        // A listed site may send cookies and any headers, which the hook may need. A site that only `*` admits may not.
         let is_trusted =
             access.has_hook && request.headers().get(header::ORIGIN).is_some_and(|site| access.lists(site.as_bytes()));
         let exposed = [
@@ -67,6 +67,7 @@ impl Router {
             "outcome",
             "idempotency-status",
             http::USER_TAG,
+            // CORS allows no wildcard together with credentials.
             if is_trusted { "retry-after" } else { "*" },
         ];
         let cors = CorsLayer::new()

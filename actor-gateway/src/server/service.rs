@@ -29,6 +29,7 @@ impl GatewayService {
         warn_of_few_files();
         let node = shared.node.clone();
         let mut stop = shared.stop.subscribe();
+        // The task holds only a weak reference. It also ends when `shared` is dropped, because that closes `stop`.
         let watched = Arc::downgrade(&shared);
         tokio::spawn(async move {
             tokio::select! {
@@ -69,8 +70,9 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::S
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
         let address = address.map_or((Ipv4Addr::UNSPECIFIED, 0).into(), |address| address.0);
-        // The connection may be an old one. So a call is served while other nodes have room, but gives its file back.
-        // In HTTP/2, a request takes no file, and its refusal frees none.
+        // If files are short for clients, a call is still served while some are left for other nodes, because its
+        // connection may be an old one. That connection is then closed, to free its file. In HTTP/2, a request takes no
+        // file, and its refusal frees none.
         let is_short = request.version() < Version::HTTP_2 && !FileUser::Client.has_room_later();
         let is_turned_away = is_short && (would_stay(request.headers()) || !FileUser::Peer.has_room_later());
         let router = Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address), is_turned_away };

@@ -22,7 +22,7 @@ pub(crate) struct Settings {
     pub(crate) exposed: Option<BTreeSet<String>>,
     /// The actors that are exposed by a reference.
     pub(crate) references: BTreeMap<String, Find>,
-    /// The types of entities. `references` has an entity of each, which stands for all.
+    /// The types of entities. Under the same name, `references` has a placeholder entity with their methods.
     pub(crate) entities: BTreeMap<String, Entities>,
     /// The existing services that are served, each with the name of its actor.
     pub(crate) contracts: Vec<(String, GrpcContract)>,

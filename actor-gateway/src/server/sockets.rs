@@ -11,7 +11,8 @@ use tonic::Code;
 
 use crate::catalog::failure::Failure;
 
-/// The logouts that are remembered by user. After more, every older socket counts as logged out for a new user.
+/// The number of users whose logouts are remembered. A full table is cleared. To be safe, any user who is new to an
+/// older socket then counts as logged out since its handshake.
 const LOGOUTS_MAX: usize = 10_000;
 /// The users that are listed for one socket. Further ones are checked at each request.
 const USERS_MAX: usize = 16;
@@ -26,8 +27,9 @@ struct Table {
     open: HashMap<Key, Arc<State>>,
     /// Counts handshakes and logouts, and so puts them in order.
     events: u64,
-    /// The latest logout of each user, and the latest that was forgotten.
+    /// The value of `events` at each user's latest logout.
     logouts: HashMap<Box<str>, u64>,
+    /// The value of `events` when `logouts` was last cleared.
     forgotten: u64,
 }
 
@@ -39,6 +41,7 @@ enum Key {
 }
 
 struct State {
+    /// The value of `events` at the handshake.
     opened: u64,
     /// `true` if the handshake had a cookie or the header `Authorization`.
     has_credentials: bool,
@@ -46,12 +49,12 @@ struct State {
     fate: watch::Sender<Fate>,
 }
 
-/// What is to become of a socket.
+/// Whether a socket has to close, and why. A later variant replaces an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fate {
     Open,
     LoggedOut,
-    /// Its client has reported that it no longer hears from it.
+    /// Its client has reported, through another socket, that this one has gone silent.
     Lost,
 }
 
@@ -75,7 +78,8 @@ impl Sockets {
         ListedSocket { sockets: self.clone(), key, state }
     }
 
-    /// Closes the sockets of a user. One that only carries the tokens of several users belongs to none of them.
+    /// Closes the sockets of a user. A socket stays open if several users share it, and its handshake had no
+    /// credentials.
     pub(crate) fn log_out(&self, user: &str) {
         let mut table = lock(&self.0);
         if table.logouts.len() >= LOGOUTS_MAX {
@@ -102,7 +106,10 @@ impl Sockets {
 }
 
 impl ListedSocket {
-    /// Notes the user of a request. Fails if the user has logged out since the handshake, from which its credentials are.
+    /// Records the user of a request. Fails if the socket is closing.
+    ///
+    /// The socket begins to close if this user has logged out since the handshake, and the request may rely on the
+    /// handshake's credentials.
     pub(crate) fn admit(&self, user: &str, has_token: bool) -> Result<(), Failure> {
         let state = &self.state;
         let is_listed = |users: &[Box<str>]| users.iter().any(|known| **known == *user);

@@ -39,6 +39,7 @@ enum Tree {
 
 /// Takes the next value from `input` if it has names, and returns its compact form.
 pub(super) fn without_names(ty: &Type, input: &mut Reader<'_>) -> Result<Option<Vec<u8>>, Invalid> {
+    // If the type takes no bytes, the front of `input` belongs to the next value, and says nothing about this one.
     if !Postcard::is_named(input.0) || takes_no_bytes(ty, 0, 0) {
         return Ok(None);
     }
@@ -70,6 +71,7 @@ fn takes_no_bytes(ty: &Type, at: u32, depth: usize) -> bool {
     }
 }
 
+/// Writes a tree in the compact form.
 fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Invalid> {
     let other = Invalid::asymmetric;
     match (ty.node(at), tree) {
@@ -147,6 +149,7 @@ fn signed(tree: &Tree) -> Result<i128, Invalid> {
     }
 }
 
+/// Reads a tree from the compact form.
 fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
     Ok(match ty.node(at) {
         Node::Bool => Tree::Bool(input.flag()?),
@@ -157,6 +160,7 @@ fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
         Node::Char | Node::String => Tree::Text(input.text()?.into()),
         Node::Bytes => Tree::Bytes(input.bytes()?.into()),
         Node::Any(_) => from_value(Value::decode(input.bytes()?).map_err(Invalid::new)?)?,
+        // `Some` is spelled out only where its content alone would be read as `None`, or as a shallower `Some`.
         Node::Option(inner) if input.flag()? => match read(ty, *inner, input)? {
             empty @ (Tree::Unit | Tree::Some(_)) => Tree::Some(empty.into()),
             content => content,
@@ -178,6 +182,7 @@ fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
         }
         Node::Enum(named) => match named.members.get(input.length()?) {
             Some(variant) => Tree::Map(vec![(Tree::Text(variant.name().into()), read(ty, variant.node, input)?)]),
+            // The index after the last variant stands for an unknown one. Any unknown name gives the same variant.
             None => Tree::Text("?".into()),
         },
         _ => Tree::Unit,

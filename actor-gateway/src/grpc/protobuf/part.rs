@@ -10,6 +10,7 @@ use super::{
     write::MessageWriter,
 };
 
+/// One parameter, result or error of a method, with the fields that it has in a message.
 #[derive(Debug)]
 pub(crate) struct Part {
     pub(crate) ty: Type,
@@ -28,7 +29,8 @@ pub(crate) enum Envelope {
 impl Part {
     /// Creates a field of a generated request.
     pub(crate) fn parameter(mut ty: Type, name: &str, number: u32) -> Self {
-        // Nothing is sent for an item that is `None` or an empty list.
+        // A message of a stream has to contain its item. The exceptions are `None` and empty lists, which send no
+        // field.
         let absent = if ty.is_stream && !ty.is_wrapped(0) { Absent::Refused } else { Absent::Zero };
         let message = ty.push(Node::Within(Member { absent, ..Member::new(name, number, 0) }));
         Self { ty, message, envelope: None }
@@ -67,6 +69,7 @@ impl Part {
         let had_names = compact.is_some();
         let mut writer = MessageWriter { ty: &self.ty, input: value, had_names, out, depth: 0, aliases: Vec::new() };
         writer.message(self.message, 0)?;
+        // The writer has read from a copy of `input`. With names, `without_names` has advanced it already.
         if !had_names {
             input.take(input.0.len() - writer.input.0.len())?;
         }

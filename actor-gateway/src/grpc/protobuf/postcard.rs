@@ -1,8 +1,12 @@
-//! The numbers and lengths of the nodes' encoding.
+//! The numbers and lengths of the nodes' encoding, which is postcard.
+//!
+//! Protocol Buffers have the same varints and length prefixes, so this code also reads and writes those of messages. It
+//! works on single values whose types are known only at run time, and its errors reach gRPC clients. The reader of
+//! `actor-wire` is private to its codec.
 
 use super::{invalid::Invalid, types::Integer};
 
-/// Reads a value that a method has returned.
+/// Reads from the front of an encoded value or a message.
 pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -40,6 +44,7 @@ impl<'a> Reader<'a> {
             8 if is_signed => i8::from_le_bytes(self.array()?).into(),
             8 => u8::from_le_bytes(self.array()?).into(),
             _ if is_signed => {
+                // Zigzag encoding keeps the sign in the lowest bit.
                 let zigzag = self.varint()?;
                 ((zigzag >> 1) ^ (zigzag & 1).wrapping_neg()).cast_signed()
             }
@@ -78,6 +83,7 @@ pub(crate) fn put_varint(mut number: u128, out: &mut Vec<u8>) {
 pub(crate) fn put_integer(number: i128, integer: Integer, out: &mut Vec<u8>) -> Result<(), Invalid> {
     let Integer { is_signed, bits } = integer;
     let value_bits = if is_signed { bits - 1 } else { bits };
+    // A number fits if all bits above those of its type repeat its sign.
     let high_bits = number >> value_bits.min(127);
     let fits = high_bits == 0 || (is_signed && high_bits == -1);
     if !fits {

@@ -38,7 +38,8 @@ impl MessageReader<'_> {
                     check_strays(members.iter().map(|member| (ty, member)), fields, StraysIn::Struct)?;
                 }
                 for member in members {
-                    // Nothing is sent for an empty list.
+                    // Only a field with a default can be left out. A list counts as there, because an empty one sends
+                    // nothing.
                     let is_there = member.absent != Absent::Default
                         || matches!(ty.node(member.node), Node::List(_) | Node::Map(..))
                         || fields.number_of(member).is_some();
@@ -78,12 +79,13 @@ impl MessageReader<'_> {
         let read = match (fields.number_of(member), &member.absent) {
             (None, Absent::Refused) => Err(missing()),
             (None, Absent::Like(message)) => self.field(member.node, member.number(), &Fields::read(message)?),
-            // No field has the number 0.
+            // No field has the number 0, so `field` then reads an absent one.
             (number, _) => self.field(member.node, number.unwrap_or(0), fields),
         };
         read.map_err(|error| error.within(member.name()))
     }
 
+    /// Reads the variant of an enum. If the message has the fields of several, the last one counts.
     fn variant(&mut self, named: &Named, fields: &Fields<'_>) -> Done {
         let mut known = fields.list.iter().rev().filter_map(|(number, content)| {
             let (index, variant) = (0..).zip(&named.members).find(|(_, variant)| variant.numbers.contains(number))?;
@@ -106,6 +108,7 @@ impl MessageReader<'_> {
         Ok(())
     }
 
+    /// Reads a value from all occurrences of the field with this number.
     fn field(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
         let start = self.out.len();
@@ -136,6 +139,7 @@ impl MessageReader<'_> {
             }
             _ => return self.single(at, number, fields),
         };
+        // The count of a list or a map stands before its elements, but is known only now.
         let mut prefix = Vec::new();
         put_varint(count as u128, &mut prefix);
         self.out.splice(start..start, prefix);
@@ -164,7 +168,7 @@ impl MessageReader<'_> {
         match fields.all(number).enumerate().last() {
             None if has_zero => self.element(at, self.zero(at)),
             None => Err(missing()),
-            // A message may come in several pieces.
+            // A message that occurs several times is merged, which is the same as joining its bytes.
             Some((1.., _)) if is_message => {
                 let pieces = fields.all(number).map(Content::bytes).collect::<Result<Vec<_>, _>>()?;
                 self.element(at, Content::Bytes(&pieces.concat()))
@@ -258,10 +262,11 @@ pub(crate) enum StraysIn {
     Struct,
 }
 
-/// Refuses a generated message whose unknown fields show that its sender has other `members` in mind.
+/// Refuses a generated message if its unknown fields (strays) show that its sender has another `.proto` file.
 ///
-/// A field that is absent would be read as zero. So an unknown field of the same wire type is taken for that field under
-/// a former name: always in a request, and in a struct if no field is known.
+/// A renamed field has a new number, so it would be absent, and be read as zero. So if a member is absent and a stray
+/// has its wire type, the message is refused. A request is always checked. A struct is checked only if none of its
+/// fields is known.
 pub(crate) fn check_strays<'a>(
     members: impl Iterator<Item = (&'a Type, &'a Member)> + Clone,
     fields: &Fields<'_>,

@@ -34,9 +34,9 @@ pub(crate) enum Node {
     Enum(Named),
     /// A value of any structure: a `google.protobuf.Value`, or the content of its field with this number.
     Any(Option<u32>),
-    // Only foreign messages have the following ones.
     /// A message of which one field is the value.
     Within(Member),
+    // Only foreign messages have the following ones.
     /// A tuple whose parts are these fields of a message.
     Positions(Vec<Member>),
     /// An enum whose variants are fields of the message around it.
@@ -105,8 +105,9 @@ pub(crate) enum Absent {
     Zero,
     /// The default of its `Deserialize`. A byte before the field tells whether it is there.
     Default,
-    /// What it is in this message.
+    /// The value that the field has in this encoded message: the default from its `.proto` file.
     Like(Vec<u8>),
+    /// The message is invalid without the field.
     Refused,
 }
 
@@ -168,7 +169,10 @@ impl Type {
         named.members.iter().all(|variant| *self.node(variant.node) == Node::Unit)
     }
 
-    /// Returns `true` if a field can hold the value, but a list cannot: it needs a message of its own there.
+    /// Returns `true` for a list, a map, an option, or a tuple of equal parts (an array).
+    ///
+    /// These are repeated or optional fields, which cannot be nested. So inside another such value, they are wrapped in
+    /// a message with one field.
     pub(crate) fn is_wrapped(&self, at: u32) -> bool {
         match self.node(at) {
             Node::List(_) | Node::Map(..) | Node::Option(_) => true,
@@ -201,6 +205,7 @@ impl Type {
     }
 }
 
+/// Builds a [`Type`] from a [`Schema`].
 struct Translation<'a> {
     schema: &'a Schema,
     /// The nodes of the schema that were translated, in their new order.
@@ -215,6 +220,7 @@ impl Translation<'_> {
             return Ok(known as u32);
         }
         self.known.push(at);
+        // Reserve the node first, so that a type that contains itself can refer to it.
         let position = self.ty.push(Node::Unit);
         let integer = |(is_signed, bits)| {
             let format = if is_signed { Format::Signed } else { Format::Unsigned };
@@ -236,7 +242,7 @@ impl Translation<'_> {
             Shape::Struct(name, _) if **name == *"ActorId" => {
                 return Err("it contains a reference to an actor, which only nodes can use".into());
             }
-            // The schema shows the content of one variant only.
+            // An adjacently tagged enum. The schema shows the content of only one variant, so its structure is unknown.
             Shape::Struct(name, fields) if fields.iter().any(|field| self.is_tag(field.node(), name)) => {
                 self.ty.needs_names = true;
                 self.ty.has_tagged_content = true;
@@ -263,7 +269,7 @@ impl Translation<'_> {
         at
     }
 
-    /// A stream is written as its position among the streams of the message, followed by its items.
+    /// Returns the node of the items, if the type is a stream. A stream's schema is a pair: its index, and its items.
     fn item(&self, at: u32) -> Option<u32> {
         let Shape::Tuple(parts) = self.schema.shape(self.inner(at)) else { return None };
         let [_, items] = parts[..] else { return None };

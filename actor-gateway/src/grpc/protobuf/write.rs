@@ -81,7 +81,10 @@ impl<'a> MessageWriter<'a> {
         written.map_err(|error| error.within(member.name()))
     }
 
-    /// Writes a field under each of its names, for clients that know only one. Inside itself, it keeps that name.
+    /// Writes a field once for each of its names, for clients that know only one.
+    ///
+    /// If the field contains itself, the inner ones use only the name of the outer one. Otherwise the message would
+    /// grow exponentially.
     fn aliased(&mut self, member: &'a Member) -> Written {
         if let Some((_, number)) = self.aliases.iter().find(|(open, _)| std::ptr::eq(*open, member)) {
             return self.field(member.node, *number);
@@ -101,6 +104,7 @@ impl<'a> MessageWriter<'a> {
         self.element(variant.node, variant.number()).map_err(|error| error.within(variant.name()))
     }
 
+    /// Reads the index of a variant, and returns that variant.
     fn choice(&mut self, named: &'a Named) -> Result<&'a Member, Invalid> {
         let variant =
             named.members.get(self.input.length()?).ok_or_else(|| Invalid::new("there is no such variant"))?;
@@ -189,7 +193,7 @@ impl<'a> MessageWriter<'a> {
             return Err(Invalid::new("the value is nested too deeply"));
         }
         encode_key(number, WireType::LengthDelimited, self.out);
-        // Most messages are short, and one byte is enough for their lengths.
+        // Reserve one byte for the length, which is enough for most messages. A longer prefix moves the content.
         let start = self.out.len();
         self.out.push(0);
         self.depth += 1;

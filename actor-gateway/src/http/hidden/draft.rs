@@ -1,4 +1,7 @@
 //! A made-up value, which is changed until its type accepts it.
+//!
+//! A [`Draft`] is a JSON value with a cursor, called its *place*. Each trial puts a value at the place, lets the type
+//! decode the whole draft, and reads from serde's error what was expected there.
 
 use actor_core::{__json::Piece, DecodeContext, Schema, Shape, catch_panic};
 use serde_json::Value;
@@ -9,9 +12,10 @@ use crate::http::json::Layout;
 const TRIALS_MAX: usize = 200_000;
 const DEPTH_MAX: usize = 32;
 const TUPLE_LENGTH_MAX: usize = 32;
-/// The variants and fields that are told by their index, which is one byte.
+/// The indexes that are tried for variants and fields. Only these are encoded as a single byte.
 pub(super) const INDEXES: std::ops::Range<u8> = 0..128;
 
+/// The texts that are tried. Among them are valid ones for common types: UUIDs, times, addresses and versions.
 #[rustfmt::skip]
 const TEXTS: [&str; 14] = [
     "a", "1", "", "00000000-0000-0000-0000-000000000000", "2020-01-01T00:00:00Z", "2020-01-01T00:00:00", "2020-01-01",
@@ -31,10 +35,10 @@ pub(super) enum Json {
     Object(Vec<(Json, Json)>),
 }
 
-/// What the type makes of the whole draft.
+/// The result of decoding the whole draft as its type.
 #[derive(PartialEq)]
 pub(super) enum Verdict {
-    /// With what it writes again, or `null` if it writes nothing.
+    /// Holds the JSON that the type writes for the decoded value, or `null` if it cannot write it.
     Accepted(Value),
     /// With the path of a field that is missing, or that occurs twice.
     Missing(String),
@@ -87,6 +91,7 @@ impl<'a> Draft<'a> {
         self.trials > TRIALS_MAX
     }
 
+    /// Returns the value at the place.
     pub(super) fn here(&mut self) -> &mut Json {
         self.path.iter().fold(&mut self.root, |json, at| match json {
             Json::List(parts) => &mut parts[*at],
@@ -100,7 +105,7 @@ impl<'a> Draft<'a> {
         if let Json::Object(entries) = self.here() { entries.clone() } else { Vec::new() }
     }
 
-    /// Appends a part to the list or the object at the place, and returns its position.
+    /// Appends a part to the list or the object at the place, and returns its position. A list ignores the key.
     pub(super) fn push(&mut self, key: Json, value: Json) -> usize {
         match self.here() {
             Json::List(parts) => {
@@ -133,12 +138,14 @@ impl<'a> Draft<'a> {
         self.path.pop();
     }
 
+    /// Lets the type decode the whole draft. Beyond the limits on trials and depth, refuses it with an empty reason.
     pub(super) fn judge(&mut self) -> Verdict {
         self.trials += 1;
         if self.is_exhausted() || self.path.len() > DEPTH_MAX {
             return Verdict::Refused(String::new());
         }
         let mut pieces = Vec::new();
+        // The draft is decoded like an argument, which begins with its name.
         Piece::Text("").put(&mut pieces);
         self.root.put(&mut pieces);
         let error = match catch_panic(|| self.schema.echo(pieces.into(), self.context)) {
@@ -149,6 +156,7 @@ impl<'a> Draft<'a> {
             Ok(Err(error)) => error.to_string(),
             Err(_) => return Verdict::Refused("the type has panicked".into()),
         };
+        // An error of decoding begins with the path of the value, in backticks.
         match error.strip_prefix('`').and_then(|error| error.split_once("`: ")) {
             Some((path, "it is missing")) => Verdict::Missing(path.into()),
             Some((path, "it occurs twice")) => Verdict::Twice(path.into()),
@@ -167,6 +175,7 @@ impl<'a> Draft<'a> {
     pub(super) fn accepts(&mut self, value: Json) -> bool {
         match self.judge_with(value) {
             Verdict::Accepted(_) | Verdict::Missing(_) => true,
+            // A tuple that is still being filled is too short.
             Verdict::Refused(why) => why.starts_with("invalid length "),
             Verdict::Twice(_) => false,
         }
@@ -192,6 +201,7 @@ impl<'a> Draft<'a> {
 
     /// Finds out what the type expects at the place, from how it refuses other values.
     pub(super) fn expected(&mut self) -> Expected {
+        // Only a type that takes anything accepts both. Otherwise the refused value stays at the place, for `judge`.
         if self.accepts(Json::True) && self.accepts(Json::Number("0.5")) {
             return Expected::Any;
         }
@@ -210,6 +220,7 @@ impl<'a> Draft<'a> {
                 Expected::Object(what.into())
             }
             _ if starts(&["a tuple", "an array", "tuple "]) => {
+                // The error for an empty list names the expected length.
                 let Verdict::Refused(why) = self.judge_with(Json::List(Vec::new())) else { return Expected::Other };
                 let length = why.rsplit(' ').find_map(|word| word.parse().ok());
                 length.filter(|length| *length <= TUPLE_LENGTH_MAX).map_or(Expected::Other, Expected::Tuple)
@@ -223,7 +234,7 @@ impl<'a> Draft<'a> {
         self.accepts(Json::Null) || self.fill_some()
     }
 
-    /// Does that with another value than `null`, if there is one.
+    /// Puts a valid value at the place, and avoids `null` if the type has another one.
     pub(super) fn fill_some(&mut self) -> bool {
         let expected = self.expected();
         self.fill_as(&expected)
@@ -240,7 +251,7 @@ impl<'a> Draft<'a> {
                 *self.here() = Json::List(Vec::new());
                 (0..*length).all(|_| self.push_valid(Json::Null))
             }
-            // Inside itself, a type has to come to an end.
+            // Give up on a type that is already nested in itself, so that the caller tries a variant that ends.
             Expected::Object(name) | Expected::Enum(name)
                 if self.open.iter().filter(|open| *open == name).count() > 1 =>
             {
@@ -331,7 +342,8 @@ impl<'a> Draft<'a> {
             return None;
         }
         let position = self.push(name, Json::True);
-        // An object around this one may be the one that misses it.
+        // The error may have come from an enclosing object. Then this one ignores or refuses the field, whatever its
+        // value.
         let is_unread = |verdict: Verdict| {
             verdict == missing || matches!(verdict, Verdict::Refused(why) if why.starts_with("unknown field"))
         };
@@ -349,7 +361,8 @@ impl<'a> Draft<'a> {
     pub(super) fn as_tag(&mut self, expected: &Expected) -> Option<fn(u8) -> Json> {
         match expected {
             Expected::Tag => Some(Json::Index),
-            // It looks like any other enum, but is the first field of its type.
+            // The tag of an adjacently tagged enum looks like any other enum. It is the first field, and serde's words
+            // for the object around it give it away.
             Expected::Enum(_) if self.entries().len() == 1 => {
                 let object = self.here().clone();
                 let is_tag = matches!(self.expected(), Expected::Object(name) if name.starts_with("adjacently "));

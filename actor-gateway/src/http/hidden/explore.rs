@@ -32,6 +32,7 @@ struct Explorer<'a> {
     is_outlining: bool,
 }
 
+/// A named type that is being explored. If it occurs inside itself, the inner one refers to `form`.
 struct Open {
     name: String,
     /// Tells the type from others that have its name: its forms, with only the names of the named types inside it.
@@ -55,6 +56,7 @@ impl Explorer<'_> {
             if !self.has_news(part) {
                 continue;
             }
+            // Prepare the draft so that the part has a valid position in it, and then go on there.
             let position = match shape {
                 Shape::List(_) => self.draft.fill_part(Collection::List).then_some(0),
                 Shape::Map(..) => self.draft.fill_part(Collection::Map).then_some(0),
@@ -120,6 +122,7 @@ impl Explorer<'_> {
         if is_nullable && !has_null { self.add(Form::Nullable(form)) } else { form }
     }
 
+    /// Finds out the form at the place, without asking whether it may be `null`.
     fn form_of_some(&mut self) -> usize {
         let expected = self.draft.expected();
         let name = match &expected {
@@ -148,6 +151,7 @@ impl Explorer<'_> {
         at
     }
 
+    /// Explores the type at the place one level deep, without keeping the result: see [`Open::outline`].
     fn outline(&mut self, expected: &Expected) -> Vec<Form> {
         let forms = std::mem::take(&mut self.found.forms);
         let open = std::mem::take(&mut self.open);
@@ -159,11 +163,12 @@ impl Explorer<'_> {
         std::mem::replace(&mut self.found.forms, forms)
     }
 
+    /// Explores the value at the place as what is `expected` there. Returns `None` if its form cannot be found out.
     fn form_as(&mut self, expected: &Expected) -> Option<Form> {
         if matches!(expected, Expected::Any | Expected::Tag) || !self.draft.fill_as(expected) {
             return None;
         }
-        // A type may write something else than it reads.
+        // A type may write something else than it reads. A form counts only if what is written fits it.
         Some(match (expected, self.draft.written()) {
             (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(Collection::List)),
             (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(Collection::Map)),
@@ -224,8 +229,10 @@ impl Explorer<'_> {
         None
     }
 
-    /// Completes the object at the place with each choice for its further tags, and adds a case for each. `tags` are the
-    /// names of the tags so far. Returns `Some(false)` if the first case was known.
+    /// Completes the object at the place once for each combination of its remaining tags, and adds a case for each.
+    ///
+    /// `tags` are the names of the tags that are set already. Returns `None` if the form cannot be found out. Returns
+    /// `Some(false)` if there is no new case, which tells the caller that it has gone past its last variant.
     fn cases(&mut self, tags: &[String], cases: &mut Vec<Case>) -> Option<bool> {
         while let Some((position, expected)) = self.draft.add_missing() {
             let Some(tag) = self.draft.as_tag(&expected) else {
@@ -266,6 +273,7 @@ impl Explorer<'_> {
                 *self.draft.here() = object.clone();
             }
         }
+        // If a made-up field is written back, the type keeps unknown fields in a flattened map.
         let position = self.position_of("?");
         if self.draft.at(position, |draft| draft.fill() && draft.written().is_some()) {
             case.rest = Some(self.at(position, Self::form));

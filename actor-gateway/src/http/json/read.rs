@@ -10,6 +10,7 @@ use super::write::Layout;
 /// Arrays and objects may be nested this deep, as in serde_json.
 const DEPTH_MAX: usize = 128;
 
+/// A parameter of a method, as a request has to send it.
 pub(crate) struct JsonParameter {
     pub(crate) name: &'static str,
     /// `true` if it is `null` when it is left out.
@@ -74,7 +75,9 @@ pub(crate) fn arguments(
     Ok(arguments)
 }
 
-/// Returns the value of a parameter that is not in the body, unless the client has meant to send one.
+/// Returns the default of a parameter that is not in the body.
+///
+/// Fails if it has none, or if the client has sent the parameter in another spelling or in the query.
 fn absent(parameter: &JsonParameter, other_fields: &[&str], query: Option<&str>) -> Result<Piece<'static>, String> {
     fn letters(name: &str) -> impl Iterator<Item = char> {
         name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
@@ -137,7 +140,8 @@ pub(super) fn pieces(json: &[u8]) -> Result<Vec<u8>, String> {
                 length = rest.bytes().take_while(|byte| b"0123456789+-.eE".contains(byte)).count();
                 rest.get(..length).map(Piece::Verbatim)
             }
-            // The other letters of these words begin nothing.
+            // `true`, `false` and `null` are known by their first letters. Their other letters are skipped like white
+            // space.
             b't' | b'f' => Some(Piece::Bool(first == b't')),
             b'n' => Some(Piece::Null),
             _ => None,

@@ -23,7 +23,7 @@ pub(crate) struct Style {
 /// JavaScript's numbers hold the integers below this one exactly.
 const EXACT_MAX: u128 = 1 << 53;
 
-/// What the pieces of a value do not tell. For most types, that is nothing.
+/// What the printer has to know of a type beyond the pieces of its values. For most types, it is empty.
 #[derive(Default)]
 pub(crate) struct Layout {
     /// The type, and the node of the values.
@@ -50,8 +50,8 @@ impl Layout {
     pub(crate) fn new(schema: &Schema, root: u32) -> Self {
         let nodes = 0..schema.shapes().len() as u32;
         let unordered: Vec<_> = nodes.filter(|node| is_unordered(schema, *node)).collect();
-        let matters = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
-        let matters = !unordered.is_empty() || schema.shapes().iter().any(matters);
+        let is_unclear = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
+        let matters = !unordered.is_empty() || schema.shapes().iter().any(is_unclear);
         Self { root: matters.then(|| (schema.clone(), root)), hidden: None, unordered }
     }
 
@@ -128,6 +128,7 @@ impl<'a> Printer<'a> {
         String::from_utf8(self.out).map_err(|error| error.to_string())
     }
 
+    /// Prints the next value of the input.
     fn value(&mut self, position: Position, depth: usize) -> Printed {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
@@ -138,7 +139,8 @@ impl<'a> Printer<'a> {
         let sorts = self.sorts && matches!(position, Position::At(node) if self.layout.unordered.contains(&node));
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
-        // All integers of a `serde_json::Value` have 64 bits.
+        // In a `serde_json::Value`, all integers have 64 bits. So where the type is unknown, only large ones are
+        // marked.
         let is_big =
             |size: u128| self.style.is_marked && (!is_buffered || matches!(form, Form::Plain(_)) || size >= EXACT_MAX);
         let is_map = self.is_argument && (matches!(shape, Shape::Map(..)) || matches!(form, Form::Map(_)));
@@ -197,7 +199,7 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    /// Prints a struct, or a variant with its content. `inside` is the position of the members that `shape` does not have.
+    /// Prints a struct, or a variant with its content. `inside` is the position of members that `shape` lacks.
     fn object(&mut self, shape: &Shape, inside: Position, depth: usize) -> Printed {
         let members = if let Shape::Struct(_, all) | Shape::Enum(_, all) = shape { &all[..] } else { &[] };
         let sorts = false;
@@ -234,6 +236,7 @@ impl<'a> Printer<'a> {
         let is_compound = |shape: &Shape| {
             matches!(shape, Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..))
         };
+        // An empty map has no keys to look at, so their type decides.
         let has_names = if Piece::is_end(self.input) && !self.is_argument {
             !is_compound(self.shape(self.resolve(key)).0)
         } else {
@@ -247,6 +250,7 @@ impl<'a> Printer<'a> {
                 printer.out.push(b'[');
             }
             let start = printer.out.len();
+            // A key of an object is a text. A number there gets quotes, and no mark.
             let style = printer.style;
             if has_names {
                 printer.style.is_marked = false;
@@ -266,6 +270,8 @@ impl<'a> Printer<'a> {
         })
     }
 
+    /// Prints an array or an object, and calls `part` for each element or entry. If it `sorts`, they are sorted by
+    /// their text.
     fn parts(&mut self, brackets: &[u8; 2], sorts: bool, mut part: impl FnMut(&mut Self, usize) -> Printed) -> Printed {
         self.out.push(brackets[0]);
         let mut index = 0;

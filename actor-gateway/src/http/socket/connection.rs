@@ -47,7 +47,7 @@ const OPEN_MAX: usize = 4096;
 /// The messages that are written together, until they have this many bytes.
 const MESSAGES_TOGETHER: usize = 64;
 const BYTES_TOGETHER: usize = 64 * 1024;
-/// While the replies of a socket fill its memory, a request with a longer body is refused. Others wait.
+/// While unread replies fill the socket's memory, new requests wait. One whose body is longer than this is refused.
 const WAITING_BODY_MAX: usize = 64 * 1024;
 
 /// Why a socket is closed. `None` if the client has gone.
@@ -66,10 +66,12 @@ struct Connection<S> {
     handshake: Handshake,
     exchanges: SelectAll<Exchange>,
     open: HashMap<u64, Arc<Control>>,
-    /// Each request that waits for the head of its answer has a clone.
+    /// Each request that waits for the head of its answer holds a clone. The count of references, less one, is their
+    /// number.
     calls: Arc<()>,
     flow: Arc<Flow>,
-    /// The time at which the client's messages so far would all have come at the highest rate.
+    /// The clock of the rate limit. Each message moves it on by its share of a second. Reading pauses while it is more
+    /// than a second ahead.
     paced_until: Instant,
     /// The heartbeats since the client's last message, and since its last request was open.
     silent_beats: u8,
@@ -113,6 +115,7 @@ pub(super) async fn serve(
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Serves the socket. It returns only with the reason to close it, as an error, so that each step can use `?`.
     async fn run(&mut self, mut fate: watch::Receiver<Fate>) -> Result<std::convert::Infallible, End> {
         let mut beat = pin!(sleep(BEAT_INTERVAL));
         let mut stopping = pin!(self.handshake.shared.stopping());
@@ -139,6 +142,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 () = fate.wait_for(|fate| *fate == Fate::LoggedOut).map(drop), if before < Some(Closing::LoggedOut) => {
                     self.begin_closing(Closing::LoggedOut)
                 }
+                // Either the socket's life is over, or the time for its last requests.
                 () = &mut limit, if !self.lets_streams_finish() => match before {
                     Some(_) => break,
                     None => self.begin_closing(Closing::Aged),
@@ -158,7 +162,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 Box::pin(self.write(reply)).await?;
             }
         }
-        // The streams of a user who has logged out have their last events ready.
+        // Send what is ready. After a logout, each stream has two more messages: its error, and its end.
         for _ in 0..2 * self.open.len() {
             let Some(Some(outgoing)) = tokio::task::unconstrained(self.exchanges.next()).now_or_never() else { break };
             let message = self.finish(outgoing);
@@ -177,7 +181,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.flow.is_paced.then(|| Message::text(if why == Closing::LoggedOut { LOGGED_OUT } else { CLOSING }))
     }
 
-    /// Returns `true` if the client has been notified, and so moves to another socket what can be moved.
+    /// Returns `true` if the socket stays open past the end of its life. A client of `gateway.v2` has been notified,
+    /// and moves to a new socket by itself.
     fn lets_streams_finish(&self) -> bool {
         self.flow.is_paced && self.closing == Some(Closing::Aged)
     }
@@ -185,7 +190,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn is_done(&self) -> bool {
         match self.closing {
             None => false,
-            // The client closes it. A request that has crossed the notice is then refused, instead of being cut off.
+            // Wait for the client to close. A request that it has sent before it saw the notice then gets a refusal,
+            // instead of being cut off.
             Some(_) if self.lets_streams_finish() => false,
             Some(Closing::Stopping) => self.open.is_empty(),
             Some(_) => Arc::strong_count(&self.calls) == 1,
@@ -245,6 +251,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(length)
     }
 
+    /// Forgets a request if this is its last message, and returns the message.
     fn finish(&mut self, Outgoing { text, ends }: Outgoing) -> Message {
         if let Some(id) = ends {
             self.open.remove(&id);
@@ -252,7 +259,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         to_message(text)
     }
 
-    /// Counts a message of the client. Returns until when no other is read.
+    /// Counts a message against the rate limit. Returns the end of the pause, if reading has to pause.
     fn pace(&mut self) -> Option<Instant> {
         let now = Instant::now();
         let second = Duration::from_secs(1);
@@ -260,6 +267,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         (self.paced_until > now + second).then(|| self.paced_until - second)
     }
 
+    /// Counts a heartbeat. Fails if the client has been silent, idle or not reading for too many of them.
     fn count_beat(&mut self) -> Result<(), End> {
         self.silent_beats += 1;
         self.idle_beats = if self.open.is_empty() { self.idle_beats + 1 } else { 0 };

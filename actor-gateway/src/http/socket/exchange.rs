@@ -60,6 +60,8 @@ pub(super) struct Handshake {
 
 impl Handshake {
     pub(super) fn new(shared: Arc<Shared>, client: Client, head: Parts) -> Self {
+        // Keep what describes the client, such as its cookies. Leave out what belongs to the handshake or to one
+        // request.
         let is_kept = |name: &str| {
             let is_of_one_request = OWN_HEADERS.contains(&name) || name.starts_with("content-");
             let is_of_socket = matches!(name, "connection" | "upgrade") || name.starts_with("sec-websocket-");
@@ -80,7 +82,7 @@ impl Handshake {
             let why = format!("a message cannot have the header `{name}` (see `Gateway::socket_header`)");
             return Err(Failure::new(Code::InvalidArgument, why).named("header-refused"));
         }
-        // A proxy may have set it, and the hook may trust it for that reason.
+        // The handshake's `Authorization` wins. A proxy may have set it, and the hook may trust it for that reason.
         if self.headers.iter().any(|(name, _)| name == header::AUTHORIZATION) {
             headers.remove(header::AUTHORIZATION);
         }
@@ -99,6 +101,7 @@ impl Handshake {
 /// How the messages of the client reach an exchange.
 #[derive(Default)]
 pub(super) struct Control {
+    /// The parts that were sent, and that the client has not reported as read.
     unread: AtomicU32,
     is_cancelled: AtomicBool,
     waiter: Arc<Waiter>,
@@ -106,6 +109,7 @@ pub(super) struct Control {
 
 impl Control {
     pub(super) fn read(&self, count: u32) {
+        // Only the socket's task changes the count, so a load and a store cannot race.
         self.unread.store(self.unread.load(Ordering::Relaxed).saturating_sub(count), Ordering::Relaxed);
         self.waiter.waker.wake();
     }
@@ -121,7 +125,7 @@ pub(super) struct Exchange {
     id: u64,
     control: Arc<Control>,
     flow: Arc<Flow>,
-    /// What has to be sent before the stage goes on.
+    /// The unsent bytes of a body or of events. They are sent before anything else is taken from `stage`.
     rest: Option<(Bytes, Held)>,
     stage: Stage,
     /// A clone of the socket's counter of calls, until the request has its answer or the head of its stream.
@@ -132,6 +136,7 @@ enum Stage {
     /// The call has a task, so that it ends and frees its permit even while the client does not read.
     Calling(Task),
     Streaming(Body),
+    /// The body has no more data. `rest` and the message that ends the request remain to be sent.
     Ending,
     Over,
 }
@@ -139,7 +144,9 @@ enum Stage {
 /// Dropping it cancels the call.
 struct Task(JoinHandle<BegunResponse>);
 
+/// A response whose head is known.
 struct BegunResponse {
+    /// The message with the head, and with the body if that is short.
     first: Vec<u8>,
     /// A body that is too long for the first message.
     rest: Bytes,
@@ -199,7 +206,8 @@ impl Exchange {
             }
             return Poll::Ready(first);
         }
-        // An event that has begun is finished in any case, so that a page that does not read it holds no memory here.
+        // The limit on unread parts applies only between events. One that has begun is sent to its end, so that a page
+        // that does not read holds no memory here.
         if self.rest.is_none() && matches!(self.stage, Stage::Streaming(_)) {
             if self.control.unread.load(Ordering::Relaxed) >= UNREAD_MAX
                 || !self.flow.has_room(&self.control.waiter, NextPart::InStream)
@@ -240,7 +248,7 @@ impl Exchange {
                 Poll::Pending => break,
             }
         }
-        // Subscribers share a single event.
+        // A single event is not copied, because its bytes may be shared with other subscribers.
         Poll::Ready(if events.len() > 1 { Some(events.concat().into()) } else { events.pop() })
     }
 }
@@ -264,6 +272,7 @@ impl Stream for Exchange {
 
 /// Returns the length of the next part of a text, which ends between two characters.
 fn part_length(text: &[u8]) -> usize {
+    // In UTF-8, the later bytes of a character begin with the bits `10`.
     let is_inside = |at: usize| text.get(at).is_some_and(|byte| byte & 0xc0 == 0x80);
     let mut length = PACED_PART_LENGTH;
     while is_inside(length) {

@@ -1,4 +1,8 @@
 //! Keeps little data waiting for one client: in the gateway's memory, and in the buffers of the network.
+//!
+//! Memory is limited by counting the *held* bytes: answers that exist, but are not written yet. The network is limited
+//! by a *window*. The gateway writes marks with its position, the client returns them, and only a window's length of
+//! bytes may be unconfirmed.
 
 use std::{
     sync::{
@@ -19,12 +23,14 @@ use crate::call::within;
 
 /// While this many bytes wait to be written, no call begins, and no stream yields.
 const HELD_MAX: usize = 8 << 20;
-/// Calls that had begun before can add to them. With this many, a client that does not read soon loses its socket.
+/// Calls that had begun can exceed `HELD_MAX`. With this many held bytes, a client that does not read soon loses its
+/// socket.
 const OVERFULL: usize = 4 * HELD_MAX;
-/// So many calls begin together. Further ones wait until one of them has its reply, or has run for the time.
+/// At most this many calls begin together. Further ones wait until one of them has its reply, or has run for
+/// `START_TIME_MAX`.
 const STARTS_MAX: usize = 16;
 const START_TIME_MAX: Duration = Duration::from_millis(50);
-/// The window is what the client has received in this time. So a reply waits about as long behind the parts of others.
+/// The window's length is what the client receives in this time. So a reply waits about this long behind other data.
 const WINDOW_TIME: Duration = Duration::from_millis(400);
 const WINDOW_MIN: u64 = 32 << 10;
 const WINDOW_MAX: u64 = 4 << 20;
@@ -42,12 +48,15 @@ pub(super) struct Flow {
 /// Positions are counts of the bytes that were written.
 struct Window {
     written: u64,
+    /// The position of the latest mark that was written.
     marked: u64,
+    /// The position of the latest mark that the client has returned.
     received: u64,
+    /// How far `written` may be ahead of `received`.
     length: u64,
     /// Where and when the measurement of the next length has begun.
     measured_from: (u64, Instant),
-    /// In the order in which they have come.
+    /// The exchanges that wait for room, oldest first.
     waiting: Vec<Arc<Waiter>>,
 }
 
@@ -132,11 +141,13 @@ impl Flow {
     /// Notes that the client has received all up to a mark.
     pub(super) fn confirm(&self, mark: u64) {
         let mut window = lock(&self.window);
+        // The mark comes from the client. It may neither go back, nor be ahead of what was sent.
         window.received = mark.clamp(window.received, window.marked);
         let length = window.received - window.measured_from.0;
         let time = window.measured_from.1.elapsed();
         // What is not marked yet has to fit, or no further mark would be written.
         let least = WINDOW_MIN.max(2 * (window.written - window.marked));
+        // After a full period, scale what has arrived to `WINDOW_TIME`. Before that, the window can only grow.
         let measured = if time >= WINDOW_TIME {
             window.measured_from = (window.received, Instant::now());
             (length as f64 * WINDOW_TIME.div_duration_f64(time)) as u64

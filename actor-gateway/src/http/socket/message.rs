@@ -23,7 +23,7 @@ pub(super) enum Order {
     Ping,
     /// The client has received this mark.
     Mark(u64),
-    /// The client no longer hears from its socket with this name.
+    /// Asks to close the client's former socket with this name, which has gone silent.
     Lost(String),
 }
 

@@ -12,8 +12,10 @@ use crate::http::{
     openapi,
 };
 
-/// The files of the runtime, each behind those that it imports. Their types stand only in paragraphs of their own, behind
-/// `declare`, between `const name` and ` = `, and in the head of `GatewayError`. So they can be removed without a compiler.
+/// The files of the runtime, each after those that it imports.
+///
+/// [`without_types`] removes their types without a compiler. So a type may only stand in a paragraph of its own, after
+/// `declare`, between `const name` and ` = `, or in the head of `GatewayError`.
 const RUNTIME: [&str; 7] = [
     include_str!("base.ts"),
     include_str!("attempt.ts"),
@@ -34,6 +36,7 @@ const RESERVED: &str = "A ANSWER AbortController AbortSignal Api Array AsyncGene
 
 /// Returns the client for these methods, which are in the order of their actors' names.
 pub(crate) fn client(listed: &[Listed]) -> String {
+    // The reserved names are components without a schema: they count as taken, and are not printed.
     let taken: Map<_, _> = RESERVED.split(' ').map(|word| (word.into(), Value::Null)).collect();
     let mut components = Components::new(Style::default(), taken);
     let mut api = String::new();

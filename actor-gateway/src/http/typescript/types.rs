@@ -42,12 +42,12 @@ fn object(schema: &Value) -> String {
     let fields = fields.iter().map(|(name, field)| {
         format!(" {}{}: {};", json!(name), if is_required(name) { "" } else { "?" }, type_of(field))
     });
-    // The type of such a signature has to include those of all fields.
+    // TypeScript requires that an index signature also covers the named fields, so its type is `unknown`.
     let rest = if schema["additionalProperties"].is_object() { " [key: string]: unknown;" } else { "" };
     format!("{{{}{rest} }}", fields.collect::<String>())
 }
 
-/// Returns the doc comment of a method. No text ends it early.
+/// Returns the doc comment of a method. Escapes `*/`, which would end the comment early.
 pub(super) fn comment(text: &str) -> String {
     let lines: String = text.replace("*/", "*\\/").lines().map(|line| format!("     * {}\n", line.trim())).collect();
     if text.is_empty() { String::new() } else { format!("    /**\n{lines}     */\n") }
