@@ -177,11 +177,11 @@ impl FileBuilder {
         let kind = match ty.node(at) {
             Node::Bool => Kind::Bool,
             Node::Char | Node::String | Node::Integer(_, Format::Text) => Kind::String,
-            Node::Integer(integer, _) => match (integer.is_signed, integer.bits) {
-                (false, 64) => Kind::Uint64,
-                (false, _) => Kind::Uint32,
-                (true, 64) => Kind::Int64,
-                (true, _) => Kind::Int32,
+            Node::Integer(integer, _) => match integer.bits {
+                64 if integer.is_signed => Kind::Int64,
+                64 => Kind::Uint64,
+                _ if integer.is_signed => Kind::Int32,
+                _ => Kind::Uint32,
             },
             Node::F32 => Kind::Float,
             Node::F64 => Kind::Double,
