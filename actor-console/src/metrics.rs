@@ -12,7 +12,7 @@ use actor_transport::{
 };
 
 /// The content type of the format.
-pub(crate) const KIND: &str = "text/plain; version=0.0.4; charset=utf-8";
+pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 const SYSTEM: (&str, &str) = ("rpc_system_name", "distributed_actor");
 
@@ -33,7 +33,9 @@ pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<G
         for calls in diagnosis.durations.iter().filter(|calls| calls.side == side) {
             let method = rpc_method(&calls.actor_type, &calls.method);
             let mut labels = vec![SYSTEM, ("rpc_method", &*method)];
-            labels.extend(Some(("error_type", &*calls.error_type)).filter(|(_, name)| !name.is_empty()));
+            if !calls.error_type.is_empty() {
+                labels.push(("error_type", &*calls.error_type));
+            }
             out.histogram(&labels, &calls.latency);
         }
     }
@@ -59,7 +61,8 @@ pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<G
         let count = diagnosis.problems.iter().filter(|problem| problem.kind == *kind).count();
         out.line("", &[name[0], ("kind", kind.name())], count);
     }
-    out.single(Metric::READY, &name, u8::from(!diagnosis.problems.iter().any(|problem| problem.blocks_readiness)));
+    let is_ready = !diagnosis.problems.iter().any(|problem| problem.blocks_readiness);
+    out.single(Metric::READY, &name, u8::from(is_ready));
 
     out.each(Metric::LOADED, "entity_type", node.entities.iter().map(|one| (&one.name, one.loaded)));
     out.head(Metric::STORE_TIME);
@@ -90,6 +93,7 @@ struct Text {
 }
 
 impl Text {
+    /// Begins a metric. The following lines belong to it.
     fn head(&mut self, Metric(name, kind, help): Metric) {
         let (unit, kind) = match kind {
             Counter => ("_total", "counter"),
@@ -105,12 +109,15 @@ impl Text {
         self.line("", labels, value);
     }
 
+    /// Writes a metric that has one line for each value of a label.
     fn each<'a>(&mut self, metric: Metric, label: &str, values: impl Iterator<Item = (&'a String, u64)>) {
         self.head(metric);
-        values.for_each(|(name, value)| self.line("", &[(label, name)], value));
+        for (name, value) in values {
+            self.line("", &[(label, name)], value);
+        }
     }
 
-    /// The format wants the number of calls up to each bound, and not those of each bucket.
+    /// Writes the lines of a histogram. Prometheus expects cumulative buckets: each counts all calls up to its bound.
     fn histogram(&mut self, labels: Labels<'_>, latency: &Histogram) {
         let mut calls = 0_u64;
         for (at, bound) in Histogram::BOUNDS.iter().enumerate() {
@@ -141,7 +148,8 @@ mod tests {
     #[test]
     fn a_histogram_counts_the_calls_up_to_each_bound() {
         let mut method = DurationSnapshot::default();
-        (method.actor_type, method.method) = ("bank::Vault<\"x\">".into(), "open".into());
+        method.actor_type = "bank::Vault<\"x\">".into();
+        method.method = "open".into();
         method.latency.counts = vec![3, 4];
         method.latency.sum_seconds = 0.5;
         let mut diagnosis = Diagnosis::default();

@@ -10,10 +10,10 @@ use percent_encoding::percent_decode_str;
 
 use crate::{
     access::{Access, Permissions},
-    answer::{Answer, error, json, json_text},
     assets::asset,
     collector::Collector,
     metrics,
+    response::{TextResponse, error, json, json_text},
 };
 
 /// The page runs only its own scripts, and no other page may show it in a frame.
@@ -23,7 +23,7 @@ const SEARCH_LENGTH_MAX: usize = 200;
 /// The longest key that an entity can have.
 const KEY_LENGTH_MAX: usize = 1024;
 
-/// What the console answers with.
+/// Checks each request, and routes it to its handler.
 pub(crate) struct Requests {
     collector: Collector,
     access: Access,
@@ -37,12 +37,13 @@ impl Requests {
 
     pub(crate) async fn answer(&self, request: Request<Incoming>) -> Response<String> {
         let (head, body) = request.into_parts();
+        // Handlers borrow the head, and the one that needs the body takes it.
         let request = Request::from_parts(head, ());
         let answer = self.route(&request, body).await.unwrap_or_else(|failed| failed);
         let mut response = Response::new(answer.text);
         *response.status_mut() = answer.status;
         let headers = response.headers_mut();
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.kind));
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.content_type));
         headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
         headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         headers.insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
@@ -56,47 +57,52 @@ impl Requests {
     }
 
     #[cfg_attr(not(feature = "entities"), expect(unused_variables, reason = "only an import has a body"))]
-    async fn route(&self, request: &Request<()>, body: Incoming) -> Result<Answer, Answer> {
+    async fn route(&self, request: &Request<()>, body: Incoming) -> Result<TextResponse, TextResponse> {
         let path = request.uri().path();
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
         if is_read && let Some(answer) = self.probe(path) {
             return Ok(answer);
         }
         self.access.check_host(request.headers())?;
+        // The files of the page need no token, because it is the page that asks its user for one.
         if is_read && let Some(asset) = asset(path) {
-            return Ok(Answer { status: StatusCode::OK, kind: asset.kind, text: asset.text.into() });
+            return Ok(TextResponse {
+                status: StatusCode::OK,
+                content_type: asset.content_type,
+                text: asset.text.into(),
+            });
         }
         self.access.check_data(request.headers())?;
         let parts: Vec<_> = path.split('/').skip(1).collect();
-        match (is_read, parts.as_slice()) {
-            (true, ["metrics"]) => {
+        match parts.as_slice() {
+            ["metrics"] if is_read => {
                 let text = self.collector.metrics().await?;
-                Ok(Answer { status: StatusCode::OK, kind: metrics::KIND, text })
+                Ok(TextResponse { status: StatusCode::OK, content_type: metrics::CONTENT_TYPE, text })
             }
-            (true, ["api", "cluster"]) => {
+            ["api", "cluster"] if is_read => {
                 Ok(json_text(StatusCode::OK, self.collector.cluster(self.permissions).await?))
             }
-            (true, ["api", "actors"]) => {
-                json(StatusCode::OK, &self.collector.search(search(request, SEARCH_LENGTH_MAX)?).await)
+            ["api", "actors"] if is_read => {
+                let text = search(request, SEARCH_LENGTH_MAX)?;
+                json(StatusCode::OK, &self.collector.search(text).await)
             }
-            (true, ["api", "entities"]) => {
-                json(StatusCode::OK, &self.collector.search_entities(search(request, KEY_LENGTH_MAX)?).await)
+            ["api", "entities"] if is_read => {
+                let text = search(request, KEY_LENGTH_MAX)?;
+                json(StatusCode::OK, &self.collector.search_entities(text).await)
             }
             #[cfg(feature = "entities")]
-            (true, ["api", "entities", "keys"]) => {
+            ["api", "entities", "keys"] if is_read => {
                 crate::stored::keys(&self.collector.node, self.permissions, request).await
             }
             #[cfg(feature = "entities")]
-            (_, ["api", "entities", "state"]) => {
+            ["api", "entities", "state"] => {
                 crate::stored::state(&self.collector.node, self.permissions, request, body).await
             }
             #[cfg(feature = "entities")]
-            (_, ["api", "entities", "posts"]) => {
-                crate::stored::posts(&self.collector.node, self.permissions, request).await
-            }
-            (true, ["api", "actors", id]) => json(StatusCode::OK, &self.collector.node.inspect(&parse(id)?).await?),
-            (false, ["api", "actors", id, "stop"]) if *request.method() == Method::POST => self.stop(&parse(id)?),
-            (_, ["metrics"] | ["api", "cluster" | "actors" | "entities", ..]) => {
+            ["api", "entities", "posts"] => crate::stored::posts(&self.collector.node, self.permissions, request).await,
+            ["api", "actors", id] if is_read => json(StatusCode::OK, &self.collector.node.inspect(&parse(id)?).await?),
+            ["api", "actors", id, "stop"] if *request.method() == Method::POST => self.stop(&parse(id)?),
+            ["metrics"] | ["api", "cluster" | "actors" | "entities", ..] => {
                 Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{} is not possible here", request.method())))
             }
             _ => Err(error(StatusCode::NOT_FOUND, &format!("there is no {path}"))),
@@ -104,17 +110,19 @@ impl Requests {
     }
 
     /// Answers the probes of Kubernetes and of load balancers, which have no token.
-    fn probe(&self, path: &str) -> Option<Answer> {
-        let result = match path {
-            "/livez" => Ok("alive"),
-            "/readyz" => self.collector.node.readiness().map(|()| "ready"),
+    fn probe(&self, path: &str) -> Option<TextResponse> {
+        let (status, text) = match path {
+            "/livez" => (StatusCode::OK, "alive"),
+            "/readyz" => match self.collector.node.readiness() {
+                Ok(()) => (StatusCode::OK, "ready"),
+                Err(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
+            },
             _ => return None,
         };
-        let status = if result.is_ok() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-        Some(Answer { status, kind: "text/plain; charset=utf-8", text: result.unwrap_or_else(|why| why).into() })
+        Some(TextResponse { status, content_type: "text/plain; charset=utf-8", text: text.into() })
     }
 
-    fn stop(&self, id: &ActorId) -> Result<Answer, Answer> {
+    fn stop(&self, id: &ActorId) -> Result<TextResponse, TextResponse> {
         if !self.permissions.may_stop {
             let why = "this console may not stop actors: it was built without `allow_stopping`";
             return Err(error(StatusCode::FORBIDDEN, why));
@@ -124,7 +132,7 @@ impl Requests {
     }
 }
 
-fn search(request: &Request<()>, length_max: usize) -> Result<String, Answer> {
+fn search(request: &Request<()>, length_max: usize) -> Result<String, TextResponse> {
     let search = parameter(request.uri().query().unwrap_or_default(), "search");
     if search.len() > length_max {
         return Err(error(StatusCode::BAD_REQUEST, &format!("search for at most {length_max} bytes")));
@@ -132,7 +140,7 @@ fn search(request: &Request<()>, length_max: usize) -> Result<String, Answer> {
     Ok(search)
 }
 
-fn parse(id: &str) -> Result<ActorId, Answer> {
+fn parse(id: &str) -> Result<ActorId, TextResponse> {
     id.parse().map_err(|failed: ParseIdError| error(StatusCode::BAD_REQUEST, &failed.to_string()))
 }
 

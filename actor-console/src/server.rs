@@ -31,7 +31,9 @@ pub(crate) async fn run(listener: TcpListener, requests: Requests) {
         tokio::select! {
             Some(_) = connections.join_next() => {}
             accepted = listener.accept(), if connections.len() < CONNECTIONS_MAX => match accepted {
-                Ok((stream, _)) => drop(connections.spawn(serve(stream, requests.clone()))),
+                Ok((stream, _)) => {
+                    connections.spawn(serve(stream, requests.clone()));
+                }
                 Err(error) => {
                     tracing::debug!(%error, "the console could not accept a connection");
                     sleep(ACCEPT_PAUSE).await;
@@ -46,7 +48,7 @@ async fn serve(stream: TcpStream, requests: Arc<Requests>) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIME_MAX);
     let mut connection = pin!(http.serve_connection(TokioIo::new(stream), answer));
-    // An error concerns this client alone.
+    // The connection's own result is ignored, because an error there concerns only this client.
     if timeout(CONNECTION_TIME_MAX, connection.as_mut()).await.is_err() {
         connection.as_mut().graceful_shutdown();
         let _ = timeout(LAST_ANSWER_TIME_MAX, connection).await;

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::{
     access::Permissions,
-    answer::{Answer, error, json, json_text},
+    response::{TextResponse, error, json, json_text},
 };
 
 /// Maximum number of keys in one answer.
@@ -21,11 +21,17 @@ const BODY_LENGTH_MAX: usize = 256 << 20;
 const BODY_TIME_MAX: Duration = Duration::from_secs(120);
 
 /// Lists the keys of `type` that begin with `prefix` and follow `after`.
-pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
-    check(permissions.may_read_entities, "read")?;
+pub(crate) async fn keys(
+    node: &Node,
+    permissions: Permissions,
+    request: &Request<()>,
+) -> Result<TextResponse, TextResponse> {
+    check_method(permissions, &Method::GET)?;
     let entities = node.stored_entities(&required(request, "type")?);
-    let (prefix, after) = (parameter(request, "prefix")?.unwrap_or_default(), parameter(request, "after")?);
-    let (mut all, mut keys) = (entities.keys_after(&prefix, after.as_deref()), Vec::new());
+    let prefix = parameter(request, "prefix")?.unwrap_or_default();
+    let after = parameter(request, "after")?;
+    let mut all = entities.keys_after(&prefix, after.as_deref());
+    let mut keys = Vec::new();
     while let Some(key) = all.next().await.transpose()? {
         if keys.len() == KEYS_MAX {
             return json(StatusCode::OK, &json!({ "keys": keys, "more": true }));
@@ -37,15 +43,17 @@ pub(crate) async fn keys(node: &Node, permissions: Permissions, request: &Reques
 
 /// Exports, imports or deletes the entity with `type` and `key`.
 ///
-/// A form of another site can send neither `PUT` nor `DELETE`, and a script would need a consent that is never given.
+/// Changes use `PUT` and `DELETE`, which another site cannot send. A form has no such methods, and a script needs the
+/// consent of CORS, which the console never gives.
 pub(crate) async fn state(
     node: &Node,
     permissions: Permissions,
     request: &Request<()>,
     body: Incoming,
-) -> Result<Answer, Answer> {
+) -> Result<TextResponse, TextResponse> {
     check_method(permissions, request.method())?;
-    let (entities, key) = (node.stored_entities(&required(request, "type")?), required(request, "key")?);
+    let entities = node.stored_entities(&required(request, "type")?);
+    let key = required(request, "key")?;
     let done = match *request.method() {
         Method::PUT => entities.import(&key, &text(body).await?).await.map(|()| json!({ "imported": key })),
         Method::DELETE => {
@@ -63,9 +71,15 @@ pub(crate) async fn state(
 /// Lists the open posts of the entity with `type` and `key`, retries them, or drops the one with `id`.
 ///
 /// Without a key, it lists the entities that have posts under way.
-pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Request<()>) -> Result<Answer, Answer> {
+pub(crate) async fn posts(
+    node: &Node,
+    permissions: Permissions,
+    request: &Request<()>,
+) -> Result<TextResponse, TextResponse> {
     check_method(permissions, request.method())?;
-    let (entities, key) = (node.stored_entities(&required(request, "type")?), || required(request, "key"));
+    let entities = node.stored_entities(&required(request, "type")?);
+    // `GET` works without a key, so only the other methods ask for it.
+    let key = || required(request, "key");
     let answer = match *request.method() {
         Method::PUT => entities.retry_posts(&key()?).await.map(|()| json!({ "retried": true })),
         Method::DELETE => {
@@ -79,21 +93,20 @@ pub(crate) async fn posts(node: &Node, permissions: Permissions, request: &Reque
     json(StatusCode::OK, &answer?)
 }
 
-fn check_method(permissions: Permissions, method: &Method) -> Result<(), Answer> {
-    match *method {
-        Method::GET | Method::HEAD => check(permissions.may_read_entities, "read"),
-        Method::PUT | Method::DELETE => check(permissions.may_change_entities, "change"),
-        ref other => Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{other} is not possible here"))),
+fn check_method(permissions: Permissions, method: &Method) -> Result<(), TextResponse> {
+    let (is_allowed, verb, setting) = match *method {
+        Method::GET | Method::HEAD => (permissions.may_read_entities, "read", "allow_reading_entities"),
+        Method::PUT | Method::DELETE => (permissions.may_change_entities, "change", "allow_changing_entities"),
+        _ => return Err(error(StatusCode::METHOD_NOT_ALLOWED, &format!("{method} is not possible here"))),
+    };
+    if !is_allowed {
+        let why = format!("this console may not {verb} entities: it was built without `{setting}`");
+        return Err(error(StatusCode::FORBIDDEN, &why));
     }
+    Ok(())
 }
 
-fn check(is_allowed: bool, verb: &str) -> Result<(), Answer> {
-    let setting = if verb == "read" { "allow_reading_entities" } else { "allow_changing_entities" };
-    let why = || format!("this console may not {verb} entities: it was built without `{setting}`");
-    if is_allowed { Ok(()) } else { Err(error(StatusCode::FORBIDDEN, &why())) }
-}
-
-async fn text(body: Incoming) -> Result<String, Answer> {
+async fn text(body: Incoming) -> Result<String, TextResponse> {
     match timeout(BODY_TIME_MAX, Limited::new(body, BODY_LENGTH_MAX).collect()).await {
         Ok(Ok(body)) => String::from_utf8(body.to_bytes().into()).map_err(|_| bad("the body is not UTF-8")),
         Ok(Err(failed)) if failed.is::<LengthLimitError>() => {
@@ -104,13 +117,14 @@ async fn text(body: Incoming) -> Result<String, Answer> {
     }
 }
 
-/// The empty text is a key like any other, so a missing one must not stand for it.
-fn required(request: &Request<()>, name: &str) -> Result<String, Answer> {
+/// Returns a parameter, or fails if it is missing. There is no default, because the empty text is a valid key.
+fn required(request: &Request<()>, name: &str) -> Result<String, TextResponse> {
     parameter(request, name)?.ok_or_else(|| bad(&format!("the parameter `{name}` is missing")))
 }
 
-/// Returns a parameter of the query. One that could name another entity than was meant is refused.
-fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, Answer> {
+/// Returns a parameter of the query. Fails if it occurs twice or is not UTF-8, because a guess could name the wrong
+/// entity.
+fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, TextResponse> {
     let pairs = request.uri().query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
     let mut values = pairs.filter(|(key, _)| *key == name).map(|(_, value)| value.replace('+', " "));
     let Some(value) = values.next() else { return Ok(None) };
@@ -121,6 +135,6 @@ fn parameter(request: &Request<()>, name: &str) -> Result<Option<String>, Answer
     value.map(|value| Some(value.into())).map_err(|_| bad(&format!("the parameter `{name}` is not UTF-8")))
 }
 
-fn bad(why: &str) -> Answer {
+fn bad(why: &str) -> TextResponse {
     error(StatusCode::BAD_REQUEST, why)
 }

@@ -24,7 +24,9 @@ use crate::{
     server::shared::Shared,
 };
 
-/// Waits for a future, but not longer than `time`. A future that never waits needs no timer, and most calls are one.
+/// Waits for a future, but not longer than `time`.
+///
+/// Most calls are ready at their first poll, so the timer is set only after that.
 pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> Result<F::Output, Elapsed> {
     let first = poll_fn(|cx| Poll::Ready(Pin::new(&mut future).poll(cx)));
     match first.await {
@@ -34,8 +36,8 @@ pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> 
 }
 
 /// How the values of a call are encoded.
-pub(crate) enum Form {
-    /// As between nodes.
+pub(crate) enum Encoding {
+    /// In the encoding that nodes use among themselves. The schemas say which fields of the arguments may be absent.
     Compact(Option<WrittenArguments>),
     /// As the pieces of JSON.
     Json,
@@ -49,12 +51,13 @@ pub(crate) async fn call(
     actor: &NamedActor,
     (method, error_form): (&'static MethodInfo, &ErrorForm),
     arguments: Encoded,
-    form: Form,
+    encoding: Encoding,
     options: &Options,
 ) -> Result<Encoded, Failure> {
-    let (is_open, is_json) = (!arguments.streams.is_empty(), matches!(form, Form::Json));
-    let called = try_call(shared, actor, method, arguments, form, options);
-    let result = if is_open {
+    let takes_stream = !arguments.streams.is_empty();
+    let is_json = matches!(encoding, Encoding::Json);
+    let called = try_call(shared, actor, method, arguments, encoding, options);
+    let result = if takes_stream {
         let until_end = Box::pin(async {
             tokio::select! {
                 result = called => Ok(result),
@@ -87,37 +90,41 @@ pub(crate) async fn call(
     }
 }
 
-/// Calls a method, and returns its result as it is.
+/// Calls a method within the request's time. Unlike [`call`], it does not turn errors into a [`Failure`].
 pub(crate) fn try_call(
     shared: &Shared,
     actor: &NamedActor,
     method: &'static MethodInfo,
     arguments: Encoded,
-    form: Form,
+    encoding: Encoding,
     options: &Options,
 ) -> impl Future<Output = Result<Encoded, CallError<Encoded>>> + use<> {
-    let (written, json) = match form {
-        Form::Compact(written) => (written, None),
-        Form::Json => (None, Some(&FORMS)),
+    let (written, json) = match encoding {
+        Encoding::Compact(written) => (written, None),
+        Encoding::Json => (None, Some(&FORMS)),
     };
     let call = options.to_call(shared);
-    let (after, called) = (call.timeout, actor.call_with(method, arguments, written, call, json, shared.judge.clone()));
+    let after = call.timeout;
+    let called = actor.call_with(method, arguments, written, call, json, shared.judge.clone());
     let late = move |_| Err(SystemError::Deadline { after, outcome: Outcome::Unknown }.into());
     async move { within(after, called).await.unwrap_or_else(late) }
 }
 
 /// The items of a stream, which fails when the gateway stops.
 pub(crate) struct UntilEnd<E> {
-    /// `None` after that.
+    /// `None` once the stream has failed for that reason.
     items: Option<BoxStream<'static, Result<Bytes, E>>>,
+    /// Checked before each item. Any change means that the gateway stops.
     stop: watch::Receiver<bool>,
-    /// Polling it takes a lock, so it only wakes a stream that waits.
+    /// Wakes a waiting stream when the gateway stops. Polling it takes a lock, so it is polled only if no item is
+    /// ready.
     end: BoxFuture<'static, ()>,
 }
 
 impl<E> UntilEnd<E> {
     pub(crate) fn new(items: BoxStream<'static, Result<Bytes, E>>, shared: &Shared) -> Self {
         let mut stop = shared.stop.subscribe();
+        // A new receiver counts the current value as seen, so it would miss an earlier stop.
         if *stop.borrow() {
             stop.mark_changed();
         }
@@ -131,7 +138,8 @@ impl<E: From<SystemError>> Stream for UntilEnd<E> {
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let Self { items, stop, end } = &mut *self;
         let Some(open) = items else { return Poll::Ready(None) };
-        if !stop.has_changed().unwrap_or(true) {
+        let is_running = stop.has_changed().is_ok_and(|has_changed| !has_changed);
+        if is_running {
             if let next @ Poll::Ready(_) = open.as_mut().poll_next(cx) {
                 return next;
             }

@@ -148,7 +148,9 @@ impl Gateway {
     where
         A: actor_core::DistributedActor<System = Node> + MethodList,
     {
-        let (name, node) = (name.into(), self.node.clone());
+        let name = name.into();
+        let node = self.node.clone();
+        // All entities of a type have the same methods, so the one with the empty key describes them.
         let any = node.entity::<A>("");
         let mut gateway = self.expose_found(name.clone(), move || Some(any.clone()));
         let entities = crate::catalog::entities::Entities {
@@ -204,7 +206,8 @@ impl Gateway {
     /// ```
     #[must_use]
     pub fn admit(mut self, admit: impl AsyncFn(&mut Admission) -> Result<(), Denied> + Send + Sync + 'static) -> Self {
-        (self.settings.hook, self.settings.access.has_hook) = (Some(hook(admit)), true);
+        self.settings.hook = Some(hook(admit));
+        self.settings.access.has_hook = true;
         self
     }
 
@@ -439,7 +442,8 @@ impl Gateway {
         let listener = TcpListener::bind(address).await.map_err(GatewayError::Listen)?;
         let address = listener.local_addr().map_err(GatewayError::Listen)?;
         let shared = self.start(address)?;
-        let ((stop, stopping), leases) = (watch::channel(false), shared.leases.clone());
+        let (stop, stopping) = watch::channel(false);
+        let leases = shared.leases.clone();
         let task = tokio::spawn(server::serve(listener, tls.clone(), shared, stopping));
         Ok(GatewayHandle { address, stop, task, leases, tls })
     }
@@ -482,9 +486,10 @@ impl Gateway {
         typescript::client(&http::list(&shared, &Client::new(self.node.id(), ANYWHERE)))
     }
 
-    /// Checks the settings of a gateway at this address.
+    /// Checks the settings for a gateway at this address, and builds the state that its connections share.
     fn start(self, address: SocketAddr) -> Result<Arc<Shared>, GatewayError> {
-        let (Self { node, settings, .. }, is_public) = (self, !address.ip().is_loopback());
+        let Self { node, settings, .. } = self;
+        let is_public = !address.ip().is_loopback();
         if settings.access.tokens.iter().any(|token| token.is_empty()) {
             return Err(GatewayError::EmptyToken);
         }
@@ -494,7 +499,10 @@ impl Gateway {
         if is_public && settings.exposed.is_none() {
             return Err(GatewayError::NothingExposed { address });
         }
-        if let Some(name) = settings.entities.keys().next().filter(|_| is_public && settings.hook.is_none()) {
+        if is_public
+            && settings.hook.is_none()
+            && let Some(name) = settings.entities.keys().next()
+        {
             return Err(GatewayError::NoAdmission { name: name.clone() });
         }
         let hook = settings.hook.as_ref().map(HookThreads::start).transpose().map_err(GatewayError::Listen)?;

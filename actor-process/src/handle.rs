@@ -1,9 +1,11 @@
-//! What a process's function works with.
+//! The handle with which a process's function receives its messages.
+//!
+//! A message passes three stations: the mailbox of the actor, the [`Inbox`] to which the actor delivers it, and the
+//! [`Queues`] into which the handle sorts it by its typed mailbox.
 
 use std::{
     fmt,
     future::{Future, poll_fn},
-    mem,
     ops::Deref,
     sync::Arc,
     task::{Context as TaskContext, Poll, ready},
@@ -28,7 +30,7 @@ pub struct Handle {
     context: Arc<Context<Process>>,
     inbox: Arc<Inbox>,
     queues: Queues,
-    /// Empty. Exchanged for the vector of messages that have arrived.
+    /// Empty between calls. It is swapped with the inbox's vector of messages, so both keep their allocations.
     arrived: Vec<Letter>,
 }
 
@@ -54,7 +56,10 @@ impl Handle {
             if !has_budget(cx) {
                 return Poll::Pending;
             }
-            let sorted = if mem::replace(&mut has_looked, true) { None } else { self.queues.take_first(mailbox) };
+            // The queues need only one look. After it, `poll_arrived` returns this mailbox's next message instead of
+            // sorting it.
+            let sorted = if has_looked { None } else { self.queues.take_first(mailbox) };
+            has_looked = true;
             let (message, length) = match sorted {
                 Some(first) => first,
                 None => ready!(self.poll_arrived(cx, mailbox)),
@@ -82,6 +87,7 @@ impl Handle {
             }
             for letter in self.arrived.drain(..) {
                 if first.is_none() && letter.mailbox == mailbox.key {
+                    // The message skips the queues, but uses up its number like any other.
                     self.queues.mark();
                     first = letter.open();
                 } else {
@@ -93,6 +99,8 @@ impl Handle {
     }
 
     /// Calls `find` with the messages that have arrived from number `from` on, until it finds something.
+    ///
+    /// Advances `from` past the messages that `find` has rejected, so that each is examined once.
     pub(crate) fn poll<F>(
         &mut self,
         cx: &mut TaskContext<'_>,
@@ -117,11 +125,17 @@ impl Handle {
         self.inbox.has_room()
     }
 
-    /// Waits until all messages that were sent so far have arrived. Returns `None` if they have.
+    /// Returns a future that waits until all messages sent so far are in the inbox, or `None` if they already are.
     ///
-    /// Most messages arrive while they are sent. Others wait in the actor's own mailbox, until it is the actor's turn.
+    /// Most messages reach the inbox during the call that sends them. Others wait in the actor's own mailbox until the
+    /// actor runs.
     pub(crate) fn arrivals(&self) -> Option<BoxFuture<'static, ()>> {
-        let process = Pid::local(&self.pid()).filter(|process| !process.is_idle())?.clone();
+        let pid = self.pid();
+        let process = Pid::local(&pid)?;
+        if process.is_idle() {
+            return None;
+        }
+        let process = process.clone();
         Some(Box::pin(async move { process.idle().await }))
     }
 
@@ -135,7 +149,9 @@ impl Handle {
     /// Sorts the messages that have arrived. If there are none, returns `false`, and wakes the task when there are.
     fn collect(&mut self, cx: Option<&mut TaskContext<'_>>) -> bool {
         let has_arrived = self.inbox.collect(&mut self.arrived, cx.map(|cx| cx.waker()));
-        self.arrived.drain(..).for_each(|letter| self.queues.add(letter));
+        for letter in self.arrived.drain(..) {
+            self.queues.add(letter);
+        }
         has_arrived
     }
 }
@@ -154,7 +170,9 @@ impl Drop for Handle {
         let arrived = self.inbox.close();
         let pid = self.pid();
         let left = self.queues.clear().into_iter().chain(arrived.iter().map(|letter| letter.mailbox));
-        left.for_each(|mailbox| refuse(&pid, mailbox));
+        for mailbox in left {
+            refuse(&pid, mailbox);
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Mailboxes: what messages are sorted by.
+//! Typed mailboxes, by which a process sorts its messages.
 
 use std::{
     any::{Any, TypeId},
@@ -33,7 +33,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::DeserializeOwn
 /// # #[tokio::main(flavor = "current_thread")]
 /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let node = Node::builder().start().await?;
-/// let (words, numbers) = (Mailbox::<&str>::local(), Mailbox::<u32>::local());
+/// let words = Mailbox::<&str>::local();
+/// let numbers = Mailbox::<u32>::local();
 /// let pid = process::spawn(&node, move |mut me| async move {
 ///     assert_eq!(me.next(numbers).await, 7);
 ///     assert_eq!(me.next(words).await, "seven");
@@ -78,6 +79,7 @@ impl<T: Send + 'static> Mailbox<T> {
     /// Creates a mailbox for messages that stay on their node.
     #[must_use]
     pub fn local() -> Self {
+        // The number 0 belongs to `ENDED`.
         static NEXT: AtomicU64 = AtomicU64::new(1);
         Self::of(Key::Local(NEXT.fetch_add(1, Ordering::Relaxed)))
     }
@@ -201,9 +203,16 @@ pub struct GlobalMailbox {
 impl GlobalMailbox {
     #[must_use]
     pub const fn of<T: Serialize + DeserializeOwned + Send + 'static>(name: &'static str) -> Self {
-        let schema = || <Postcard as Codec<T>>::schema(false);
-        let (encode, decode) = (encode::<T>, decode::<T>);
-        Self { name, message: TypeId::of::<T>, encode, decode, schema, structure: OnceLock::new() }
+        const WITH_DEFAULTS: bool = false;
+        let schema = || <Postcard as Codec<T>>::schema(WITH_DEFAULTS);
+        Self {
+            name,
+            message: TypeId::of::<T>,
+            encode: encode::<T>,
+            decode: decode::<T>,
+            schema,
+            structure: OnceLock::new(),
+        }
     }
 
     /// Returns a hash of the structure of the messages. Two versions of a program may have different ones.
@@ -214,6 +223,7 @@ impl GlobalMailbox {
 
     /// Returns the mailbox with this name.
     pub(crate) fn named(name: &str) -> Result<&'static Self, String> {
+        // `None` marks a name that several mailboxes have.
         static BY_NAME: OnceLock<HashMap<&str, Option<&GlobalMailbox>>> = OnceLock::new();
         let by_name = BY_NAME.get_or_init(|| {
             let mut by_name = HashMap::new();

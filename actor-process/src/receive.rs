@@ -39,7 +39,8 @@ struct Otherwise<'a, R> {
     after: Duration,
     /// The timer, once it runs.
     expiry: Option<Pin<Box<Sleep>>>,
-    /// Set once a receive without time has found nothing: ready when the messages that were sent before have arrived.
+    /// Set once a receive with a time of zero has found nothing. Ready when the messages sent before that are in the
+    /// inbox.
     arrivals: Option<BoxFuture<'static, ()>>,
     then: Box<dyn FnOnce() -> R + Send + 'a>,
 }
@@ -84,23 +85,25 @@ impl<'a, R> Receive<'a, R> {
         self
     }
 
-    /// Returns the first message that matches, as the place of its case and its number.
+    /// Returns the first message that matches, as the position of its case and its number.
     fn poll_found(&mut self, cx: &mut Context<'_>) -> Poll<(usize, u64)> {
         let Self { handle, cases, from, .. } = self;
         handle.poll(cx, from, |queues, from| {
             let mut first = None;
-            for (place, case) in cases.iter_mut().enumerate() {
+            for (position, case) in cases.iter_mut().enumerate() {
+                // A later case wins only with an earlier message.
                 let before = first.map_or(u64::MAX, |(_, number)| number);
                 if let Some(number) = case.find(queues, from, before) {
-                    first = Some((place, number));
+                    first = Some((position, number));
                 }
             }
             first
         })
     }
 
-    /// Waits for messages that were accepted and have not arrived yet, if the receive has no time to wait for them
-    /// otherwise. They cannot arrive at a process that is full.
+    /// Waits for the messages in the actor's own mailbox, which a receive with a time of zero still has to look at.
+    ///
+    /// Does not wait if the process is full, because they could not arrive.
     fn poll_arrivals(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let Some(Otherwise { arrivals, .. }) = &mut self.otherwise else { return Poll::Ready(()) };
         if arrivals.is_none() {
@@ -115,10 +118,11 @@ impl<'a, R> Receive<'a, R> {
     /// Returns `true` if the time is over.
     fn poll_expired(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(Otherwise { after, expiry, .. }) = &mut self.otherwise else { return false };
-        after.is_zero() || {
-            let expiry = expiry.get_or_insert_with(|| Box::pin(runtime::sleep(*after)));
-            expiry.as_mut().poll(cx).is_ready()
+        if after.is_zero() {
+            return true;
         }
+        let expiry = expiry.get_or_insert_with(|| Box::pin(runtime::sleep(*after)));
+        expiry.as_mut().poll(cx).is_ready()
     }
 }
 
@@ -136,7 +140,8 @@ impl Handle {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// let node = Node::builder().start().await?;
-    /// let (numbers, stop) = (Mailbox::<u32>::local(), Mailbox::<()>::local());
+    /// let numbers = Mailbox::<u32>::local();
+    /// let stop = Mailbox::<()>::local();
     /// let pid = process::spawn(&node, move |mut me| async move {
     ///     let large = me
     ///         .receive()
@@ -171,12 +176,17 @@ impl<R> Future for Receive<'_, R> {
         if !has_budget(cx) {
             return Poll::Pending;
         }
+        // Once the timer runs, it is checked before the messages. So one that arrives at the deadline waits for the
+        // next receive.
         let has_waited = this.otherwise.as_ref().is_some_and(|otherwise| otherwise.expiry.is_some());
+        // With a time of zero, the receive gives up only after one more look, when all accepted messages are in the
+        // inbox.
         let mut has_all = this.otherwise.as_ref().is_none_or(|otherwise| !otherwise.after.is_zero());
         loop {
-            if !(has_waited && this.poll_expired(cx)) {
-                if let Poll::Ready((place, number)) = this.poll_found(cx) {
-                    let case = this.cases.remove(place);
+            let has_timed_out = has_waited && this.poll_expired(cx);
+            if !has_timed_out {
+                if let Poll::Ready((position, number)) = this.poll_found(cx) {
+                    let case = this.cases.remove(position);
                     let Some(value) = case.take(this.handle, number) else { continue };
                     return Poll::Ready(value);
                 }

@@ -1,4 +1,4 @@
-//! The commands that list, export, import and delete stored entities, and that see to their posts.
+//! The commands that list, export, import and delete stored entities, and that list, retry and drop their posts.
 
 use std::{
     error::Error,
@@ -10,7 +10,7 @@ use actor_transport::Node;
 
 /// A command about the entities of one type.
 pub(super) struct Command<'a> {
-    kind: &'a str,
+    entity_type: &'a str,
     action: Action<'a>,
 }
 
@@ -28,25 +28,27 @@ enum Action<'a> {
 impl<'a> Command<'a> {
     /// Returns the command that the words name. Unlike the name of a view, its name cannot be shortened.
     pub(super) fn parse(words: &[&'a str]) -> Option<Self> {
-        let (kind, action) = match *words {
-            ["keys", kind] => (kind, Action::Keys { prefix: "" }),
-            ["keys", kind, prefix] => (kind, Action::Keys { prefix }),
-            ["export", kind, key] => (kind, Action::Export { key }),
-            ["import", kind, key] => (kind, Action::Import { key, file: None }),
-            ["import", kind, key, file] => (kind, Action::Import { key, file: Some(file) }),
-            ["delete", kind, key] => (kind, Action::Delete { key }),
-            ["posts", kind] => (kind, Action::Senders),
-            ["posts", kind, key] => (kind, Action::Posts { key }),
-            ["retry", kind, key] => (kind, Action::Retry { key }),
-            ["drop", kind, key, _, ..] => (kind, Action::Drop { key, ids: words[3..].into() }),
+        let (entity_type, action) = match *words {
+            ["keys", entity_type] => (entity_type, Action::Keys { prefix: "" }),
+            ["keys", entity_type, prefix] => (entity_type, Action::Keys { prefix }),
+            ["export", entity_type, key] => (entity_type, Action::Export { key }),
+            ["import", entity_type, key] => (entity_type, Action::Import { key, file: None }),
+            ["import", entity_type, key, file] => (entity_type, Action::Import { key, file: Some(file) }),
+            ["delete", entity_type, key] => (entity_type, Action::Delete { key }),
+            ["posts", entity_type] => (entity_type, Action::Senders),
+            ["posts", entity_type, key] => (entity_type, Action::Posts { key }),
+            ["retry", entity_type, key] => (entity_type, Action::Retry { key }),
+            ["drop", entity_type, key, _, ..] => (entity_type, Action::Drop { key, ids: words[3..].into() }),
             _ => return None,
         };
-        Some(Self { kind, action })
+        Some(Self { entity_type, action })
     }
 
     pub(super) async fn run(self, node: &Node) -> Result<(), Box<dyn Error>> {
-        let (entities, mut out) = (node.stored_entities(self.kind), BufWriter::new(io::stdout()));
-        let name = |key: &str| format!("{} {}", self.kind, quoted(key));
+        let entities = node.stored_entities(self.entity_type);
+        let mut out = BufWriter::new(io::stdout());
+        let name = |key: &str| format!("{} {}", self.entity_type, quoted(key));
+        // Errors of the output are kept apart from those of the cluster, because a closed pipe is not a failure.
         let mut written = Ok(());
         match self.action {
             Action::Keys { prefix } => {
@@ -62,23 +64,28 @@ impl<'a> Command<'a> {
                 written = writeln!(out, "{}", without_controls(&json));
             }
             Action::Import { key, file } => {
-                let json = file.map_or_else(|| io::read_to_string(io::stdin()), fs::read_to_string);
+                let json = match file {
+                    Some(file) => fs::read_to_string(file),
+                    None => io::read_to_string(io::stdin()),
+                };
                 let json = json.map_err(|error| format!("cannot read {}: {error}", file.unwrap_or("the input")))?;
                 entities.import(key, &json).await?;
                 written = writeln!(out, "imported {}", name(key));
             }
             Action::Delete { key } => {
-                written = match entities.delete(key).await? {
-                    true => writeln!(out, "deleted {}", name(key)),
-                    false => writeln!(out, "{} had no state", name(key)),
+                let had_state = entities.delete(key).await?;
+                written = if had_state {
+                    writeln!(out, "deleted {}", name(key))
+                } else {
+                    writeln!(out, "{} had no state", name(key))
                 };
             }
             Action::Senders => {
                 written = entities.senders().await?.into_iter().try_for_each(|key| writeln!(out, "{}", as_line(key)));
             }
             Action::Posts { key } => {
-                let lines =
-                    entities.posts(key).await?.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+                let posts = entities.posts(key).await?;
+                let lines = posts.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
                 written = lines.iter().try_for_each(|line| writeln!(out, "{}", without_controls(line)));
             }
             Action::Retry { key } => {
@@ -101,7 +108,8 @@ impl<'a> Command<'a> {
     }
 }
 
-/// Returns a key as it is, or quoted if it has control characters.
+/// Returns a key as it is, or quoted if it has control characters. A key that begins with a quote is quoted, too, so
+/// that a reader can tell the two forms apart.
 fn as_line(key: String) -> String {
     if key.starts_with('"') || key.contains(char::is_control) { quoted(&key) } else { key }
 }

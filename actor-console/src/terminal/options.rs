@@ -48,7 +48,8 @@ const OPTIONS: [(&str, &str); 6] = [
 
 /// Returns the builder of the terminal's node, and the arguments that are no options.
 pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Box<dyn Error>> {
-    let (mut options, mut rest) = (BTreeMap::new(), Vec::new());
+    let mut options = BTreeMap::new();
+    let mut rest = Vec::new();
     let mut arguments = arguments.iter().map(String::as_str);
     while let Some(argument) = arguments.next() {
         if argument == "--" {
@@ -59,26 +60,36 @@ pub(super) fn parse(arguments: &[String]) -> Result<(NodeBuilder, Vec<&str>), Bo
             rest.push(argument);
             continue;
         }
-        let (name, value) = argument.split_once('=').map_or((argument, None), |(name, value)| (name, Some(value)));
-        if name != "--env" && OPTIONS.iter().all(|(option, _)| *option != name) {
-            return Err(if name == "--help" {
-                USAGE.into()
-            } else {
-                format!("unknown option {name}\n\n{USAGE}").into()
-            });
+        let (name, value) = match argument.split_once('=') {
+            Some((name, value)) => (name, Some(value)),
+            None => (argument, None),
+        };
+        if name == "--help" {
+            return Err(USAGE.into());
         }
-        options.insert(name, value.or_else(|| arguments.next()).ok_or_else(|| format!("{name} needs a value"))?);
+        if name != "--env" && OPTIONS.iter().all(|(option, _)| *option != name) {
+            return Err(format!("unknown option {name}\n\n{USAGE}").into());
+        }
+        let value = value.or_else(|| arguments.next()).ok_or_else(|| format!("{name} needs a value"))?;
+        options.insert(name, value);
     }
     Ok((builder(&options)?, rest))
 }
 
+/// Configures the terminal's node. Options become variables for `from_vars`, and override those that `--env` reads.
 fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
     let prefix = options.get("--env").map(|prefix| prefix.trim_end_matches('_'));
     let variable = |name: &str| format!("{}_{name}", prefix.unwrap_or("ACTOR_CONSOLE"));
     let mut values = BTreeMap::new();
-    for (option, name) in OPTIONS.map(|(option, name)| (option, variable(name))) {
-        let value = options.get(option).map(OsString::from).or_else(|| prefix.and_then(|_| env::var_os(&name)));
-        values.extend(value.map(|value| (name, value)));
+    for (option, name) in OPTIONS {
+        let name = variable(name);
+        if let Some(value) = options.get(option) {
+            values.insert(name, OsString::from(value));
+        } else if prefix.is_some()
+            && let Some(value) = env::var_os(&name)
+        {
+            values.insert(name, value);
+        }
     }
     let mut builder = Node::builder().transport(TcpTransport::new());
     // A node with a certificate takes its name from there.
@@ -87,6 +98,7 @@ fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
     }
     if !values.is_empty() {
         builder = builder.from_vars(prefix.unwrap_or("ACTOR_CONSOLE"), values).map_err(|error| {
+            // The error names variables. Show the option instead, unless the value has come from the environment.
             let given = OPTIONS.iter().filter(|(option, _)| prefix.is_none() || options.contains_key(option));
             given.fold(error.to_string(), |text, (option, name)| text.replace(&variable(name), option))
         })?;

@@ -78,6 +78,7 @@ impl View {
     }
 }
 
+/// Returns the snapshots of the nodes that have answered.
 fn up(reports: &[NodeReport]) -> impl Iterator<Item = &NodeSnapshot> {
     reports.iter().filter_map(|report| report.snapshot.as_ref())
 }
@@ -121,10 +122,11 @@ fn nodes(now: &[NodeReport], before: &[NodeReport]) -> String {
             node.dead_letters.to_string(),
         ]);
     }
+    // All nodes are listed. The table adds one row for its titles, which must not overflow.
     table.text(usize::MAX - 1, "no nodes")
 }
 
-/// Lists the problems in whole lines, because their causes come last.
+/// Lists the problems as lines. A table would cut off their causes, which come last.
 fn problems(now: &[NodeReport]) -> String {
     let all =
         diagnosed(now).flat_map(|(node, diagnosis)| diagnosis.problems.iter().map(move |problem| (node, problem)));
@@ -151,12 +153,14 @@ fn stores(now: &[NodeReport]) -> String {
     table.text(ROWS_MAX, "no node hosts entities")
 }
 
-/// Lists the posts in whole lines, because their causes come last.
+/// Lists the failing posts as lines. A table would cut off their causes, which come last.
 fn failing_posts(now: &[NodeReport]) -> String {
     let stores = diagnosed(now).flat_map(|(_, diagnosis)| &diagnosis.stores);
     let posts: Vec<_> = stores.flat_map(|store| &store.failing_posts).collect();
     let mut lines: Vec<_> = posts.iter().take(ROWS_MAX).map(|post| format!("{post}\n")).collect();
-    lines.extend((posts.len() > ROWS_MAX).then(|| format!("and {} more\n", posts.len() - ROWS_MAX)));
+    if posts.len() > ROWS_MAX {
+        lines.push(format!("and {} more\n", posts.len() - ROWS_MAX));
+    }
     if lines.is_empty() { "no post keeps failing\n".into() } else { lines.concat() }
 }
 
@@ -195,6 +199,7 @@ fn connections(now: &[NodeReport]) -> String {
     table.text(ROWS_MAX, "no connections")
 }
 
+/// Adds up the served calls of all nodes, by actor type and method.
 fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), Method> {
     let mut all = BTreeMap::<_, Method>::new();
     for one in up(reports).flat_map(|node| &node.methods).filter(|method| method.side == Side::Callee) {
@@ -203,7 +208,9 @@ fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), Method> {
         sum.failures = sum.failures.saturating_add(one.failures);
         let counts = &mut sum.latency.counts;
         counts.resize(counts.len().max(one.latency.counts.len()), 0);
-        counts.iter_mut().zip(&one.latency.counts).for_each(|(sum, count)| *sum = sum.saturating_add(*count));
+        for (sum, count) in counts.iter_mut().zip(&one.latency.counts) {
+            *sum = sum.saturating_add(*count);
+        }
     }
     all
 }
@@ -232,7 +239,9 @@ fn supervision(now: &[NodeReport]) -> String {
         for child in &supervisor.children {
             let name = format!("{}{}", "· ".repeat(depth), child.name);
             table.row([name, child.state.clone(), child.restarts.to_string(), child.last_exit.clone()]);
-            child.supervisor.iter().for_each(|below| add(table, below, depth + 1));
+            if let Some(below) = &child.supervisor {
+                add(table, below, depth + 1);
+            }
         }
     }
     let mut table = Table::new(["CHILD", "STATE", " RESTARTS", "LAST EXIT"]);
@@ -279,15 +288,12 @@ fn stuck(now: &[NodeReport]) -> String {
 fn failures(now: &[NodeReport], rows_max: usize) -> String {
     let mut all = Vec::new();
     for node in up(now) {
-        let exits = node.exits.iter().filter(|exit| exit.failed);
-        all.extend(
-            exits.map(|exit| (node.taken_at - exit.at, &node.name, short(&exit.actor_type), exit.reason.clone())),
-        );
-        all.extend(
-            node.failures
-                .iter()
-                .map(|one| (node.taken_at - one.at, &node.name, method_name(&one.method), one.error.clone())),
-        );
+        for exit in node.exits.iter().filter(|exit| exit.failed) {
+            all.push((node.taken_at - exit.at, &node.name, short(&exit.actor_type), exit.reason.clone()));
+        }
+        for call in &node.failures {
+            all.push((node.taken_at - call.at, &node.name, method_name(&call.method), call.error.clone()));
+        }
     }
     all.sort_by(|a, b| a.0.total_cmp(&b.0));
     let mut table = Table::new([" AGO", "NODE", "FAILED", "WHY"]);
@@ -321,6 +327,7 @@ fn method_name(path: &str) -> String {
 /// Returns a type without the path of its modules.
 fn short(name: &str) -> String {
     let mut short = String::new();
+    // Each part is one path with the `<`, `,` or `>` behind it, so generic arguments are shortened, too.
     for part in name.split_inclusive(|one: char| !one.is_alphanumeric() && one != '_' && one != ':') {
         short.push_str(part.rsplit("::").next().unwrap_or(part));
     }

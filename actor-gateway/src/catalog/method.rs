@@ -7,7 +7,7 @@ use actor_transport::WrittenArguments;
 
 use crate::{
     catalog::failure::ErrorForm,
-    grpc::protobuf::{Fields, Invalid, Node, Part, Reader, Type, check_strays, number},
+    grpc::protobuf::{Fields, Invalid, Node, Part, Reader, StraysIn, Type, check_strays, number},
     http::json::Layout,
 };
 
@@ -66,14 +66,16 @@ impl Method {
         }
         let mut parameters: Vec<Part> = Vec::new();
         for (name, ty) in signature.parameters {
-            if let Some((_, other)) =
-                parameters.iter().flat_map(Part::members).find(|(_, m)| m.number() == number(name))
-            {
+            let same = parameters.iter().flat_map(Part::members).find(|(_, member)| member.number() == number(name));
+            if let Some((_, other)) = same {
                 return Err(format!("`{name}` and `{}` have the same number; rename one of them", other.name()));
             }
             parameters.push(Part::parameter(ty, name, number(name)));
         }
-        let errors = signature.error.transpose()?.map(|ty| (error, Part::result(ty))).into_iter().collect();
+        let errors = match signature.error.transpose()? {
+            Some(ty) => vec![(error, Part::result(ty))],
+            None => Vec::new(),
+        };
         let written: Vec<_> = schema.parameters().map(|(_, schema)| schema.with_gaps().map(Arc::new)).collect();
         let written = written.iter().any(Option::is_some).then(|| written.into());
         let error_form = ErrorForm::new(schema.error(), Layout::default());
@@ -100,7 +102,7 @@ impl Method {
         self.value.ty.has_tagged_content || self.errors.iter().any(|(_, error)| error.ty.has_tagged_content)
     }
 
-    /// Returns the place of the method's own error in the message with this name.
+    /// Returns the part that translates the method's own error to and from the message with this name.
     pub(crate) fn error(&self, message: &str) -> Option<&Part> {
         self.errors.iter().find(|(name, _)| name == message).map(|(_, part)| part)
     }
@@ -108,11 +110,11 @@ impl Method {
     /// Returns the arguments that are in the first message of a request.
     pub(crate) fn to_arguments(&self, fields: &Fields<'_>) -> Result<Vec<u8>, Invalid> {
         if !self.value.ty.is_foreign {
-            check_strays(self.parameters.iter().flat_map(Part::members), fields, true)?;
+            check_strays(self.parameters.iter().flat_map(Part::members), fields, StraysIn::Request)?;
         }
         let mut arguments = Vec::new();
         for parameter in &self.parameters {
-            // A stream is its position among the streams, and there is only one.
+            // A stream is encoded as its index among the call's streams. There is only one, so that is 0.
             if parameter.ty.is_stream { arguments.push(0) } else { parameter.read(fields, &mut arguments)? }
         }
         Ok(arguments)
@@ -120,26 +122,30 @@ impl Method {
 
     /// Returns the item that is in a message of a request.
     pub(crate) fn to_item(&self, message: &[u8]) -> Result<Vec<u8>, Invalid> {
-        let (fields, mut item) = (Fields::read(message)?, Vec::new());
+        let fields = Fields::read(message)?;
+        let mut item = Vec::new();
         if let Some(stream) = self.stream() {
             if !stream.ty.is_foreign && !stream.is_in(&fields) {
-                check_strays(stream.members(), &fields, true)?;
+                check_strays(stream.members(), &fields, StraysIn::Request)?;
             }
             stream.read(&fields, &mut item)?;
         }
         Ok(item)
     }
 
-    /// Returns the first message of a request.
+    /// Returns the first message of a request to another server, from the encoded arguments.
     pub(crate) fn to_request(&self, arguments: &[u8]) -> Result<Vec<u8>, Invalid> {
-        let (mut input, mut message) = (Reader(arguments), Vec::new());
+        let mut input = Reader(arguments);
+        let mut message = Vec::new();
         for parameter in &self.parameters {
             if parameter.ty.is_stream {
+                // Skip the index of the stream. Its items have messages of their own.
                 input.varint()?;
             } else {
                 parameter.write(&mut input, &mut message)?;
             }
         }
-        input.finish().map(|()| message)
+        input.finish()?;
+        Ok(message)
     }
 }

@@ -34,16 +34,17 @@ use crate::{
     server::settings::Settings,
 };
 
-/// Descriptions that are kept. If there are more, all are forgotten, and made again when they are needed.
+/// The size of the cache of services. A full cache is cleared, and fills again on demand.
 const KNOWN_MAX: usize = 10_000;
 
 /// The actors of a node, by the names under which they are registered.
 pub(crate) struct Catalog {
     node: Node,
     settings: Settings,
-    /// The services by their full names, until another actor has the name.
+    /// A cache of the services, by their full names. An entry is stale once its name belongs to another actor.
     known: RwLock<HashMap<String, Arc<Service>>>,
-    /// The name that was the first to have each generated service. `job-queue` and `job_queue` would have the same.
+    /// The actor's name that first got each generated service name. It keeps it if another name, such as `job_queue`
+    /// beside `job-queue`, would get the same one.
     claims: Mutex<HashMap<String, String>>,
 }
 
@@ -62,7 +63,7 @@ pub(crate) struct Service {
 
 /// The method that the path of a gRPC call leads to.
 pub(crate) struct Target {
-    /// For entities, one that stands for all.
+    /// For entities, this is a placeholder with their methods. The request's key selects the real one.
     pub(crate) actor: NamedActor,
     pub(crate) service: Arc<Service>,
     pub(crate) method: Arc<Method>,
@@ -77,19 +78,22 @@ impl Catalog {
     pub(crate) fn check(&self) -> Result<(), (String, String)> {
         let mut served = HashSet::new();
         for (name, contract) in &self.settings.contracts {
-            let checked = match self.actor(name) {
-                _ if !served.insert(&contract.name) => Err("it is served twice".into()),
-                _ if self.settings.entities.contains_key(name) => {
-                    Err("a contract has no place for an entity's key".into())
-                }
-                Some(actor) => self.describe(&contract.name, name, &actor).map(drop),
+            let actor = self.actor(name);
+            let checked = if !served.insert(&contract.name) {
+                Err("it is served twice".into())
+            } else if self.settings.entities.contains_key(name) {
+                Err("a contract has no place for an entity's key".into())
+            } else if let Some(actor) = actor {
+                self.describe(&contract.name, name, &actor).map(drop)
+            } else if self.settings.references.contains_key(name) {
                 // Such an actor may appear later.
-                None if self.settings.references.contains_key(name) => contract.service().map(drop),
-                None => Err(format!("no actor is exposed as `{name}`")),
+                contract.service().map(drop)
+            } else {
+                Err(format!("no actor is exposed as `{name}`"))
             };
             checked.map_err(|why| (contract.name.clone(), why))?;
         }
-        // One actor of each type will do.
+        // Generating a descriptor for one actor of each type is enough. The hashes of its methods identify the type.
         let mut types = HashSet::new();
         for (full_name, name) in self.service_names() {
             if let Some(actor) = self.actor(&name)
@@ -105,7 +109,10 @@ impl Catalog {
     /// Returns the exposed actor with this name.
     pub(crate) fn actor(&self, name: &str) -> Option<NamedActor> {
         match self.settings.references.get(name) {
-            Some(find) => Some(self.node.referenced(&catch_panic(|| find()).ok()??)),
+            Some(find) => {
+                let found = catch_panic(|| find()).ok()?;
+                Some(self.node.referenced(&found?))
+            }
             None if !self.is_exposed(name) => None,
             None => self.node.registered(name),
         }
@@ -153,8 +160,10 @@ impl Catalog {
             return Ok(Target { actor, method: method.clone(), service: service.clone() });
         }
         let refused = service.refused.iter().find(|(info, name, _)| name == rpc && may_call(info));
-        let refuse = |why| Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"));
-        Err(refused.map_or_else(unknown, |(.., why)| refuse(why)))
+        match refused {
+            Some((.., why)) => Err(Failure::new(Code::Unimplemented, format_args!("gRPC cannot call `{rpc}`: {why}"))),
+            None => Err(unknown()),
+        }
     }
 
     fn is_exposed(&self, name: &str) -> bool {
@@ -165,25 +174,31 @@ impl Catalog {
         self.known.read().unwrap_or_else(PoisonError::into_inner).get(full_name).cloned()
     }
 
+    /// Returns the name of the actor that serves the service with this full name.
     fn owner(&self, full_name: &str) -> Option<String> {
         self.known(full_name).map(|service| service.name.clone()).or_else(|| self.service_names().remove(full_name))
     }
 
     /// Returns the names of the actors by the full names of their services.
     fn service_names(&self) -> BTreeMap<String, String> {
-        let (contracts, names) = (self.settings.contracts.iter(), self.names());
+        let contracts = self.settings.contracts.iter();
+        let names = self.names();
         let mut all: BTreeMap<_, _> =
             contracts.clone().map(|(name, contract)| (contract.name.clone(), name.clone())).collect();
         let mut claims = actor_wire::lock(&self.claims);
+        // Forget the claims of actors that are gone. `names` is sorted.
         if claims.len() > KNOWN_MAX + names.len() {
             claims.retain(|_, name| names.binary_search(name).is_ok());
         }
+        // Actors without a contract get a generated service. If its usual name is taken, the package gets a hash of the
+        // actor's name.
         for name in names.into_iter().filter(|name| contracts.clone().all(|(known, _)| known != name)) {
             let (package, service) = service(&name);
             let usual = format!("{package}.{service}");
             let is_free =
                 !all.contains_key(&usual) && *claims.entry(usual.clone()).or_insert_with(|| name.clone()) == name;
-            all.entry(if is_free { usual } else { format!("{package}_{}.{service}", number(&name)) }).or_insert(name);
+            let full_name = if is_free { usual } else { format!("{package}_{}.{service}", number(&name)) };
+            all.entry(full_name).or_insert(name);
         }
         all
     }
@@ -200,16 +215,17 @@ impl Catalog {
         (!service.methods.is_empty()).then_some(service)
     }
 
+    /// Returns the service of an actor from the cache, or builds it. Fails if the actor does not fit its contract.
     fn describe(&self, full_name: &str, name: &str, actor: &NamedActor) -> Result<Arc<Service>, String> {
         if let Some(service) = self.known(full_name).filter(|service| service.id == actor.id()) {
             return Ok(service);
         }
         let contract =
             self.settings.contracts.iter().map(|(_, contract)| contract).find(|known| known.name == full_name);
-        let service =
-            Service::new(&self.node, (name, actor), full_name, contract, self.settings.entities.contains_key(name));
-        let service =
-            Arc::new(service.inspect_err(|why| tracing::warn!(actor = name, why, "cannot serve its contract"))?);
+        let is_keyed = self.settings.entities.contains_key(name);
+        let service = Service::new(&self.node, (name, actor), full_name, contract, is_keyed);
+        let service = service.inspect_err(|why| tracing::warn!(actor = name, why, "cannot serve its contract"))?;
+        let service = Arc::new(service);
         let mut known = self.known.write().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= KNOWN_MAX {
             known.clear();
@@ -228,28 +244,33 @@ impl Service {
         is_keyed: bool,
     ) -> Result<Self, String> {
         let mut all: Vec<_> = actor.methods().into_iter().map(|(info, types)| (info, node.schema(types))).collect();
-        // The actor's own method is the first one with its name.
+        // If methods share a name, the actor's own one is listed first. The sort is stable, so that one stays.
         all.sort_by_key(|(info, _)| info.method());
         all.dedup_by_key(|(info, _)| info.method());
-        let mut methods = contract.map_or(Ok(Vec::new()), |contract| contract.bind(&all))?;
-        let (mut refused, mut taken) = (Vec::new(), HashSet::new());
-        for (info, schema) in all.iter().filter(|_| contract.is_none()) {
-            // `get_v2` and `get_v_2` would have the same name.
-            let mut rpc = pascal(info.method());
-            if !taken.insert(rpc.clone()) {
-                rpc = format!("{rpc}_{}", number(info.method()));
-            }
-            let package = full_name.rsplit_once('.').unwrap_or_default().0;
-            let error = format!("{package}.{}", message_name(full_name, &rpc, "Error"));
-            match Method::new(info, schema, rpc.clone(), error, is_keyed) {
-                Ok(method) => methods.push(Arc::new(method)),
-                Err(why) => {
-                    tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
-                    refused.push((*info, rpc, why));
+        let mut methods = Vec::new();
+        let mut refused = Vec::new();
+        if let Some(contract) = contract {
+            methods = contract.bind(&all)?;
+        } else {
+            let mut taken = HashSet::new();
+            for (info, schema) in &all {
+                // `get_v2` and `get_v_2` would have the same name.
+                let mut rpc = pascal(info.method());
+                if !taken.insert(rpc.clone()) {
+                    rpc = format!("{rpc}_{}", number(info.method()));
+                }
+                let package = full_name.rsplit_once('.').unwrap_or_default().0;
+                let error = format!("{package}.{}", message_name(full_name, &rpc, "Error"));
+                match Method::new(info, schema, rpc.clone(), error, is_keyed) {
+                    Ok(method) => methods.push(Arc::new(method)),
+                    Err(why) => {
+                        tracing::warn!(actor = name, method = info.method(), why, "not callable with gRPC");
+                        refused.push((*info, rpc, why));
+                    }
                 }
             }
         }
-        let (contract, generated) = (contract.map(GrpcContract::service).transpose()?, OnceLock::new());
+        let contract = contract.map(GrpcContract::service).transpose()?;
         Ok(Self {
             name: name.into(),
             id: actor.id(),
@@ -257,7 +278,7 @@ impl Service {
             methods,
             refused,
             contract,
-            generated,
+            generated: OnceLock::new(),
         })
     }
 
@@ -267,26 +288,30 @@ impl Service {
     }
 
     fn described(&self) -> Result<&ServiceDescriptor, &String> {
+        if let Some(contract) = &self.contract {
+            return Ok(contract);
+        }
         let generate = || {
             let report = |why: &String| tracing::error!(actor = self.name, why, "its gRPC service cannot be described");
             describe(&self.full_name, &self.methods).inspect_err(report)
         };
-        self.contract.as_ref().map_or_else(|| self.generated.get_or_init(generate).as_ref(), Ok)
+        self.generated.get_or_init(generate).as_ref()
     }
 
-    /// Returns the service with some of its methods.
+    /// Returns a copy of the service with only the wanted methods, also in its descriptor.
     fn only(&self, is_wanted: impl Fn(&Method) -> bool) -> Option<Self> {
         let methods: Vec<_> = self.methods.iter().filter(|method| is_wanted(method)).cloned().collect();
         let contract = self.contract.as_ref().map(|contract| {
             let mut files: Vec<_> = contract.parent_pool().file_descriptor_protos().cloned().collect();
-            for service in
-                files.iter_mut().flat_map(|file| &mut file.service).filter(|known| known.name() == contract.name())
-            {
+            let services = files.iter_mut().flat_map(|file| &mut file.service);
+            for service in services.filter(|known| known.name() == contract.name()) {
                 service.method.retain(|rpc| methods.iter().any(|method| method.rpc == rpc.name()));
             }
             pool::service(files, &self.full_name)
         });
-        let (name, full_name, contract) = (self.name.clone(), self.full_name.clone(), contract.transpose().ok()?);
+        let name = self.name.clone();
+        let full_name = self.full_name.clone();
+        let contract = contract.transpose().ok()?;
         Some(Self { name, id: self.id, full_name, methods, refused: Vec::new(), contract, generated: OnceLock::new() })
     }
 }

@@ -1,4 +1,4 @@
-//! What the headers of a request say about its call: the time, the trace, and who makes it.
+//! The options of a call, from the headers of its request: the timeout, the trace, and the user.
 
 use std::{borrow::Cow, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use crate::{
     http::{admission::Admission, idempotency::Idempotency, json::Style, readmission::Admitted},
     server::{
         client::Client,
-        lease::{Frames, Lease},
+        lease::{Lease, SentItems},
         shared::Shared,
         sockets::ListedSocket,
         user_calls::UserCall,
@@ -26,20 +26,22 @@ pub(crate) const KEY_IGNORED: (&str, &str) = ("idempotency-status", "ignored");
 /// The metadata that names the user.
 const USER: &str = "user";
 
+/// The options of one call. [`read`](Self::read) takes them from the headers, and [`admit`](Self::admit) adds the user.
 pub(crate) struct Options {
     scope: CallScope,
     address: SocketAddr,
-    /// What the method can read, apart from the trace's state.
+    /// A copy of the passed headers and the hook's metadata in `scope`. Live values are shared by it.
     metadata: Vec<(String, String)>,
     timeout: Option<Duration>,
     trace: Option<TraceParent>,
-    /// Set until the hook was asked.
+    /// The request for the hook, until `admit` takes it.
     admission: Option<Box<Admission>>,
-    /// Set until it is known whose key it is. Without a user, it is that of the token.
+    /// The idempotency key and the client's token, until `admit` knows the key's owner and turns it into `repeat`.
     idempotency: Option<Box<(Idempotency, String)>>,
     repeat: Option<Repeat>,
-    /// The socket of the request, and whether the request has a token. Set until the user is known.
+    /// The socket of the request, and whether the request has a token, until `admit` reports the user to the socket.
     socket: Option<(Arc<ListedSocket>, bool)>,
+    /// Counts the call against its user's limit, until the options are dropped.
     user_call: Option<UserCall>,
     /// `true` if the request has an idempotency key, but its actor is not an entity.
     pub(crate) ignores_key: bool,
@@ -67,12 +69,16 @@ impl Options {
         (headers, extensions): (&HeaderMap, &Extensions),
         called: &Called<'_>,
     ) -> Result<Self, Failure> {
-        let (mut options, has_hook) = (Self::new(shared, client), shared.hook.is_some());
+        let mut options = Self::new(shared, client);
+        let has_hook = shared.hook.is_some();
         if let Some(text) = header(headers, "grpc-timeout")? {
             options.timeout = Some(timeout(&text).ok_or_else(|| invalid(format!("`{text}` is not a `grpc-timeout`")))?);
         }
-        // With a hook, only the hook says who the user is.
-        for name in shared.settings.passed.iter().filter(|name| !has_hook || ***name != *USER) {
+        for name in &shared.settings.passed {
+            // With a hook, only the hook says who the user is.
+            if has_hook && **name == *USER {
+                continue;
+            }
             if let Some(value) = header(headers, name)? {
                 options.set_metadata(name, &value)?;
             }
@@ -89,8 +95,8 @@ impl Options {
             }
             options.idempotency = Some(Box::new((key, client.token().unwrap_or_default().into())));
         }
-        options.admission = has_hook.then(|| {
-            Box::new(Admission {
+        if has_hook {
+            options.admission = Some(Box::new(Admission {
                 client: client.clone(),
                 headers: headers.clone(),
                 extensions: extensions.clone(),
@@ -100,8 +106,8 @@ impl Options {
                 metadata: Vec::new(),
                 expires: None,
                 is_repeated: false,
-            })
-        });
+            }));
+        }
         Ok(options)
     }
 
@@ -125,17 +131,25 @@ impl Options {
         }
     }
 
-    /// Asks the hook whether the request may call the entity with this key, and who makes it.
+    /// Asks the hook whether the request may go on, and who its user is. Then applies that user's limits.
+    ///
+    /// `key` is the key of the entity, or empty for a single actor.
     pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, key: &str) -> Result<(), Failure> {
+        // The hook's metadata, which tells the owners of idempotency keys apart if it has no user.
         let mut identity = Vec::new();
-        if let Some((hook, mut request)) = shared.hook.as_ref().zip(self.admission.take()) {
+        if let Some(hook) = &shared.hook
+            && let Some(mut request) = self.admission.take()
+        {
             request.key = key.into();
             let time = self.timeout(shared).min(shared.node_settings().call_timeout);
-            let (ends, mut admitted) = (shared.leases.ends(), Box::pin(hook.ask(request, time)).await?);
+            let ends = shared.leases.ends();
+            let mut admitted = Box::pin(hook.ask(request, time)).await?;
             if admitted.expires.is_some_and(|expires| expires <= Instant::now()) {
                 return Err(Failure::expired());
             }
-            admitted.metadata.iter().try_for_each(|(key, value)| self.set_metadata(key, value))?;
+            for (key, value) in &admitted.metadata {
+                self.set_metadata(key, value)?;
+            }
             if self.is_lasting {
                 let mut lease = self.grant(shared, admitted.expires)?;
                 let mut admitted = Admitted::new(*admitted);
@@ -151,10 +165,14 @@ impl Options {
         } else if self.is_lasting {
             self.lease = Some(self.grant(shared, None)?);
         }
-        if let Some(((socket, has_token), user)) = self.socket.take().zip(self.user()) {
+        if let Some((socket, has_token)) = self.socket.take()
+            && let Some(user) = self.user()
+        {
             socket.admit(user, has_token)?;
         }
-        if let Some(user) = self.user().filter(|_| !self.is_lasting) {
+        if !self.is_lasting
+            && let Some(user) = self.user()
+        {
             self.user_call = Some(shared.user_calls.begin(user, shared.settings.requests_per_user_max())?);
         }
         if let Some((key, token)) = self.idempotency.take().map(|sent| *sent) {
@@ -165,7 +183,7 @@ impl Options {
                 None => format!("{identity:?}"),
             };
             self.repeat = Some(key.of_user(&owner));
-            // So that the entity counts this client's keys apart from those of others.
+            // The entity limits the keys of each user. Without a user, it needs this name to tell clients apart.
             let name = || OnceKey::scoped(&owner, OnceId::OWNER).to_bits().to_string();
             if self.user().is_none()
                 && let Ok(scope) = self.scope.clone().and_metadata(OnceId::OWNER, &name())
@@ -185,11 +203,11 @@ impl Options {
         )
     }
 
-    /// Returns the frames of the request's stream, for as long as its lease lasts.
-    pub(crate) fn hold(lease: Option<Lease>, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
+    /// Returns the items of the request's stream, for as long as its lease lasts.
+    pub(crate) fn hold(lease: Option<Lease>, items: SentItems, permit: OwnedSemaphorePermit) -> SentItems {
         match lease {
-            Some(lease) => lease.hold(frames, permit),
-            None => frames,
+            Some(lease) => lease.hold(items, permit),
+            None => items,
         }
     }
 
@@ -197,12 +215,13 @@ impl Options {
         self.scope.metadata_value(USER)
     }
 
-    /// Returns a text by which a client can tell users apart. Requests without a user have one, too.
+    /// Returns a hash of the user, by which a client notices that its user has changed. Without a user, it is `none`.
     pub(crate) fn user_tag(&self) -> String {
         self.user().map_or_else(|| "none".into(), |user| format!("{:016x}", stable_hash(&[user.as_bytes()])))
     }
 
-    /// Returns the options for calls that serve many requests, and a text that is equal for those which may share them.
+    /// Returns the options for a call whose result many subscribers share, and a key. Requests with equal keys may
+    /// share.
     ///
     /// Unless the method `is_personal`, it learns nothing of the client.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are shared"))]
@@ -214,7 +233,9 @@ impl Options {
         self.address.set_port(0);
         self.metadata.sort();
         let mut options = Self { style: self.style, ..Self::new(shared, &Client::new(shared.node.id(), self.address)) };
-        self.metadata.iter().try_for_each(|(key, value)| options.set_metadata(key, value))?;
+        for (key, value) in &self.metadata {
+            options.set_metadata(key, value)?;
+        }
         Ok((options, format!("{} {:?}", self.address, self.metadata)))
     }
 
@@ -226,7 +247,8 @@ impl Options {
 
     pub(crate) fn to_call(&self, shared: &Shared) -> IncomingCall {
         let mut call = IncomingCall::new(self.timeout(shared));
-        (call.trace, call.parent) = (self.trace, Some(self.scope.clone()));
+        call.trace = self.trace;
+        call.parent = Some(self.scope.clone());
         call.repeat = self.repeat.map(Box::new);
         call
     }
@@ -241,8 +263,11 @@ impl Options {
     /// As W3C requires, a `traceparent` that is malformed or repeated is ignored, and then the state is, too.
     fn read_trace(&mut self, headers: &HeaderMap) {
         let mut parents = headers.get_all("traceparent").iter();
-        let parent = parents.next().filter(|_| parents.next().is_none());
-        self.trace = parent.and_then(|text| text.to_str().ok()?.parse().ok());
+        let Some(parent) = parents.next() else { return };
+        if parents.next().is_some() {
+            return;
+        }
+        self.trace = parent.to_str().ok().and_then(|text| text.parse().ok());
         if self.trace.is_some() {
             let states: Result<Vec<_>, _> = headers.get_all("tracestate").iter().map(|text| text.to_str()).collect();
             self.scope = self.scope.clone().and_trace_state(&states.unwrap_or_default().join(","));
@@ -254,13 +279,18 @@ fn invalid(why: impl ToString) -> Failure {
     Failure::new(Code::InvalidArgument, why)
 }
 
-/// Returns all values of a header. A value that is no text must not look like an absent one.
+/// Returns all values of a header, joined with commas. A value that is not text fails, so that it cannot pass as
+/// absent.
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> Result<Option<Cow<'a, str>>, Failure> {
-    headers.get_all(name).iter().try_fold(None, |earlier: Option<Cow<'a, str>>, value| {
-        let why = |_| invalid(format_args!("`{name}` is not printable ASCII"));
-        let value = value.to_str().map_err(why)?;
-        Ok(Some(earlier.map_or(value.into(), |earlier| format!("{earlier}, {value}").into())))
-    })
+    let mut joined: Option<Cow<'a, str>> = None;
+    for value in headers.get_all(name) {
+        let value = value.to_str().map_err(|_| invalid(format_args!("`{name}` is not printable ASCII")))?;
+        joined = Some(match joined {
+            Some(earlier) => format!("{earlier}, {value}").into(),
+            None => value.into(),
+        });
+    }
+    Ok(joined)
 }
 
 /// Parses a time such as `100m`.

@@ -10,7 +10,10 @@ use crate::{
         method::Method,
         names::{pascal, plain},
     },
-    grpc::{binding::bind, pool},
+    grpc::{
+        binding::{Role, bind},
+        pool,
+    },
 };
 
 /// A service of an existing `.proto` file, which an actor serves with that file's names and numbers.
@@ -60,17 +63,20 @@ impl GrpcContract {
 
     /// Matches the methods of the service with those of an actor. Fails with all that does not fit.
     pub(crate) fn bind(&self, methods: &[(&'static MethodInfo, MethodSchema)]) -> Result<Vec<Arc<Method>>, String> {
-        let (service, mut bound, mut whys) = (self.service()?, Vec::new(), Vec::new());
+        let service = self.service()?;
+        let mut bound = Vec::new();
+        let mut whys = Vec::new();
         let unknown = self.unimplemented.iter().filter(|name| service.methods().all(|rpc| rpc.name() != *name));
         whys.extend(unknown.map(|name| format!("`{name}` is left out, but the service has no such method")));
         for rpc in service.methods().filter(|rpc| self.unimplemented.iter().all(|name| name != rpc.name())) {
             let find =
                 |style: fn(&str) -> String| methods.iter().find(|(info, _)| style(info.method()) == style(rpc.name()));
+            // Prefer the method whose generated name is that of the rpc. Otherwise ignore case and underscores.
             let method = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
                 let name = heck::AsSnakeCase(rpc.name());
                 format!("the actor has no method `{name}`: add it, or call `without`")
             });
-            match method.and_then(|(info, schema)| bind(&rpc, info, schema, true)) {
+            match method.and_then(|(info, schema)| bind(&rpc, info, schema, Role::Server)) {
                 Ok(method) => bound.push(Arc::new(method)),
                 Err(why) => whys.push(format!("`{}`: {why}", rpc.name())),
             }

@@ -27,30 +27,29 @@ use crate::{
 pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<ServiceDescriptor, String> {
     let (package, service) = full_name.rsplit_once('.').unwrap_or_default();
     let mut file = FileBuilder { taken: HashSet::from([service.into()]), ..FileBuilder::default() };
-    (file.file.name, file.file.package) = (Some(format!("{}.proto", package.replace('.', "/"))), Some(package.into()));
+    file.file.name = Some(format!("{}.proto", package.replace('.', "/")));
+    file.file.package = Some(package.into());
     file.file.syntax = Some("proto3".into());
-    // The messages of the methods keep their names, whatever the types are called.
+    // The methods' messages take their names first, so that a user's type with such a name cannot displace them.
     let mut messages = Vec::new();
-    let rpcs = methods.iter().map(|method| {
-        let errors = method.errors.iter().map(|(_, error)| ("Error", std::slice::from_ref(error)));
-        let all = [("Request", &method.parameters[..]), ("Response", std::slice::from_ref(&method.value))];
-        messages.extend(
-            all.into_iter().chain(errors).map(|(end, parts)| (message_name(full_name, &method.rpc, end), parts)),
-        );
-        MethodDescriptorProto {
+    let mut rpcs = Vec::new();
+    for method in methods {
+        let name = |end| message_name(full_name, &method.rpc, end);
+        messages.push((name("Request"), &method.parameters[..]));
+        messages.push((name("Response"), std::slice::from_ref(&method.value)));
+        for (_, error) in &method.errors {
+            messages.push((name("Error"), std::slice::from_ref(error)));
+        }
+        rpcs.push(MethodDescriptorProto {
             name: Some(method.rpc.clone()),
-            input_type: Some(format!(".{package}.{}", message_name(full_name, &method.rpc, "Request"))),
-            output_type: Some(format!(".{package}.{}", message_name(full_name, &method.rpc, "Response"))),
+            input_type: Some(format!(".{package}.{}", name("Request"))),
+            output_type: Some(format!(".{package}.{}", name("Response"))),
             client_streaming: Some(method.stream().is_some()),
             server_streaming: Some(method.value.ty.is_stream),
             options: None,
-        }
-    });
-    file.file.service.push(ServiceDescriptorProto {
-        name: Some(service.into()),
-        method: rpcs.collect(),
-        options: None,
-    });
+        });
+    }
+    file.file.service.push(ServiceDescriptorProto { name: Some(service.into()), method: rpcs, options: None });
     for (name, parts) in &messages {
         file.taken.insert(name.clone());
         for node in parts.iter().flat_map(|part| &part.ty.nodes) {
@@ -60,7 +59,8 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
         }
     }
     for (name, parts) in messages {
-        file.add_message(&name, &parts.iter().flat_map(Part::members).collect::<Vec<_>>(), false);
+        let members: Vec<_> = parts.iter().flat_map(Part::members).collect();
+        file.add_message(&name, &members, MessageForm::Record);
     }
     pool::service(vec![file.file], full_name)
 }
@@ -71,6 +71,14 @@ pub(crate) fn message_name(service: &str, rpc: &str, end: &str) -> String {
     if service.rsplit('.').next() == Some(name.as_str()) { name + "_" } else { name }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MessageForm {
+    /// The message has all its fields together.
+    Record,
+    /// The message has one field at a time, as a `oneof`.
+    Choice,
+}
+
 #[derive(Default)]
 struct FileBuilder {
     file: FileDescriptorProto,
@@ -78,19 +86,24 @@ struct FileBuilder {
     taken: HashSet<String>,
     /// The Rust types that would have each name.
     paths: HashMap<String, HashSet<&'static str>>,
-    /// The full names of the types that are described, by what tells them apart.
+    /// The full names of the types that have a message or an enum already, by the key that `add_type` makes.
     described: HashMap<String, String>,
 }
 
 impl FileBuilder {
-    /// Adds a message. If it `is_choice`, it has one of its fields at a time.
-    fn add_message(&mut self, name: &str, members: &[(&Type, &Member)], is_choice: bool) {
+    fn add_message(&mut self, name: &str, members: &[(&Type, &Member)], form: MessageForm) {
+        let is_choice = form == MessageForm::Choice;
+        // Reserve the position, so that the message comes before those of its fields.
         let position = self.file.message_type.len();
         self.file.message_type.push(DescriptorProto::default());
         let mut message = DescriptorProto { name: Some(name.into()), ..DescriptorProto::default() };
-        let wanted = members.iter().map(|(_, member)| (identifier(member.name()), member));
-        let names =
-            distinct(wanted.map(|(name, member)| (u8::from(name != member.name()), member.number(), name)).collect());
+        let wanted = members.iter().map(|(_, member)| {
+            let name = identifier(member.name());
+            // A name that needed no change has the first claim to itself.
+            let rank = if name == member.name() { 0 } else { 1 };
+            (rank, member.number(), name)
+        });
+        let names = distinct(wanted.collect());
         let oneof = |name: String| OneofDescriptorProto { name: Some(name), options: None };
         if is_choice {
             let free = (0..).map(|count| format!("kind{}", "_".repeat(count))).find(|kind| !names.contains(kind));
@@ -110,8 +123,9 @@ impl FileBuilder {
                     || member.absent != Absent::Zero
                     || member.numbers.len() > 1 =>
                 {
-                    let field =
-                        self.single(ty, if let Node::Option(inner) = node { *inner } else { member.node }, &context);
+                    let inner = if let Node::Option(inner) = node { *inner } else { member.node };
+                    let field = self.single(ty, inner, &context);
+                    // In a descriptor, an `optional` field of proto3 is the only member of a `oneof` of its own.
                     message.oneof_decl.push(oneof(format!("_{field_name}")));
                     let oneof_index = Some(message.oneof_decl.len() as i32 - 1);
                     FieldDescriptorProto { oneof_index, proto3_optional: Some(true), ..field }
@@ -121,7 +135,8 @@ impl FileBuilder {
             // protoc refuses such JSON names.
             let is_odd = member.name().is_empty() || member.name().contains('\0') || member.name().starts_with('[');
             field.json_name = Some(if is_odd { field_name } else { member.name() }.into());
-            (field.name, field.number) = (Some(field_name.clone()), Some(member.number().cast_signed()));
+            field.name = Some(field_name.clone());
+            field.number = Some(member.number().cast_signed());
             message.field.push(field);
         }
         self.file.message_type[position] = message;
@@ -149,7 +164,8 @@ impl FileBuilder {
             message.nested_type.push(entry);
             path
         } else {
-            let path = entry.name.insert(self.unused(&format!("{context}Entry"))).clone();
+            let path = self.unused(&format!("{context}Entry"));
+            entry.name = Some(path.clone());
             self.file.message_type.push(entry);
             path
         };
@@ -161,11 +177,11 @@ impl FileBuilder {
         let kind = match ty.node(at) {
             Node::Bool => Kind::Bool,
             Node::Char | Node::String | Node::Integer(_, Format::Text) => Kind::String,
-            Node::Integer(integer, _) => match (integer.is_signed, integer.bits) {
-                (false, 64) => Kind::Uint64,
-                (false, _) => Kind::Uint32,
-                (true, 64) => Kind::Int64,
-                (true, _) => Kind::Int32,
+            Node::Integer(integer, _) => match integer.bits {
+                64 if integer.is_signed => Kind::Int64,
+                64 => Kind::Uint64,
+                _ if integer.is_signed => Kind::Int32,
+                _ => Kind::Uint32,
             },
             Node::F32 => Kind::Float,
             Node::F64 => Kind::Double,
@@ -184,14 +200,21 @@ impl FileBuilder {
     fn add_type(&mut self, ty: &Type, at: u32, context: &str) -> String {
         let (key, wanted) = match ty.node(at) {
             Node::Struct(named) | Node::Enum(named) if !named.name.is_empty() => {
-                let (name, members) = (type_name(named), named.members.iter().map(Member::name));
-                // No type gets a name that would mean another one in a version with fewer types.
-                let module = named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1));
-                let module = module.filter(|_| self.paths.get(&name).is_some_and(|paths| paths.len() > 1));
+                let name = type_name(named);
+                let members = named.members.iter().map(Member::name);
+                // If types share a name, all of them get their module as a prefix. If one kept the plain name, that
+                // name could mean another type in a version with fewer types.
+                let is_ambiguous = self.paths.get(&name).is_some_and(|paths| paths.len() > 1);
+                let module = if is_ambiguous {
+                    named.path.split('<').next().and_then(|path| path.rsplit("::").nth(1))
+                } else {
+                    None
+                };
                 let key = format!("{} {name} {:?}", named.path, members.collect::<Vec<_>>());
                 (key, module.map(pascal).unwrap_or_default() + name.as_str())
             }
             Node::Unit => (String::new(), "Nothing".into()),
+            // A type without a name is identified by its node, and by the address of the `Type` that has it.
             _ => (format!("{ty:p} {at}"), context.into()),
         };
         if let Some(known) = self.described.get(&key) {
@@ -213,26 +236,37 @@ impl FileBuilder {
             _ => vec![Member::new("value", VALUE, at)],
         };
         let members: Vec<_> = members.iter().map(|member| (ty, member)).collect();
-        self.add_message(&name, &members, matches!(ty.node(at), Node::Enum(_)));
+        let form = if let Node::Enum(_) = ty.node(at) { MessageForm::Choice } else { MessageForm::Record };
+        self.add_message(&name, &members, form);
         full_name
     }
 
+    /// Adds an enum. proto3 needs a value 0, which is `UNSPECIFIED`. The names of version 0.1.0 stay as aliases.
     fn add_enum(&mut self, name: String, named: &Named) {
         let variants =
             || std::iter::once(("Unspecified", 0)).chain(named.members.iter().map(|m| (m.name(), m.number())));
         let styled = |style: fn(&str) -> String, variant| format!("{}_{}", style(&name), style(variant));
         let wanted = variants().map(|(variant, number)| {
             let is_corrected = styled(upper, variant) != styled(former_upper, variant);
-            (if number == 0 { 2 } else { is_corrected.into() }, number, styled(upper, variant))
+            let rank = if number == 0 {
+                2
+            } else if is_corrected {
+                1
+            } else {
+                0
+            };
+            (rank, number, styled(upper, variant))
         });
-        let (mut values, mut aliases) = (Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut aliases = Vec::new();
         let value = |name, number: u32| EnumValueDescriptorProto {
             name: Some(name),
             number: Some(number.cast_signed()),
             options: None,
         };
         for (wanted, (variant, number)) in distinct(wanted.collect()).into_iter().zip(variants()) {
-            let (name, former) = (self.unused(&wanted), styled(former_upper, variant));
+            let name = self.unused(&wanted);
+            let former = styled(former_upper, variant);
             if plain(&former) == plain(&name) && self.taken.insert(former.clone()) {
                 aliases.push(value(former, number));
             }
@@ -248,7 +282,7 @@ impl FileBuilder {
         });
     }
 
-    /// Takes a name in the package.
+    /// Reserves a name in the package, with a number after it if it is taken.
     fn unused(&mut self, name: &str) -> String {
         let mut names = std::iter::once(name.to_owned()).chain((2..).map(|number| format!("{name}{number}")));
         names.find(|name| self.taken.insert(name.clone())).unwrap_or_default()
@@ -263,10 +297,13 @@ fn type_name(named: &Named) -> String {
     pascal(&format!("{} {}", named.name, words.join(" ")))
 }
 
-/// Makes names differ in more than case and underscores, as protoc demands. Each comes with a rank and its number. Of two
-/// that are alike, the later one in that order gets its number appended.
+/// Makes names differ in more than case and underscores, as protoc demands.
+///
+/// Each entry is a rank, a field number and a name. Of two names that are alike, the one with the lower rank and number
+/// stays, and the other gets its number appended. The result has the order of `wanted`.
 fn distinct(mut wanted: Vec<(u8, u32, String)>) -> Vec<String> {
-    let (mut order, mut seen) = (wanted.iter_mut().collect::<Vec<_>>(), HashSet::new());
+    let mut order = wanted.iter_mut().collect::<Vec<_>>();
+    let mut seen = HashSet::new();
     order.sort();
     for (_, number, name) in order {
         while !seen.insert(plain(name)) {

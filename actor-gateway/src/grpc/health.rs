@@ -9,7 +9,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::{Response, Status, Streaming};
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse, health_check_response::ServingStatus};
 
-use super::call::{Answers, first, once};
+use super::call::{MessageCount, ResponseMessages, first, once};
 use crate::{Client, server::shared::Shared};
 
 /// The time between two looks at a service that a client watches.
@@ -19,7 +19,7 @@ pub(super) async fn check(
     shared: Arc<Shared>,
     client: Client,
     messages: Box<Streaming<Bytes>>,
-) -> Result<Response<Answers>, Status> {
+) -> Result<Response<ResponseMessages>, Status> {
     match status(&shared, &client, &service(messages).await?) {
         ServingStatus::ServiceUnknown => Err(Status::not_found("the gateway exposes no such service")),
         status => Ok(once(answer(status))),
@@ -31,14 +31,17 @@ pub(super) async fn watch(
     client: Client,
     messages: Box<Streaming<Bytes>>,
     permit: OwnedSemaphorePermit,
-) -> Result<Response<Answers>, Status> {
-    let (service, stopping) = (service(messages).await?, shared.stopping());
+) -> Result<Response<ResponseMessages>, Status> {
+    let service = service(messages).await?;
+    let stopping = shared.stopping();
     let changes = stream::unfold((None, (shared, client, service, permit)), |(last, watched)| async move {
         loop {
-            match status(&watched.0, &watched.1, &watched.2) {
-                status if Some(status) == last => tokio::time::sleep(WATCH_INTERVAL).await,
-                status => return Some((status, (Some(status), watched))),
+            let (shared, client, service, _permit) = &watched;
+            let status = status(shared, client, service);
+            if Some(status) != last {
+                return Some((status, (Some(status), watched)));
             }
+            tokio::time::sleep(WATCH_INTERVAL).await;
         }
     });
     let changes = changes.take_until(stopping).chain(stream::iter([ServingStatus::NotServing]));
@@ -46,17 +49,20 @@ pub(super) async fn watch(
 }
 
 async fn service(mut messages: Box<Streaming<Bytes>>) -> Result<String, Status> {
-    let request = HealthCheckRequest::decode(first(&mut messages, true).await?);
+    let request = HealthCheckRequest::decode(first(&mut messages, MessageCount::One).await?);
     request.map(|request| request.service).map_err(|error| Status::invalid_argument(error.to_string()))
 }
 
-/// An empty name stands for the whole gateway, which is all that a client without a token learns of.
+/// Returns the status of a service, or of the whole gateway for an empty name. A client without a valid token learns
+/// only the latter.
 fn status(shared: &Shared, client: &Client, service: &str) -> ServingStatus {
     let is_known = || shared.settings.access.authenticate(client).is_ok() && shared.catalog.serves(client, service);
-    match shared.node.is_ready() {
-        false => ServingStatus::NotServing,
-        true if service.is_empty() || is_known() => ServingStatus::Serving,
-        true => ServingStatus::ServiceUnknown,
+    if !shared.node.is_ready() {
+        ServingStatus::NotServing
+    } else if service.is_empty() || is_known() {
+        ServingStatus::Serving
+    } else {
+        ServingStatus::ServiceUnknown
     }
 }
 

@@ -17,7 +17,8 @@ pub(crate) const REFLECTION: [&str; 2] = [
 pub(crate) static STANDARD: LazyLock<DescriptorPool> = LazyLock::new(|| {
     use tonic_reflection::pb::{v1, v1alpha};
     let mut pool = DescriptorPool::global();
-    let (details, health) = (tonic_types::pb::FILE_DESCRIPTOR_SET, tonic_health::pb::FILE_DESCRIPTOR_SET);
+    let details = tonic_types::pb::FILE_DESCRIPTOR_SET;
+    let health = tonic_health::pb::FILE_DESCRIPTOR_SET;
     for set in [details, health, v1::FILE_DESCRIPTOR_SET, v1alpha::FILE_DESCRIPTOR_SET] {
         // It fails only if the program has put the same types into the global pool.
         let _ = pool.decode_file_descriptor_set(set);
@@ -36,8 +37,11 @@ pub(crate) fn files(set: &[u8]) -> Result<Vec<FileDescriptorProto>, String> {
 pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<ServiceDescriptor, String> {
     let mut imports: Vec<_> = files.iter().flat_map(|file| file.dependency.clone()).collect();
     let mut files: BTreeMap<_, _> = files.into_iter().map(|file| (file.name().to_owned(), file)).collect();
+    // Add the standard files that are imported but missing, and what those import.
     while let Some(name) = imports.pop() {
-        if let Some(file) = STANDARD.get_file_by_name(&name).filter(|_| !files.contains_key(&name)) {
+        if let Some(file) = STANDARD.get_file_by_name(&name)
+            && !files.contains_key(&name)
+        {
             imports.extend(file.file_descriptor_proto().dependency.clone());
             files.insert(name, file.file_descriptor_proto().clone());
         }
@@ -47,7 +51,9 @@ pub(crate) fn service(files: Vec<FileDescriptorProto>, name: &str) -> Result<Ser
         let count = file.dependency.len();
         file.dependency.retain(|import| files.contains_key(import));
         if file.dependency.len() < count {
-            (file.public_dependency, file.weak_dependency) = ((0..file.dependency.len() as i32).collect(), Vec::new());
+            // These two lists hold indexes into `dependency`, which have shifted.
+            file.public_dependency = (0..file.dependency.len() as i32).collect();
+            file.weak_dependency = Vec::new();
         }
         file
     });

@@ -18,41 +18,52 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
     }
     let _ = writeln!(text, "service {} {{", service.name());
     for (rpc, method) in service.methods().zip(methods) {
-        let errors = method
-            .errors
-            .iter()
-            .map(|(name, _)| format!("Fails with {}, as a detail of the status.", short(name, service)));
-        text.extend(method.info.docs().lines().map(String::from).chain(errors).map(|line| comment("  ", line.trim())));
-        let [takes, returns] = [(rpc.is_client_streaming(), rpc.input()), (rpc.is_server_streaming(), rpc.output())]
-            .map(|(is_stream, message)| {
-                format!("{}{}", if is_stream { "stream " } else { "" }, short(message.full_name(), service))
-            });
+        for line in method.info.docs().lines() {
+            text.push_str(&comment("  ", line.trim()));
+        }
+        for (name, _) in &method.errors {
+            let line = format!("Fails with {}, as a detail of the status.", short(name, service));
+            text.push_str(&comment("  ", &line));
+        }
+        let typed = |is_stream: bool, full_name: &str| {
+            format!("{}{}", if is_stream { "stream " } else { "" }, short(full_name, service))
+        };
+        let takes = typed(rpc.is_client_streaming(), rpc.input().full_name());
+        let returns = typed(rpc.is_server_streaming(), rpc.output().full_name());
         let _ = writeln!(text, "  rpc {}({takes}) returns ({returns});", rpc.name());
     }
     text.push_str("}\n");
     for message in file.messages() {
         let _ = writeln!(text, "\nmessage {} {{", message.name());
         let choice = message.oneofs().find(|oneof| !oneof.is_synthetic());
-        text.extend(choice.iter().map(|oneof| format!("  oneof {} {{\n", oneof.name())));
+        if let Some(oneof) = &choice {
+            let _ = writeln!(text, "  oneof {} {{", oneof.name());
+        }
         // In the order of the Rust type.
-        for field in message.descriptor_proto().field.iter().filter_map(|field| message.get_field_by_name(field.name()))
-        {
+        let declared = message.descriptor_proto().field.iter();
+        for field in declared.filter_map(|field| message.get_field_by_name(field.name())) {
             let label = match field.containing_oneof() {
                 Some(oneof) if oneof.is_synthetic() => "optional ",
                 Some(_) => "  ",
                 None if field.is_list() => "repeated ",
                 None => "",
             };
-            let (kind, name, number, json) =
-                (kind(&field, service), field.name(), field.number(), escape(field.json_name(), "\"\\"));
+            let kind = kind(&field, service);
+            let name = field.name();
+            let number = field.number();
+            let json = escape(field.json_name(), "\"\\");
             let _ = writeln!(text, "  {label}{kind} {name} = {number} [json_name = \"{json}\"];");
         }
         text.push_str(if choice.is_some() { "  }\n}\n" } else { "}\n" });
     }
     for known in &file.file_descriptor_proto().enum_type {
         let _ = writeln!(text, "\nenum {} {{", known.name());
-        text.extend(known.options.as_ref().map(|_| "  option allow_alias = true;\n"));
-        text.extend(known.value.iter().map(|value| format!("  {} = {};\n", value.name(), value.number())));
+        if known.options.is_some() {
+            text.push_str("  option allow_alias = true;\n");
+        }
+        for value in &known.value {
+            let _ = writeln!(text, "  {} = {};", value.name(), value.number());
+        }
         text.push_str("}\n");
     }
     text

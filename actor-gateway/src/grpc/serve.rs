@@ -13,7 +13,7 @@ use tonic::{
 };
 
 use super::{
-    call::{self, Answers},
+    call::{self, ResponseMessages},
     health, reflection,
     status::to_status,
 };
@@ -56,6 +56,7 @@ pub(crate) async fn serve(shared: Arc<Shared>, client: Client, request: Request<
     }
 }
 
+/// Chooses the handler for a request. Sets `ignores_key` if the request has an idempotency key that has no effect.
 fn handler(
     shared: Arc<Shared>,
     client: Client,
@@ -66,7 +67,7 @@ fn handler(
     Ok(match path {
         CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
         WATCH => {
-            let permit = shared.permit(true).inspect_err(|failure| shared.note(failure))?;
+            let permit = shared.stream_permit().inspect_err(|failure| shared.note(failure))?;
             Box::new(|messages| Box::pin(health::watch(shared, client, messages, permit)))
         }
         _ if REFLECTION.contains(&path) => {
@@ -85,18 +86,18 @@ fn handler(
     })
 }
 
-type Answering = BoxFuture<'static, Result<tonic::Response<Answers>, Status>>;
-type Handle = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> Answering + Send>;
+type PendingResponse = BoxFuture<'static, Result<tonic::Response<ResponseMessages>, Status>>;
+type Handle = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> PendingResponse + Send>;
 
 /// Handles one request. On the wire, a unary call is a stream of one message in each direction.
 struct Handler(Option<Handle>);
 
 impl StreamingService<Bytes> for Handler {
     type Response = Bytes;
-    type ResponseStream = Answers;
-    type Future = Answering;
+    type ResponseStream = ResponseMessages;
+    type Future = PendingResponse;
 
-    fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> Answering {
+    fn call(&mut self, request: tonic::Request<Streaming<Bytes>>) -> PendingResponse {
         match self.0.take() {
             Some(handle) => handle(Box::new(request.into_inner())),
             None => Box::pin(std::future::ready(Err(Status::internal("the call has begun already")))),

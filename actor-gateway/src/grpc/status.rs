@@ -29,8 +29,14 @@ pub(super) fn of_method(failure: Failure, method: &Method) -> Status {
     let detail = method.errors.iter().find(|(name, _)| name != STATUS).map(|(name, part)| {
         part.to_message(&own.encoded).map(|value| Any { type_url: format!("type.googleapis.com/{name}"), value })
     });
-    let status = method.error(STATUS).map_or(Ok(Vec::new()), |part| part.to_message(&own.encoded));
-    status.and_then(|status| with_status(failure, &status, detail.transpose()?)).unwrap_or_else(bad_result)
+    let status = match method.error(STATUS) {
+        Some(part) => part.to_message(&own.encoded),
+        None => Ok(Vec::new()),
+    };
+    match (status, detail.transpose()) {
+        (Ok(status), Ok(detail)) => with_status(failure, &status, detail).unwrap_or_else(bad_result),
+        (Err(error), _) | (_, Err(error)) => bad_result(error),
+    }
 }
 
 /// Returns the status for the message that stands for a `GrpcStatus`.
@@ -54,12 +60,15 @@ fn failure(code: Code, message: &str, outcome: Outcome) -> Failure {
     Failure::new(code, message).with_outcome(outcome)
 }
 
-/// What `Gateway::error_status` has chosen comes before the code in the message.
+/// Merges an encoded `GrpcStatus` and a further detail into a failure.
+///
+/// The status sets the code only if the failure still has the default one. So `Gateway::error_status` comes first.
 fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Result<Status, Invalid> {
     let (mut status, metadata) = decode_status(status)?;
     status.details.extend(detail);
     if failure.code == Code::FailedPrecondition && (1..=16).contains(&status.code) {
-        (failure.code, failure.message) = (status.code.into(), status.message);
+        failure.code = status.code.into();
+        failure.message = status.message;
     }
     failure.headers.extend(metadata.into_headers().iter().map(|(name, value)| (name.clone(), value.clone())));
     Ok(with_details(failure, status.details))
@@ -67,30 +76,37 @@ fn with_status(mut failure: Failure, status: &[u8], detail: Option<Any>) -> Resu
 
 /// Makes a status that clients accept: if it is too long, its message is cut, and then its details are left out.
 fn with_details(failure: Failure, details: Vec<Any>) -> Status {
-    let (outcome, Failure { code, message, headers, .. }) = (failure.outcome(), failure);
+    let outcome = failure.outcome();
+    let Failure { code, message, headers, .. } = failure;
     let encode = |message: &str| match &details[..] {
         [] => Vec::new(),
         _ => {
             tonic_types::Status { code: code.into(), message: message.into(), details: details.clone() }.encode_to_vec()
         }
     };
-    let mut forms = [usize::MAX, 256].into_iter().map(|length| cut(&message, length)).map(|text| (encode(&text), text));
-    let fitting =
-        forms.find(|(details, text)| text.bytes().map(escaped).sum::<usize>() + details.len() * 4 / 3 <= SIZE_MAX);
+    let fitting = [usize::MAX, 256].into_iter().find_map(|length| {
+        let text = cut(&message, length);
+        let details = encode(&text);
+        let text_size: usize = text.bytes().map(escaped).sum();
+        let base64_size = details.len() * 4 / 3;
+        (text_size + base64_size <= SIZE_MAX).then_some((details, text))
+    });
     let (details, message) = fitting.unwrap_or_else(|| (Vec::new(), cut(&message, SIZE_MAX / 2)));
     let mut metadata = MetadataMap::from_headers(headers.into_iter().collect());
     metadata.insert("outcome", MetadataValue::from_static(outcome));
     Status::with_details_and_metadata(code, message, details.into(), metadata)
 }
 
-/// Returns as much of a text as takes `size` bytes in a header.
+/// Cuts a text so that it takes at most `size` bytes after percent-encoding, and marks the cut with dots.
 fn cut(text: &str, size: usize) -> String {
     let mut used = 0;
-    let end = text.char_indices().find(|(at, c)| {
-        used += text[*at..].bytes().take(c.len_utf8()).map(escaped).sum::<usize>();
-        used > size
-    });
-    end.map_or_else(|| text.into(), |(at, _)| format!("{}...", &text[..at]))
+    for (at, character) in text.char_indices() {
+        used += text[at..].bytes().take(character.len_utf8()).map(escaped).sum::<usize>();
+        if used > size {
+            return format!("{}...", &text[..at]);
+        }
+    }
+    text.into()
 }
 
 /// Returns the length of a byte after percent-encoding.

@@ -34,7 +34,7 @@ pub(crate) struct HookThreads(Vec<HookThread>);
 struct HookThread {
     /// The gateway's limits on requests and streams also limit this queue.
     queue: mpsc::UnboundedSender<Question>,
-    /// Each open question has a clone.
+    /// Each pending question holds a clone, so the count of references is the thread's load.
     load: Arc<()>,
 }
 
@@ -49,7 +49,8 @@ impl HookThreads {
         let count = std::thread::available_parallelism().map_or(1, usize::from).clamp(2, THREADS_MAX);
         let threads = (0..count).map(|_| {
             let (queue, mut questions) = mpsc::unbounded_channel();
-            let (hook, runtime) = (hook.clone(), Handle::current());
+            let hook = hook.clone();
+            let runtime = Handle::current();
             std::thread::Builder::new().name("gateway-admit".into()).spawn(move || {
                 let questions = stream::poll_fn(|cx| questions.poll_recv(cx));
                 runtime.block_on(questions.for_each_concurrent(None, |question| answer(&hook, question)));
@@ -88,5 +89,6 @@ async fn answer(hook: &Hook, question: Question) {
         // The client may have given up.
         let _ = answer.send(decision);
     };
+    // A panic drops `answer`, which `ask` reports. The thread goes on with its other questions.
     let _ = AssertUnwindSafe(decide).catch_unwind().await;
 }

@@ -11,10 +11,10 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 
 use crate::{
-    call::{Form, UntilEnd, try_call},
+    call::{Encoding, UntilEnd, try_call},
     catalog::{entities::Entities, failure::Failure, options::Options},
-    http::{endpoint::Endpoint, events::frame},
-    server::{lease::Frames, shared::Shared},
+    http::{endpoint::Endpoint, events::event_text},
+    server::{lease::SentItems, shared::Shared},
 };
 
 /// Subscribes to a method. The first event is left out if it is the client's last one, which had the id `seen`.
@@ -28,14 +28,17 @@ pub(crate) async fn subscribe(
     options: Options,
     seen: Option<&str>,
     goes_on: bool,
-) -> Result<Frames, Failure> {
-    let (timeout, user) = (options.timeout(shared), options.user().map(Into::into));
+) -> Result<SentItems, Failure> {
+    let timeout = options.timeout(shared);
+    let user = options.user().map(Into::into);
     let (options, asker) = options.for_sharing(shared, LiveRequest::is_personal(endpoint.info))?;
+    // Subscriptions with equal keys share their events: the same gateway, style, client and arguments.
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
     let request =
         LiveRequest { entity, method: endpoint.info, key: [form.as_bytes(), &arguments].concat(), user, timeout };
     let query = Arc::new(Query { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
-    let (by_id, node) = (entities.by_id, shared.node.clone());
+    let by_id = entities.by_id;
+    let node = shared.node.clone();
     let evaluate = move |place: &Place<_>| -> BoxFuture<'static, _> {
         let actor = match place {
             Place::Here(local) => node.local_actor(entity, local.clone()),
@@ -45,7 +48,9 @@ pub(crate) async fn subscribe(
     };
     let subscribed = shared.node.subscribe_live(request, Box::new(evaluate)).await;
     let (first, subscription) = subscribed.map_err(|error| Failure::of_system(&error))?;
-    let first = Some(event(&first, goes_on)?).filter(|_| seen.is_none_or(|id| id.as_bytes() != first.bytes));
+    let first_event = event(&first, goes_on)?;
+    let is_seen = seen.is_some_and(|id| id.as_bytes() == first.bytes);
+    let first = if is_seen { None } else { Some(first_event) };
     let later = stream::unfold(subscription, move |mut subscription| async move {
         let next = subscription.next().await.map_err(Failure::from);
         Some((next.and_then(|value| event(&value, goes_on)), subscription))
@@ -55,18 +60,20 @@ pub(crate) async fn subscribe(
 
 /// What is attached to a [`LiveValue`], whose bytes are the id of the event.
 struct Event {
-    frame: Bytes,
+    text: Bytes,
     failure: Option<Failure>,
 }
 
+/// Returns the event to send for a value, or the failure that ends the stream.
 fn event(value: &LiveValue, goes_on: bool) -> Result<Bytes, Failure> {
     match value.attached.downcast_ref() {
         Some(Event { failure: Some(failure), .. }) if !goes_on || failure.own.is_none() => Err(failure.clone()),
-        Some(Event { frame, .. }) => Ok(frame.clone()),
+        Some(Event { text, .. }) => Ok(text.clone()),
         None => Err(Failure::bad_result("it is not an event")),
     }
 }
 
+/// The call that is repeated to get each new value.
 struct Query {
     shared: Arc<Shared>,
     endpoint: Arc<Endpoint>,
@@ -77,29 +84,36 @@ struct Query {
 impl Query {
     async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
-        let (arguments, form) = (Encoded::new(arguments.clone(), Vec::new()), Form::Json);
-        let (style, layout) = (options.style, &endpoint.value);
-        let printed = match try_call(shared, &actor, endpoint.info, arguments, form, options).await {
-            Ok(result) => (layout.print(&result.body, style))
-                .map(|json| (id(layout.print_sorted(&result.body, style).as_ref().unwrap_or(&json)), json))
-                .map_err(Failure::bad_result),
+        let arguments = Encoded::new(arguments.clone(), Vec::new());
+        let encoding = Encoding::Json;
+        let style = options.style;
+        let layout = &endpoint.value;
+        let printed = match try_call(shared, &actor, endpoint.info, arguments, encoding, options).await {
+            Ok(result) => match layout.print(&result.body, style) {
+                Ok(json) => {
+                    let sorted = layout.print_sorted(&result.body, style);
+                    Ok((id(sorted.as_ref().unwrap_or(&json)), json))
+                }
+                Err(why) => Err(Failure::bad_result(why)),
+            },
             Err(CallError::Actor(error)) => Err(Failure::of_method(error, &endpoint.error, style)),
             Err(CallError::System(error)) => return Err(error),
         };
         let (id, event) = match printed {
-            Ok((id, json)) => (id.clone(), Event { frame: frame(Some(&id), &json), failure: None }),
+            Ok((id, json)) => (id.clone(), Event { text: event_text(Some(&id), &json), failure: None }),
             Err(failure) => {
                 let json = failure.to_event_json();
                 let id = id(&json);
-                let frame = [b"event: failure\n", &frame(Some(&id), &json)[..]].concat().into();
-                (id, Event { frame, failure: Some(failure) })
+                let text = [b"event: failure\n", &event_text(Some(&id), &json)[..]].concat().into();
+                (id, Event { text, failure: Some(failure) })
             }
         };
         Ok(LiveValue { bytes: id.into(), is_error: event.failure.is_some(), attached: Box::new(event) })
     }
 }
 
-/// All gateways compute one id for a value, so a client that reconnects through another gets no value twice.
+/// Returns the id of an event. All gateways compute the same one, so a client that reconnects through another gateway
+/// does not get its last value twice.
 fn id(json: &str) -> String {
     format!("{:016x}", stable_hash(&[json.as_bytes()]))
 }

@@ -31,14 +31,16 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         "required": ["message", "outcome"],
     });
     let mut components = Components::new(settings.style, Map::from_iter([("Failure".into(), failure)]));
-    let (mut paths, mut ids) = (Map::new(), HashSet::new());
+    let mut paths = Map::new();
+    let mut ids = HashSet::new();
     for Listed { name: actor, is_keyed, is_entity, endpoint } in listed {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
         let mut operation = operation(endpoint, !settings.statuses.is_empty(), takes_key, &mut components);
-        (operation["operationId"], operation["tags"]) = (json!(id), json!([actor]));
+        operation["operationId"] = json!(id);
+        operation["tags"] = json!([actor]);
         ids.insert(id.clone());
         let text = |name, place| json!({ "name": name, "in": place, "required": place == "path", "schema": { "type": "string" } });
         if takes_key {
@@ -78,7 +80,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
 /// Returns the path for the name of an actor.
 pub(crate) fn path(actor: &str) -> String {
     let escape = |segment| utf8_percent_encode(segment, ESCAPED).to_string();
-    // Clients would remove such segments.
+    // Clients would remove empty segments, `.` and `..` from a URL. So a name with one of them has its slashes escaped.
     let slash = if actor.split('/').any(|segment| matches!(segment, "" | "." | "..")) { "%2F" } else { "/" };
     format!("/{}", actor.split('/').map(escape).collect::<Vec<_>>().join(slash))
 }
@@ -87,11 +89,13 @@ pub(crate) fn path(actor: &str) -> String {
 fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
     let request = &post["requestBody"]["content"]["application/json"]["schema"];
     let parameters = endpoint.parameters.iter().zip(endpoint.schema.parameters()).map(|(parameter, (name, ty))| {
-        let (schema, is_required) = (&request["properties"][name], parameter.is_required());
+        let schema = &request["properties"][name];
+        let is_required = parameter.is_required();
         let mut described = json!({ "name": name, "in": "query", "required": is_required });
-        match query::is_text(ty, "") {
-            true => described["schema"] = schema.clone(),
-            false => described["content"] = json!({ "application/json": { "schema": schema } }),
+        if query::is_text(ty, "") {
+            described["schema"] = schema.clone();
+        } else {
+            described["content"] = json!({ "application/json": { "schema": schema } });
         }
         described
     });
@@ -108,7 +112,10 @@ fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
     })
 }
 
-/// `has_statuses` is `true` if the method's own error may come with any status.
+/// Describes the `POST` of a method.
+///
+/// With `has_statuses`, the method's own error may come with any status. If it `takes_key`, it has an
+/// `Idempotency-Key`.
 fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, components: &mut Components) -> Value {
     let request = components.request(endpoint);
 
@@ -119,8 +126,8 @@ fn operation(endpoint: &Endpoint, has_statuses: bool, takes_key: bool, component
     let mut failure = json!({ "$ref": "#/components/schemas/Failure" });
     if endpoint.has_error {
         let error = json!({ "error": components.error(endpoint) });
-        let (required, or) =
-            if takes_key { (&[][..], ", or the idempotency key was reused") } else { (&["error"][..], "") };
+        let required: &[&str] = if takes_key { &[] } else { &["error"] };
+        let or = if takes_key { ", or the idempotency key was reused" } else { "" };
         let own = json!({ "allOf": [failure, { "type": "object", "properties": error, "required": required }] });
         responses["422"] =
             response(&format!("The method has failed with an error of its own{or}."), "application/json", own);

@@ -14,7 +14,7 @@ use tonic::Code;
 
 use crate::{
     Client,
-    call::{Form, call, within},
+    call::{Encoding, call, within},
     catalog::{
         entities::{self, Entities, KEY_LENGTH_MAX},
         failure::Failure,
@@ -22,12 +22,12 @@ use crate::{
     },
     http::{
         endpoint::{Endpoint, Listed},
-        events::{Events, OVER, Reader, frame},
+        events::{EventClient, Events, OVER, event_text},
         json::{self, Style},
         openapi, query, typescript,
     },
     server::{
-        lease::Frames,
+        lease::SentItems,
         shared::{BODY_TIME_MAX, Shared},
     },
 };
@@ -40,7 +40,7 @@ pub(crate) const USER_TAG: &str = "gateway-user";
 /// The method that a path leads to.
 struct Target<'a> {
     name: &'a str,
-    /// For entities, one that stands for all.
+    /// For entities, this is a placeholder with their methods. The key in `entity` selects the real one.
     actor: NamedActor,
     entity: Option<(&'a Entities, String)>,
     endpoint: Arc<Endpoint>,
@@ -50,7 +50,9 @@ struct Target<'a> {
 pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Request<Body>) -> Response<Body> {
     let (head, body) = request.into_parts();
     let sent = head.uri.path().strip_prefix('/').unwrap_or_default();
-    let (path, is_get) = (percent_decode_str(sent).decode_utf8_lossy(), matches!(head.method, Verb::GET | Verb::HEAD));
+    let path = percent_decode_str(sent).decode_utf8_lossy();
+    let is_get = matches!(head.method, Verb::GET | Verb::HEAD);
+    // The router answers a `GET` of the probes. They are listed here so that other HTTP methods fail with 405.
     let is_document = matches!(&*path, "openapi.json" | "client.ts" | "client.js" | "livez" | "readyz");
     let mut notes = HeaderMap::new();
     let answer = if is_document || path.ends_with(".proto") {
@@ -66,11 +68,13 @@ pub(crate) async fn serve(shared: &Arc<Shared>, client: &Client, request: Reques
             _ => Err(Failure::wrong_verb("POST")),
         }
     };
-    let mut response = answer.inspect_err(|failure| shared.note(failure)).unwrap_or_else(|failure| {
-        match failure.is_transient() && is_get && wants_events(&head.headers) {
+    let mut response = answer.unwrap_or_else(|failure| {
+        shared.note(&failure);
+        if failure.is_transient() && is_get && wants_events(&head.headers) {
             // `EventSource` gives up after any other status than 200.
-            true => Events::respond(stream::iter([Err(failure)]).boxed(), Reader::EventSource),
-            false => failure.to_response(),
+            Events::respond(stream::iter([Err(failure)]).boxed(), EventClient::EventSource)
+        } else {
+            failure.to_response()
         }
     });
     response.headers_mut().extend(notes);
@@ -101,10 +105,12 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
     let mut listed = Vec::new();
     for name in shared.catalog.names() {
         let Some(actor) = shared.catalog.actor(&name) else { continue };
-        let (is_keyed, is_entity) = (shared.settings.entities.contains_key(&name), actor.id().is_entity());
+        let is_keyed = shared.settings.entities.contains_key(&name);
+        let is_entity = actor.id().is_entity();
         for method in actor.methods().iter().map(|(info, _)| info.method()).collect::<BTreeSet<_>>() {
-            let endpoint = endpoint(shared, client, (&name, &actor), method).ok();
-            listed.extend(endpoint.map(|endpoint| Listed { name: name.clone(), is_keyed, is_entity, endpoint }));
+            if let Ok(endpoint) = endpoint(shared, client, (&name, &actor), method) {
+                listed.push(Listed { name: name.clone(), is_keyed, is_entity, endpoint });
+            }
         }
     }
     listed
@@ -115,16 +121,25 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
 fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> Result<Target<'a>, Failure> {
     let expected = || Failure::new(Code::NotFound, "expected a path such as /actor/method");
     let (mut name, method) = path.rsplit_once('/').ok_or_else(expected)?;
-    let (all, mut entity) = (&shared.settings.entities, None);
+    let all = &shared.settings.entities;
+    let mut entity = None;
     // Split before it is decoded, so that a slash in a key cannot lead to another name.
     let before_method = sent.rsplit_once('/').unwrap_or_default().0;
-    let mut splits = before_method.rmatch_indices('/').take(if all.is_empty() { 0 } else { KEY_LENGTH_MAX });
-    let keyed = splits
-        .find_map(|(at, _)| Some((all.get_key_value(&*percent_decode_str(&sent[..at]).decode_utf8_lossy())?, at)));
+    let keyed = if all.is_empty() {
+        None
+    } else {
+        let mut slashes = before_method.rmatch_indices('/').take(KEY_LENGTH_MAX);
+        slashes.find_map(|(at, _)| {
+            let before_key = percent_decode_str(&sent[..at]).decode_utf8_lossy();
+            Some((all.get_key_value(&*before_key)?, at))
+        })
+    };
     if let Some(((known, entities), at)) = keyed {
         let key = Cow::from(percent_decode_str(&before_method[at + 1..]));
-        (name, entity) = (known, Some((entities, entities::key(&key)?.to_owned())));
+        name = known;
+        entity = Some((entities, entities::key(&key)?.to_owned()));
     } else if all.contains_key(name) {
+        // The path names entities, but no key. This fails with the error for an empty one.
         entities::key(&[])?;
     }
     let actor = shared.catalog.actor(name).ok_or_else(|| unknown(name, method))?;
@@ -151,8 +166,10 @@ fn unknown(name: &str, method: &str) -> Failure {
 }
 
 impl Target<'_> {
-    /// Web pages can make a browser send GET without asking the gateway first. Only an entity's reads are known to change
-    /// nothing.
+    /// Returns `true` if the method may be called with `GET`.
+    ///
+    /// Any web page can make a browser send `GET` without a preflight. So it is only for the reads of entities, which
+    /// are known to change nothing.
     fn takes_get(&self) -> bool {
         self.entity.is_some() && self.endpoint.is_read()
     }
@@ -193,35 +210,44 @@ async fn answer(
     if accepted_parameter(&head.headers, "user=").is_some_and(|tag| tag != options.user_tag().as_bytes()) {
         return Err(Failure::new(Code::Aborted, "the user has changed since the call was made").named("user-changed"));
     }
-    // A hook may admit reads without asking who the user is.
-    if options.style.is_marked && (options.user().is_some() || endpoint.info.is_exclusive()) {
-        notes.extend(HeaderValue::try_from(options.user_tag()).map(|tag| (HeaderName::from_static(USER_TAG), tag)));
+    // A hook may admit reads without asking who the user is. So only a change can report that there is no user.
+    if options.style.is_marked
+        && (options.user().is_some() || endpoint.info.is_exclusive())
+        && let Ok(tag) = HeaderValue::try_from(options.user_tag())
+    {
+        notes.insert(HeaderName::from_static(USER_TAG), tag);
     }
     if let Some((entities, key)) = &entity {
         actor = shared.node.referenced(&(entities.by_key)(key));
     }
 
     let invalid = |why: String| Failure::new(Code::InvalidArgument, why);
-    let (body, query) = match is_get {
-        true => (query::to_json(head.uri.query(), &endpoint.schema).map_err(|why| invalid(why.into()))?.into(), None),
-        false => (read(body, &head.headers, shared.settings.body_max).await?, head.uri.query()),
+    let body = if is_get {
+        query::to_json(head.uri.query(), &endpoint.schema).map_err(|why| invalid(why.into()))?.into()
+    } else {
+        read(body, &head.headers, shared.settings.body_max).await?
     };
+    let query = if is_get { None } else { head.uri.query() };
     let seen = head.headers.get("last-event-id").map(|id| String::from_utf8_lossy(id.as_bytes()));
     let arguments = json::arguments(&endpoint.parameters, &body, query, seen.as_deref()).map_err(invalid)?;
-    // The call may wait for long.
+    // Free the body now, because the call may take long.
     drop(body);
 
-    let reader = match entity.is_some() || options.style.is_marked {
-        _ if is_get => Reader::EventSource,
-        true if accepted_parameter(&head.headers, "pulse").is_some() => Reader::Watchful,
-        true => Reader::Resuming,
-        false => Reader::Plain,
+    let reader = if is_get {
+        EventClient::EventSource
+    } else if entity.is_none() && !options.style.is_marked {
+        EventClient::Plain
+    } else if accepted_parameter(&head.headers, "pulse").is_some() {
+        EventClient::Watchful
+    } else {
+        EventClient::Resuming
     };
     #[cfg(feature = "entities")]
-    if let (true, Some((entities, _))) = (is_live, &entity) {
-        let (entity, lease) = ((*entities, actor.id()), options.lease.take());
+    if is_live && let Some((entities, _)) = &entity {
+        let entity = (*entities, actor.id());
+        let lease = options.lease.take();
         let goes_on = accepted(&head.headers).starts_with(b"text/event-stream; errors=events");
-        let frames = crate::http::live::subscribe(
+        let events = crate::http::live::subscribe(
             shared,
             entity,
             &endpoint,
@@ -230,10 +256,11 @@ async fn answer(
             seen.as_deref(),
             goes_on,
         );
-        return Ok(Events::respond(Options::hold(lease, Box::pin(frames).await?, permit), reader));
+        return Ok(Events::respond(Options::hold(lease, Box::pin(events).await?, permit), reader));
     }
     let arguments = Encoded::new(arguments.into(), Vec::new());
-    let mut result = call(shared, &actor, (endpoint.info, &endpoint.error), arguments, Form::Json, &options).await?;
+    let mut result =
+        call(shared, &actor, (endpoint.info, &endpoint.error), arguments, Encoding::Json, &options).await?;
     match (result.streams.pop(), endpoint.item_out) {
         (None, None) => {
             let value = endpoint.value.print(&result.body, options.style).map_err(Failure::bad_result)?;
@@ -246,8 +273,8 @@ async fn answer(
             Ok(response)
         }
         (Some(items), Some(_)) => {
-            let frames = frames(items, shared.clone(), endpoint, options.style);
-            Ok(Events::respond(Options::hold(options.lease, frames, permit), reader))
+            let events = events(items, shared.clone(), endpoint, options.style);
+            Ok(Events::respond(Options::hold(options.lease, events, permit), reader))
         }
         _ => Err(Failure::bad_result("it contains a stream inside another value")),
     }
@@ -268,13 +295,13 @@ fn wants_events(headers: &HeaderMap) -> bool {
 }
 
 /// Returns an event for each item. If the method follows a log, the id of an event is the item's cursor.
-fn frames(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, style: Style) -> Frames {
-    let frames = items.map(move |item| {
+fn events(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, style: Style) -> SentItems {
+    let events = items.map(move |item| {
         let item = item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses))?;
         let id = if endpoint.cursor().is_some() { json::first_text(&item) } else { None };
-        Ok(frame(id, &endpoint.value.print(&item, style).map_err(Failure::bad_result)?))
+        Ok(event_text(id, &endpoint.value.print(&item, style).map_err(Failure::bad_result)?))
     });
-    frames.boxed()
+    events.boxed()
 }
 
 /// Returns the body of a request, uncompressed.
@@ -295,6 +322,7 @@ async fn read(body: Body, headers: &HeaderMap, limit: usize) -> Result<Bytes, Fa
         _ if body.is_empty() || serde_json::from_slice::<serde::de::IgnoredAny>(&body).is_ok() => Ok(body),
         "gzip" | "x-gzip" => {
             let mut plain = Vec::new();
+            // Read one byte more than the limit, to tell a body that fits exactly from one that is too long.
             let mut reader = flate2::bufread::MultiGzDecoder::new(&body[..]).take((limit as u64).saturating_add(1));
             let broken = |error| Failure::new(Code::InvalidArgument, format_args!("the body is not gzip: {error}"));
             if reader.read_to_end(&mut plain).map_err(broken)? > limit { Err(too_long()) } else { Ok(plain.into()) }

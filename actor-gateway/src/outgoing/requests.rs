@@ -36,7 +36,9 @@ struct Source {
     progress: mpsc::UnboundedSender<Progress>,
     /// The number of the attempt that may take items.
     attempt: u32,
+    /// `true` once an item was taken. The request cannot be repeated after that.
     is_used: bool,
+    /// `true` if the items have failed, or were dropped before their end.
     is_cut: bool,
 }
 
@@ -54,17 +56,23 @@ impl Requests {
 
     /// Returns a request with all messages, unless an earlier attempt has taken an item.
     pub(super) fn attempt(&mut self) -> Option<Request<impl Stream<Item = Bytes> + Send + use<>>> {
-        let (shared, mut first, mut source) = (self.source.clone(), self.first.clone(), lock(&self.source));
+        let shared = self.source.clone();
+        let mut first = self.first.clone();
+        let mut source = lock(&self.source);
         if source.is_used {
             return None;
         }
         source.attempt += 1;
-        let (attempt, mut progress) = (source.attempt, Some(source.progress.clone()));
+        let attempt = source.attempt;
+        let mut progress = Some(source.progress.clone());
         let mut request = Request::new(stream::poll_fn(move |cx| {
             if let Some(progress) = progress.take() {
                 let _ = progress.send(Progress::Begun);
             }
-            first.take().map_or_else(|| lock(&shared).poll_item(attempt, cx), |first| Poll::Ready(Some(first)))
+            match first.take() {
+                Some(first) => Poll::Ready(Some(first)),
+                None => lock(&shared).poll_item(attempt, cx),
+            }
         }));
         self.cancellation = source.items.is_some().then(|| request.cancellation_handle());
         Some(request)
@@ -82,20 +90,25 @@ impl Drop for Requests {
 }
 
 impl Source {
-    /// A stream that is not complete never ends, so that the server sees a call that was cancelled.
+    /// Returns the next message for an attempt.
+    ///
+    /// A stream that was cut off stays pending. If it ended, the server would take it for complete instead of
+    /// cancelled.
     fn poll_item(&mut self, attempt: u32, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         if self.is_cut || attempt != self.attempt {
             return Poll::Pending;
         }
-        let (Some(items), Some(part)) = (&mut self.items, self.method.stream()) else { return Poll::Ready(None) };
+        let Some(items) = &mut self.items else { return Poll::Ready(None) };
+        let Some(part) = self.method.stream() else { return Poll::Ready(None) };
         let Some(item) = ready!(items.poll_next_unpin(cx)) else {
             self.items = None;
             return Poll::Ready(None);
         };
         self.is_used = true;
-        match item.and_then(|item| {
+        let message = item.and_then(|item| {
             part.to_message(&item).map_err(|error| SystemError::Opaque { text: error.to_string().into() })
-        }) {
+        });
+        match message {
             Ok(message) => Poll::Ready(Some(message.into())),
             Err(error) => {
                 self.is_cut = true;

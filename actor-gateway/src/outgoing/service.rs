@@ -20,7 +20,11 @@ use super::{
 };
 use crate::{
     catalog::names::{pascal, plain},
-    grpc::{binding::bind, envelope::append, pool},
+    grpc::{
+        binding::{Role, bind},
+        envelope::append,
+        pool,
+    },
 };
 
 /// The length that an answer of server reflection may have.
@@ -191,23 +195,27 @@ impl GrpcService {
         &self,
         node: &Node,
     ) -> Result<ActorRef<A>, SystemError> {
-        let (dialer, headers) = (self.dialer()?, self.headers()?);
+        let dialer = self.dialer()?;
+        let headers = self.headers()?;
         let service = self.describe(&dialer, &headers).await.map_err(|why| self.failed(why))?;
         let methods = A::FORWARDS.iter().filter(|method| !method.info().is_local()).map(|method| {
             let info = method.called();
             let find =
                 |style: fn(&str) -> String| service.methods().find(|rpc| style(rpc.name()) == style(info.method()));
+            // Prefer the rpc with the method's generated name. Otherwise ignore case and underscores.
             let rpc = find(pascal).or_else(|| find(plain)).ok_or_else(|| {
                 let names: Vec<_> = service.methods().map(|rpc| rpc.name().to_owned()).collect();
                 format!("the service has no method `{}`, but {}", pascal(info.method()), names.join(", "))
             });
             let bound = rpc.and_then(|rpc| {
                 let path = format!("/{}/{}", self.name, rpc.name()).try_into().map_err(|_| "its name is not a path")?;
-                Ok((info.hash(), (Arc::new(bind(&rpc, info, &node.schema(method.types()), false)?), path)))
+                let bound = bind(&rpc, info, &node.schema(method.types()), Role::Client)?;
+                Ok((info.hash(), (Arc::new(bound), path)))
             });
             bound.map_err(|why| self.failed(format!("`{}`: {why}", info.name())))
         });
-        let (methods, passed) = (methods.collect::<Result<_, _>>()?, self.passed.clone());
+        let methods = methods.collect::<Result<_, _>>()?;
+        let passed = self.passed.clone();
         let connection = Arc::new(self.connection(dialer));
         Ok(node.foreign(Arc::new(ForeignService {
             connection,
@@ -244,8 +252,11 @@ impl GrpcService {
 
     fn headers(&self) -> Result<MetadataMap, SystemError> {
         let mut headers = MetadataMap::new();
-        let added = self.headers.iter().try_for_each(|(name, value)| append(&mut headers, name, value));
-        added.map(|()| headers).map_err(|why| SystemError::BadAddress { address: "".into(), why: why.into() })
+        let bad = |why: String| SystemError::BadAddress { address: "".into(), why: why.into() };
+        for (name, value) in &self.headers {
+            append(&mut headers, name, value).map_err(bad)?;
+        }
+        Ok(headers)
     }
 
     async fn describe(&self, dialer: &Dialer, headers: &MetadataMap) -> Result<ServiceDescriptor, String> {

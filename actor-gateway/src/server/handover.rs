@@ -1,6 +1,7 @@
 //! Takes a connection of HTTP/1.1 from hyper when all that is left to send are the events of a subscription.
 //!
-//! hyper keeps two buffers and its state for each connection, which are several times the rest of a subscriber.
+//! hyper keeps two buffers and its state for each connection. They take several times the memory that a subscriber
+//! needs otherwise. So hyper only borrows the connection, and gives it back once it has sent the head of the response.
 
 use std::{
     convert::Infallible,
@@ -59,7 +60,8 @@ impl Handover {
 
 /// Sends a body in chunks, until it ends or the client has gone.
 pub(crate) async fn send_rest(stream: impl AsyncRead + AsyncWrite, body: Body) -> io::Result<()> {
-    let ((mut reader, mut writer), mut chunks) = (tokio::io::split(stream), body.into_data_stream());
+    let (mut reader, mut writer) = tokio::io::split(stream);
+    let mut chunks = body.into_data_stream();
     let send = async {
         while let Some(chunk) = chunks.next().await.transpose().map_err(io::Error::other)? {
             let length = Bytes::from(format!("{:x}\r\n", chunk.len()));
@@ -83,6 +85,7 @@ pub(crate) struct Lent<S> {
 }
 
 impl<S: Unpin> Lent<S> {
+    /// Polls the stream. After the handover, it stays pending until hyper's connection is dropped.
     fn with<T>(&mut self, poll: impl FnOnce(Pin<&mut S>) -> Poll<T>) -> Poll<T> {
         self.loan.as_mut().map_or(Poll::Pending, |(stream, _)| poll(Pin::new(stream)))
     }

@@ -1,4 +1,7 @@
 //! The right of a client to an open stream. It ends even while the client does not read.
+//!
+//! A stream is polled only while its client reads. So the stream lives in a [`Slot`], from which another task can take
+//! it: after a logout, at an expiry, or when the hook refuses it. The client then gets the failure as its next item.
 
 use std::{
     collections::HashMap,
@@ -26,7 +29,7 @@ use crate::{catalog::failure::Failure, server::sockets::Sockets};
 const RENEWAL_TIME: Duration = Duration::from_secs(3);
 
 /// The items of a stream as they are sent, until a failure.
-pub(crate) type Frames = BoxStream<'static, Result<Bytes, Failure>>;
+pub(crate) type SentItems = BoxStream<'static, Result<Bytes, Failure>>;
 
 /// The leases of each user.
 #[derive(Default)]
@@ -70,7 +73,9 @@ impl Leases {
         let slots = lock(&self.open).remove(user).unwrap_or_default();
         // A page that came back at once might still have the cookie that the logout is about to delete.
         let failure = Failure::expired().with_header(header::RETRY_AFTER, "1");
-        slots.values().filter_map(Weak::upgrade).for_each(|slot| drop(slot.end(failure.clone())));
+        for slot in slots.values().filter_map(Weak::upgrade) {
+            drop(slot.end(failure.clone()));
+        }
         slots.len()
     }
 
@@ -84,9 +89,11 @@ impl Leases {
 pub(crate) struct Lease {
     slot: Arc<Slot>,
     expires: Option<Instant>,
+    /// The task that asks the hook again, and ends the lease.
     keeper: Option<AbortHandle>,
 }
 
+/// The part of a lease that its stream shares with those who may end it.
 struct Slot {
     user: Option<(Arc<Leases>, Arc<str>)>,
     state: Mutex<State>,
@@ -95,25 +102,27 @@ struct Slot {
 #[derive(Default)]
 struct State {
     /// Taken out while it is polled, because it may run code that ends leases.
-    held: Option<Held>,
+    held: Option<HeldStream>,
     end: Option<Box<Failure>>,
+    /// `true` once the stream has yielded `end`. After that, it is over.
     is_reported: bool,
     waker: Option<Waker>,
     counted: Option<Counted>,
 }
 
-type Held = (Frames, OwnedSemaphorePermit);
+type HeldStream = (SentItems, OwnedSemaphorePermit);
 
 impl Lease {
     /// Ends the lease with the failure that `keep` returns. That runs on a task of its own.
     pub(crate) fn keep(&mut self, keep: impl Future<Output = Failure> + Send + 'static) {
         let slot = self.slot.clone();
-        self.keeper = Some(tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.lapse(end))).abort_handle());
+        let keeper = tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.lapse(end)));
+        self.keeper = Some(keeper.abort_handle());
     }
 
-    /// Returns the frames for as long as the lease lasts. At its end, the permit is dropped at once.
-    pub(crate) fn hold(self, frames: Frames, permit: OwnedSemaphorePermit) -> Frames {
-        self.slot.put((frames, permit));
+    /// Returns the items for as long as the lease lasts. At its end, the permit is dropped at once.
+    pub(crate) fn hold(self, items: SentItems, permit: OwnedSemaphorePermit) -> SentItems {
+        self.slot.put((items, permit));
         self.boxed()
     }
 
@@ -136,7 +145,8 @@ impl Stream for Lease {
         let held = lock(&self.slot.state).held.take();
         if let Some(mut held) = held {
             let next = held.0.poll_next_unpin(cx);
-            if self.slot.put(held) && next.is_ready() {
+            let is_valid = self.slot.put(held);
+            if is_valid && next.is_ready() {
                 return next;
             }
         }
@@ -148,9 +158,12 @@ impl Stream for Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.keeper.iter().for_each(AbortHandle::abort);
+        if let Some(keeper) = &self.keeper {
+            keeper.abort();
+        }
         self.slot.unlist();
         let mut state = lock(&self.slot.state);
+        // The stream is dropped after the lock, because it may run code that ends leases.
         let _held = (state.held.take(), state.counted.take());
         drop(state);
     }
@@ -158,7 +171,7 @@ impl Drop for Lease {
 
 impl Slot {
     /// Keeps a stream. Returns `false`, and drops it, if the lease has ended.
-    fn put(&self, held: Held) -> bool {
+    fn put(&self, held: HeldStream) -> bool {
         let mut state = lock(&self.state);
         if state.end.is_none() {
             state.held = Some(held);
@@ -166,35 +179,41 @@ impl Slot {
         state.end.is_none()
     }
 
-    /// Ends the lease. After a 401, the stream is kept unread for a moment, because it makes its user present.
+    /// Ends the lease. After a 401, the stream is kept unread for `RENEWAL_TIME`, so that its user stays in
+    /// `ctx.present()` while the client renews its token.
     fn lapse(&self, failure: Failure) {
         let may_return = self.user.is_some() && failure.status() == StatusCode::UNAUTHORIZED;
-        if let Some(frames) = self.end(failure).filter(|_| may_return) {
+        let items = self.end(failure);
+        if may_return && let Some(items) = items {
             tokio::spawn(async move {
                 tokio::time::sleep(RENEWAL_TIME).await;
-                drop(frames);
+                drop(items);
             });
         }
     }
 
     /// Ends the lease, and returns its stream.
-    fn end(&self, failure: Failure) -> Option<Frames> {
+    fn end(&self, failure: Failure) -> Option<SentItems> {
         self.unlist();
-        let (held, waker) = {
-            let mut state = lock(&self.state);
-            state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
-            state.counted = None;
-            (state.held.take(), state.waker.take())
-        };
-        let frames = held.map(|(frames, _)| frames);
-        waker.into_iter().for_each(Waker::wake);
-        frames
+        let mut state = lock(&self.state);
+        state.end.get_or_insert_with(|| Box::new(failure.with_outcome(Outcome::Executed)));
+        state.counted = None;
+        let held = state.held.take();
+        let waker = state.waker.take();
+        drop(state);
+        let items = held.map(|(items, _)| items);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+        items
     }
 
     fn unlist(&self) {
         let Some((leases, user)) = &self.user else { return };
         let mut open = lock(&leases.open);
-        if open.get_mut(user).is_some_and(|slots| slots.remove(&self.address()).is_some() && slots.is_empty()) {
+        let Some(slots) = open.get_mut(user) else { return };
+        let was_listed = slots.remove(&self.address()).is_some();
+        if was_listed && slots.is_empty() {
             open.remove(user);
         }
     }

@@ -62,10 +62,11 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
         while let Ok(permit) = connections.clone().acquire_owned().await {
             match listener.accept().await {
                 Ok((stream, address)) => {
-                    let (client, is_turned_away) =
-                        (Client::new(shared.node.id(), address), !FileUser::Client.has_room());
+                    let client = Client::new(shared.node.id(), address);
+                    let is_turned_away = !FileUser::Client.has_room();
                     let requests = Router { shared: shared.clone(), client, is_turned_away };
-                    let (tls, checks) = (tls.clone(), open.subscribe());
+                    let tls = tls.clone();
+                    let checks = open.subscribe();
                     let task = tokio::spawn(async move {
                         let serving = connection(stream, address, &tls, requests, checks);
                         if is_turned_away {
@@ -104,6 +105,7 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     }
     shared.stop.send_replace(true);
     drop((listener, open));
+    // Each connection holds a permit, so this waits until all have ended.
     let _ = connections.acquire_many(connections_max).await;
     shared.sockets_closed().await;
 }
@@ -142,7 +144,7 @@ async fn http_connection(
     requests: Router,
     mut checks: watch::Receiver<()>,
 ) -> Result<(), BoxError> {
-    // In a box, so that a subscriber does not keep its memory.
+    // Boxed, so that hyper's state is freed at a handover instead of staying a part of this future.
     let Some((stream, body)) = Box::pin(serve_requests(stream, requests, &mut checks)).await? else { return Ok(()) };
     let overdue = async {
         while checks.changed().await.is_ok() {}
@@ -156,8 +158,9 @@ async fn http_connection(
 
 /// Serves a connection until it ends or is idle, or returns it with the lasting body of its last response.
 ///
-/// hyper's own limit for headers would set a timer for each request, and begins only when the first bytes have shown
-/// which version of HTTP the client speaks.
+/// A connection is idle if no request has arrived between two `checks`. hyper's own limit for headers is not used. It
+/// would set a timer for each request, and begins only when the first bytes have shown which version of HTTP the client
+/// speaks.
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
     requests: Router,
@@ -169,7 +172,8 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let streams_max = settings.streams_max().saturating_add(settings.requests_max).clamp(200, 1 << 24) as u32;
     builder.http2().timer(TokioTimer::new()).keep_alive_interval(Duration::from_secs(60));
     builder.http2().max_concurrent_streams(streams_max);
-    let (http1_requests, http2_requests) = (AtomicU64::new(0), AtomicU64::new(0));
+    let http1_requests = AtomicU64::new(0);
+    let http2_requests = AtomicU64::new(0);
     let handover = Handover::default();
     let (stream, mut returned) = handover.lend(stream);
     let service = service_fn(|request: Request<Incoming>| {
@@ -190,8 +194,10 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             check = checks.changed() => if check.is_err() { break },
         }
         let count = http1_requests.load(Ordering::Relaxed);
-        // HTTP/2 has pings for this.
-        if at_last_check.replace(count) == Some(count) && http2_requests.load(Ordering::Relaxed) == 0 {
+        let is_idle = at_last_check == Some(count);
+        at_last_check = Some(count);
+        // A connection of HTTP/2 may stay idle, because its pings find dead clients.
+        if is_idle && http2_requests.load(Ordering::Relaxed) == 0 {
             if count == 0 {
                 break;
             }

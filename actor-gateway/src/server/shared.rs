@@ -41,24 +41,25 @@ pub(crate) struct Shared {
 
 impl Shared {
     pub(crate) fn new(node: actor_transport::Node, settings: Settings, hook: Option<HookThreads>) -> Arc<Self> {
-        let [requests, streams] = [settings.requests_max, settings.streams_max()].map(Semaphore::new).map(Arc::new);
+        let requests = Arc::new(Semaphore::new(settings.requests_max));
+        let streams = Arc::new(Semaphore::new(settings.streams_max()));
         let catalog = Catalog::new(node.clone(), &settings);
         let judge = (!settings.statuses.is_empty()).then(|| {
             let statuses = settings.statuses.clone();
             Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
         });
-        let ((endpoints, stop, leases, user_calls), counters) = (Default::default(), node.gateway_counters());
+        let counters = node.gateway_counters();
         let sockets = Arc::new(Semaphore::new(settings.connections_max() as usize));
         Arc::new(Self {
             node,
             catalog,
-            endpoints,
+            endpoints: Endpoints::default(),
             settings,
             judge,
             hook,
-            stop,
-            leases,
-            user_calls,
+            stop: watch::Sender::new(false),
+            leases: Arc::default(),
+            user_calls: Arc::default(),
             counters,
             refusal_lines: LogLimit::default(),
             sockets,
@@ -73,17 +74,17 @@ impl Shared {
 
     /// Counts a request, or one that lasts as long as a stream does. It is over when the permit is dropped.
     pub(crate) fn permit(&self, is_stream: bool) -> Result<OwnedSemaphorePermit, Failure> {
-        let (permits, limit, what) = if is_stream {
-            (&self.streams, self.settings.streams_max(), "streams")
+        if is_stream {
+            self.stream_permit()
         } else {
-            (&self.requests, self.settings.requests_max, "requests")
-        };
-        let full = |_| {
-            let why = format!("the gateway serves {limit} {what} already (see `Gateway::{what}_max`)");
-            let failure = Failure::new(Code::ResourceExhausted, why);
-            if is_stream { failure.named("too-many-streams") } else { failure }
-        };
-        permits.clone().try_acquire_owned().map_err(full)
+            take_permit(&self.requests, self.settings.requests_max, "requests")
+        }
+    }
+
+    /// Counts an open stream, until the permit is dropped.
+    pub(crate) fn stream_permit(&self) -> Result<OwnedSemaphorePermit, Failure> {
+        let permit = take_permit(&self.streams, self.settings.streams_max(), "streams");
+        permit.map_err(|failure| failure.named("too-many-streams"))
     }
 
     /// Counts a socket, until the permit is dropped.
@@ -97,7 +98,9 @@ impl Shared {
 
     /// Counts a request that has failed, if the gateway has refused it.
     pub(crate) fn note(&self, failure: &Failure) {
-        failure.refusal().into_iter().for_each(|reason| self.counters.count_refusal(reason));
+        if let Some(reason) = failure.refusal() {
+            self.counters.count_refusal(reason);
+        }
     }
 
     /// Waits until all sockets are closed.
@@ -110,4 +113,12 @@ impl Shared {
         let mut stop = self.stop.subscribe();
         async move { drop(stop.wait_for(|stop| *stop).await) }
     }
+}
+
+/// Takes one of the `limit` permits for requests or streams, or fails with the name of the setting.
+fn take_permit(permits: &Arc<Semaphore>, limit: usize, what: &str) -> Result<OwnedSemaphorePermit, Failure> {
+    permits.clone().try_acquire_owned().map_err(|_| {
+        let why = format!("the gateway serves {limit} {what} already (see `Gateway::{what}_max`)");
+        Failure::new(Code::ResourceExhausted, why)
+    })
 }

@@ -39,13 +39,18 @@ enum Tree {
 
 /// Takes the next value from `input` if it has names, and returns its compact form.
 pub(super) fn without_names(ty: &Type, input: &mut Reader<'_>) -> Result<Option<Vec<u8>>, Invalid> {
+    // If the type takes no bytes, the front of `input` belongs to the next value, and says nothing about this one.
     if !Postcard::is_named(input.0) || takes_no_bytes(ty, 0, 0) {
         return Ok(None);
     }
-    let (mut rest, mut trees, mut compact) = (Bytes::copy_from_slice(input.0), Vec::new(), Vec::new());
+    let mut rest = Bytes::copy_from_slice(input.0);
+    let mut trees = Vec::new();
+    let mut compact = Vec::new();
     Postcard::decode_named(&mut rest, 1, &DecodeContext::new(()), &mut trees).map_err(Invalid::new)?;
     input.take(input.0.len() - rest.len())?;
-    trees.iter().try_for_each(|tree| write(ty, 0, tree, &mut compact))?;
+    for tree in &trees {
+        write(ty, 0, tree, &mut compact)?;
+    }
     Ok(Some(compact))
 }
 
@@ -66,6 +71,7 @@ fn takes_no_bytes(ty: &Type, at: u32, depth: usize) -> bool {
     }
 }
 
+/// Writes a tree in the compact form.
 fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Invalid> {
     let other = Invalid::asymmetric;
     match (ty.node(at), tree) {
@@ -80,7 +86,9 @@ fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Inval
         (Node::Bytes, Tree::Bytes(bytes)) => put_bytes(bytes, out),
         (Node::Bytes, Tree::List(bytes)) => {
             put_varint(bytes.len() as u128, out);
-            bytes.iter().try_for_each(|byte| put_integer(signed(byte)?, Integer { is_signed: false, bits: 8 }, out))?;
+            for byte in bytes {
+                put_integer(signed(byte)?, Integer { is_signed: false, bits: 8 }, out)?;
+            }
         }
         (Node::Option(_), Tree::Unit) => out.push(0),
         (Node::Option(inner), _) => {
@@ -89,16 +97,21 @@ fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Inval
         }
         (Node::List(element), Tree::List(elements)) => {
             put_varint(elements.len() as u128, out);
-            elements.iter().try_for_each(|tree| write(ty, *element, tree, out))?;
+            for tree in elements {
+                write(ty, *element, tree, out)?;
+            }
         }
         (Node::Tuple(parts), Tree::List(elements)) if parts.len() == elements.len() => {
-            parts.iter().zip(elements).try_for_each(|(part, tree)| write(ty, *part, tree, out))?;
+            for (part, tree) in parts.iter().zip(elements) {
+                write(ty, *part, tree, out)?;
+            }
         }
         (Node::Map(key, value), Tree::Map(entries)) => {
             put_varint(entries.len() as u128, out);
-            entries
-                .iter()
-                .try_for_each(|entry| write(ty, *key, &entry.0, out).and_then(|()| write(ty, *value, &entry.1, out)))?;
+            for (key_tree, value_tree) in entries {
+                write(ty, *key, key_tree, out)?;
+                write(ty, *value, value_tree, out)?;
+            }
         }
         (Node::Struct(named), Tree::Map(entries)) => {
             for field in &named.members {
@@ -136,6 +149,7 @@ fn signed(tree: &Tree) -> Result<i128, Invalid> {
     }
 }
 
+/// Reads a tree from the compact form.
 fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
     Ok(match ty.node(at) {
         Node::Bool => Tree::Bool(input.flag()?),
@@ -146,6 +160,7 @@ fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
         Node::Char | Node::String => Tree::Text(input.text()?.into()),
         Node::Bytes => Tree::Bytes(input.bytes()?.into()),
         Node::Any(_) => from_value(Value::decode(input.bytes()?).map_err(Invalid::new)?)?,
+        // `Some` is spelled out only where its content alone would be read as `None`, or as a shallower `Some`.
         Node::Option(inner) if input.flag()? => match read(ty, *inner, input)? {
             empty @ (Tree::Unit | Tree::Some(_)) => Tree::Some(empty.into()),
             content => content,
@@ -167,6 +182,7 @@ fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
         }
         Node::Enum(named) => match named.members.get(input.length()?) {
             Some(variant) => Tree::Map(vec![(Tree::Text(variant.name().into()), read(ty, variant.node, input)?)]),
+            // The index after the last variant stands for an unknown one. Any unknown name gives the same variant.
             None => Tree::Text("?".into()),
         },
         _ => Tree::Unit,

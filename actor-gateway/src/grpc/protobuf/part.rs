@@ -10,6 +10,7 @@ use super::{
     write::MessageWriter,
 };
 
+/// One parameter, result or error of a method, with the fields that it has in a message.
 #[derive(Debug)]
 pub(crate) struct Part {
     pub(crate) ty: Type,
@@ -28,7 +29,8 @@ pub(crate) enum Envelope {
 impl Part {
     /// Creates a field of a generated request.
     pub(crate) fn parameter(mut ty: Type, name: &str, number: u32) -> Self {
-        // Nothing is sent for an item that is `None` or an empty list.
+        // A message of a stream has to contain its item. The exceptions are `None` and empty lists, which send no
+        // field.
         let absent = if ty.is_stream && !ty.is_wrapped(0) { Absent::Refused } else { Absent::Zero };
         let message = ty.push(Node::Within(Member { absent, ..Member::new(name, number, 0) }));
         Self { ty, message, envelope: None }
@@ -63,9 +65,11 @@ impl Part {
     /// Takes a value from `input`, and adds it to a message.
     pub(crate) fn write(&self, input: &mut Reader<'_>, out: &mut Vec<u8>) -> Result<(), Invalid> {
         let compact = without_names(&self.ty, input)?;
-        let (value, had_names) = (Reader(compact.as_deref().unwrap_or(input.0)), compact.is_some());
+        let value = Reader(compact.as_deref().unwrap_or(input.0));
+        let had_names = compact.is_some();
         let mut writer = MessageWriter { ty: &self.ty, input: value, had_names, out, depth: 0, aliases: Vec::new() };
         writer.message(self.message, 0)?;
+        // The writer has read from a copy of `input`. With names, `without_names` has advanced it already.
         if !had_names {
             input.take(input.0.len() - writer.input.0.len())?;
         }
@@ -74,12 +78,15 @@ impl Part {
 
     pub(crate) fn to_value(&self, message: &[u8]) -> Result<Vec<u8>, Invalid> {
         let mut value = Vec::with_capacity(message.len());
-        self.read(&Fields::read(message)?, &mut value).map(|()| value)
+        self.read(&Fields::read(message)?, &mut value)?;
+        Ok(value)
     }
 
     pub(crate) fn to_message(&self, value: &[u8]) -> Result<Vec<u8>, Invalid> {
-        let (mut input, mut message) = (Reader(value), Vec::with_capacity(value.len() + 8));
+        let mut input = Reader(value);
+        let mut message = Vec::with_capacity(value.len() + 8);
         self.write(&mut input, &mut message)?;
-        input.finish().map(|()| message)
+        input.finish()?;
+        Ok(message)
     }
 }

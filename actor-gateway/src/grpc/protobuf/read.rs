@@ -28,15 +28,18 @@ impl MessageReader<'_> {
         match ty.node(at) {
             Node::Unit => {}
             Node::Within(_) | Node::Positions(_) => {
-                ty.members(at).iter().try_for_each(|member| self.member(member, fields))?
+                for member in ty.members(at) {
+                    self.member(member, fields)?;
+                }
             }
             Node::Enum(named) => self.variant(named, fields)?,
             Node::Struct(Named { members, .. }) => {
                 if !ty.is_foreign {
-                    check_strays(members.iter().map(|member| (ty, member)), fields, false)?;
+                    check_strays(members.iter().map(|member| (ty, member)), fields, StraysIn::Struct)?;
                 }
                 for member in members {
-                    // Nothing is sent for an empty list.
+                    // Only a field with a default can be left out. A list counts as there, because an empty one sends
+                    // nothing.
                     let is_there = member.absent != Absent::Default
                         || matches!(ty.node(member.node), Node::List(_) | Node::Map(..))
                         || fields.number_of(member).is_some();
@@ -76,12 +79,13 @@ impl MessageReader<'_> {
         let read = match (fields.number_of(member), &member.absent) {
             (None, Absent::Refused) => Err(missing()),
             (None, Absent::Like(message)) => self.field(member.node, member.number(), &Fields::read(message)?),
-            // No field has the number 0.
+            // No field has the number 0, so `field` then reads an absent one.
             (number, _) => self.field(member.node, number.unwrap_or(0), fields),
         };
         read.map_err(|error| error.within(member.name()))
     }
 
+    /// Reads the variant of an enum. If the message has the fields of several, the last one counts.
     fn variant(&mut self, named: &Named, fields: &Fields<'_>) -> Done {
         let mut known = fields.list.iter().rev().filter_map(|(number, content)| {
             let (index, variant) = (0..).zip(&named.members).find(|(_, variant)| variant.numbers.contains(number))?;
@@ -104,6 +108,7 @@ impl MessageReader<'_> {
         Ok(())
     }
 
+    /// Reads a value from all occurrences of the field with this number.
     fn field(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
         let start = self.out.len();
@@ -117,8 +122,10 @@ impl MessageReader<'_> {
             Node::List(element) => self.elements(*element, number, fields)?,
             Node::Tuple(parts) if ty.is_wrapped(at) => {
                 let count = self.elements(parts[0], number, fields)?;
-                let wrong = || Invalid::new(format!("expected {} elements, found {count}", parts.len()));
-                return if count == parts.len() { Ok(()) } else { Err(wrong()) };
+                if count != parts.len() {
+                    return Err(Invalid::new(format!("expected {} elements, found {count}", parts.len())));
+                }
+                return Ok(());
             }
             Node::Map(key, value) => {
                 for entry in fields.all(number) {
@@ -132,6 +139,7 @@ impl MessageReader<'_> {
             }
             _ => return self.single(at, number, fields),
         };
+        // The count of a list or a map stands before its elements, but is known only now.
         let mut prefix = Vec::new();
         put_varint(count as u128, &mut prefix);
         self.out.splice(start..start, prefix);
@@ -141,19 +149,26 @@ impl MessageReader<'_> {
     /// Reads a value that is not a list. If it is absent, it is zero or empty, unless it is a message.
     fn single(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
-        let (is_message, has_zero) = match ty.node(at) {
-            Node::Oneof(named) => return self.variant(named, fields),
-            Node::Char => (false, false),
-            Node::Enum(named) if ty.is_plain(named) => (false, ty.is_foreign),
-            Node::Bool | Node::Integer(..) | Node::F32 | Node::F64 | Node::String | Node::Bytes => (false, true),
-            Node::Unit | Node::Any(_) => (true, true),
-            Node::Within(member) => (true, ty.is_wrapped(member.node)),
-            _ => (true, ty.is_wrapped(at)),
+        let node = ty.node(at);
+        if let Node::Oneof(named) = node {
+            return self.variant(named, fields);
+        }
+        let is_message = match node {
+            Node::Enum(named) => !ty.is_plain(named),
+            Node::Bool | Node::Integer(..) | Node::F32 | Node::F64 | Node::Char | Node::String | Node::Bytes => false,
+            _ => true,
+        };
+        let has_zero = match node {
+            Node::Char => false,
+            Node::Enum(_) => !is_message && ty.is_foreign,
+            Node::Unit | Node::Any(_) => true,
+            Node::Within(member) => ty.is_wrapped(member.node),
+            _ => !is_message || ty.is_wrapped(at),
         };
         match fields.all(number).enumerate().last() {
             None if has_zero => self.element(at, self.zero(at)),
             None => Err(missing()),
-            // A message may come in several pieces.
+            // A message that occurs several times is merged, which is the same as joining its bytes.
             Some((1.., _)) if is_message => {
                 let pieces = fields.all(number).map(Content::bytes).collect::<Result<Vec<_>, _>>()?;
                 self.element(at, Content::Bytes(&pieces.concat()))
@@ -171,7 +186,8 @@ impl MessageReader<'_> {
 
     /// Reads the elements of a list, and returns their count. Numbers may be packed, so that many are in one field.
     fn elements(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Result<usize, Invalid> {
-        let (wire_type, mut count) = (self.ty.wire_type(at), 0);
+        let wire_type = self.ty.wire_type(at);
+        let mut count = 0;
         let mut add = |content| {
             count += 1;
             self.element(at, content).map_err(|error| error.within(count - 1))
@@ -198,10 +214,11 @@ impl MessageReader<'_> {
         match (self.ty.node(at), content) {
             (Node::Bool, Content::Number(_, value)) => self.out.push((value != 0).into()),
             (Node::Integer(integer, format), Content::Number(_, value)) => {
-                let value = match (format, integer.is_signed) {
-                    (Format::ZigZag, _) => ((value >> 1).cast_signed() ^ -((value & 1).cast_signed())).into(),
-                    (Format::Fixed32, true) => (value as i32).into(),
-                    (Format::Signed, _) | (Format::Fixed64, true) => value.cast_signed().into(),
+                let value = match format {
+                    Format::ZigZag => ((value >> 1).cast_signed() ^ -((value & 1).cast_signed())).into(),
+                    Format::Signed => value.cast_signed().into(),
+                    Format::Fixed32 if integer.is_signed => (value as i32).into(),
+                    Format::Fixed64 if integer.is_signed => value.cast_signed().into(),
                     _ => i128::from(value),
                 };
                 put_integer(value, *integer, self.out)?;
@@ -238,18 +255,27 @@ impl MessageReader<'_> {
     }
 }
 
-/// Refuses a generated message whose unknown fields show that its sender has other `members` in mind.
+/// The kind of message that [`check_strays`] looks at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum StraysIn {
+    Request,
+    Struct,
+}
+
+/// Refuses a generated message if its unknown fields (strays) show that its sender has another `.proto` file.
 ///
-/// A field that is absent would be read as zero. So an unknown field of the same wire type is taken for that field under
-/// a former name: always in a request, and in a struct if no field is known.
+/// A renamed field has a new number, so it would be absent, and be read as zero. So if a member is absent and a stray
+/// has its wire type, the message is refused. A request is always checked. A struct is checked only if none of its
+/// fields is known.
 pub(crate) fn check_strays<'a>(
     members: impl Iterator<Item = (&'a Type, &'a Member)> + Clone,
     fields: &Fields<'_>,
-    is_request: bool,
+    message: StraysIn,
 ) -> Done {
     let is_known = |number: &u32| members.clone().any(|(_, member)| member.numbers.contains(number));
     // One bit for each wire type of an unknown field.
-    let (mut strays, mut has_known) = (0_u8, false);
+    let mut strays = 0_u8;
+    let mut has_known = false;
     for (number, content) in &fields.list {
         if is_known(number) {
             has_known = true;
@@ -261,17 +287,18 @@ pub(crate) fn check_strays<'a>(
             strays |= 1 << content.wire_type() as u8;
         }
     }
-    if strays == 0 || (has_known && !is_request) {
+    if strays == 0 || (has_known && message == StraysIn::Struct) {
         return Ok(());
     }
     let renamed = members.into_iter().find(|(ty, member)| {
         member.absent == Absent::Zero
             && !matches!(ty.node(member.node), Node::Option(_) | Node::Unit)
-            && strays & 1 << ty.wire_type(member.node) as u8 != 0
+            && strays & (1 << ty.wire_type(member.node) as u8) != 0
             && fields.number_of(member).is_none()
     });
+    let Some((_, member)) = renamed else { return Ok(()) };
     let why = "it is missing, and the message has an unknown field instead; was it renamed?";
-    renamed.map_or(Ok(()), |(_, member)| Err(Invalid::new(why).within(member.name())))
+    Err(Invalid::new(why).within(member.name()))
 }
 
 fn text(bytes: &[u8]) -> Result<&str, Invalid> {

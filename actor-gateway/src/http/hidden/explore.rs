@@ -5,12 +5,13 @@ use serde_json::Value;
 
 use super::{
     Case, Field, Form, Hidden,
-    draft::{Draft, Expected, INDEXES, Json, Verdict},
+    draft::{Collection, Draft, Expected, INDEXES, Json, Verdict},
 };
 
 /// Returns what can be found out about the hidden parts of a type.
 pub(super) fn explore(schema: &Schema, context: &DecodeContext) -> Hidden {
-    let (draft, seen) = (Draft::new(schema, context), vec![false; schema.shapes().len()]);
+    let draft = Draft::new(schema, context);
+    let seen = vec![false; schema.shapes().len()];
     let mut explorer =
         Explorer { schema, draft, found: Hidden::default(), seen, open: Vec::new(), is_outlining: false };
     if explorer.has_news(0) {
@@ -31,6 +32,7 @@ struct Explorer<'a> {
     is_outlining: bool,
 }
 
+/// A named type that is being explored. If it occurs inside itself, the inner one refers to `form`.
 struct Open {
     name: String,
     /// Tells the type from others that have its name: its forms, with only the names of the named types inside it.
@@ -54,8 +56,10 @@ impl Explorer<'_> {
             if !self.has_news(part) {
                 continue;
             }
+            // Prepare the draft so that the part has a valid position in it, and then go on there.
             let position = match shape {
-                Shape::List(_) | Shape::Map(..) => self.draft.fill_part(matches!(shape, Shape::Map(..))).then_some(0),
+                Shape::List(_) => self.draft.fill_part(Collection::List).then_some(0),
+                Shape::Map(..) => self.draft.fill_part(Collection::Map).then_some(0),
                 Shape::Tuple(_) => self.draft.fill_some().then_some(index),
                 Shape::Enum(_, variants) => {
                     *self.draft.here() = Json::Object(vec![(Json::Text(variants[index].name().into()), Json::Null)]);
@@ -69,20 +73,26 @@ impl Explorer<'_> {
                 Shape::Struct(..) => None,
                 _ => return self.walk(part),
             };
-            position.into_iter().for_each(|position| self.at(position, |explorer| explorer.walk(part)));
+            if let Some(position) = position {
+                self.at(position, |explorer| explorer.walk(part));
+            }
         }
     }
 
     /// Returns `true` if a node leads to one that hides its structure, through nodes that were not visited.
     fn has_news(&self, node: u32) -> bool {
-        let (mut seen, mut next) = (self.seen.clone(), vec![node]);
+        let mut seen = self.seen.clone();
+        let mut next = vec![node];
         while let Some(node) = next.pop() {
-            if seen.get_mut(node as usize).is_some_and(|seen| !std::mem::replace(seen, true)) {
-                if is_hidden(self.schema, node) {
-                    return true;
-                }
-                next.extend(parts(self.schema.shape(node)));
+            let Some(is_seen) = seen.get_mut(node as usize) else { continue };
+            if *is_seen {
+                continue;
             }
+            *is_seen = true;
+            if is_hidden(self.schema, node) {
+                return true;
+            }
+            next.extend(parts(self.schema.shape(node)));
         }
         false
     }
@@ -90,9 +100,9 @@ impl Explorer<'_> {
     /// Works on a part of the value at the place, and then puts it back as it was.
     fn at<T>(&mut self, position: usize, work: impl FnOnce(&mut Self) -> T) -> T {
         let before = self.draft.here().clone();
-        self.draft.step(Some(position));
+        self.draft.enter(position);
         let result = work(self);
-        self.draft.step(None);
+        self.draft.leave();
         *self.draft.here() = before;
         result
     }
@@ -112,6 +122,7 @@ impl Explorer<'_> {
         if is_nullable && !has_null { self.add(Form::Nullable(form)) } else { form }
     }
 
+    /// Finds out the form at the place, without asking whether it may be `null`.
     fn form_of_some(&mut self) -> usize {
         let expected = self.draft.expected();
         let name = match &expected {
@@ -127,41 +138,46 @@ impl Explorer<'_> {
             return self.add(Form::Object(name, Vec::new()));
         }
         let outline = self.outline(&expected);
-        let is_known = !matches!(outline.last(), Some(Form::Any));
-        if let Some(open) = self.open.iter().find(|open| is_known && open.name == name && open.outline == outline) {
+        if matches!(outline.last(), Some(Form::Any)) {
+            return self.add(Form::Any);
+        }
+        if let Some(open) = self.open.iter().find(|open| open.name == name && open.outline == outline) {
             return open.form;
         }
         let at = self.add(Form::Any);
-        if is_known {
-            self.open.push(Open { name, outline, form: at });
-            self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
-            self.open.pop();
-        }
+        self.open.push(Open { name, outline, form: at });
+        self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
+        self.open.pop();
         at
     }
 
+    /// Explores the type at the place one level deep, without keeping the result: see [`Open::outline`].
     fn outline(&mut self, expected: &Expected) -> Vec<Form> {
-        let (forms, open) = (std::mem::take(&mut self.found.forms), std::mem::take(&mut self.open));
+        let forms = std::mem::take(&mut self.found.forms);
+        let open = std::mem::take(&mut self.open);
         self.is_outlining = true;
         let form = self.form_as(expected);
         self.add(form.unwrap_or(Form::Any));
-        (self.open, self.is_outlining) = (open, false);
+        self.open = open;
+        self.is_outlining = false;
         std::mem::replace(&mut self.found.forms, forms)
     }
 
+    /// Explores the value at the place as what is `expected` there. Returns `None` if its form cannot be found out.
     fn form_as(&mut self, expected: &Expected) -> Option<Form> {
         if matches!(expected, Expected::Any | Expected::Tag) || !self.draft.fill_as(expected) {
             return None;
         }
-        // A type may write something else than it reads.
+        // A type may write something else than it reads. A form counts only if what is written fits it.
         Some(match (expected, self.draft.written()) {
-            (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(false)),
-            (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(true)),
+            (Expected::List, None | Some(Value::Array(_))) => Form::List(self.form_of_part(Collection::List)),
+            (Expected::Map, None | Some(Value::Object(_))) => Form::Map(self.form_of_part(Collection::Map)),
             (Expected::Tuple(length), None | Some(Value::Array(_))) => {
                 Form::Tuple((0..*length).map(|position| self.at(position, Self::form)).collect())
             }
             (Expected::Object(name), None | Some(Value::Object(_))) => {
-                let (mut cases, name) = (Vec::new(), name.rsplit(' ').next().filter(|name| !name.contains("::")));
+                let mut cases = Vec::new();
+                let name = name.rsplit(' ').next().filter(|name| !name.contains("::"));
                 *self.draft.here() = Json::Object(Vec::new());
                 self.cases(&[], &mut cases)?;
                 Form::Object(name.filter(|name| *name != "variant").unwrap_or_default().into(), cases)
@@ -185,8 +201,8 @@ impl Explorer<'_> {
             && self.draft.accepts(Json::List(vec![Json::Number("1"); written.len()]))
     }
 
-    fn form_of_part(&mut self, is_map: bool) -> usize {
-        if self.draft.fill_part(is_map) { self.at(0, Self::form) } else { self.add(Form::Any) }
+    fn form_of_part(&mut self, collection: Collection) -> usize {
+        if self.draft.fill_part(collection) { self.at(0, Self::form) } else { self.add(Form::Any) }
     }
 
     /// Returns the variants of an enum without a tag.
@@ -194,9 +210,14 @@ impl Explorer<'_> {
         let mut variants = Vec::new();
         for index in INDEXES {
             let Some(is_filled) = self.draft.fill_variant(index) else { return Some(variants) };
-            let (name, has_content) = match self.draft.written().filter(|_| is_filled)? {
-                Value::String(name) => (name, false),
-                Value::Object(variant) if variant.len() == 1 => (variant.into_iter().next()?.0, true),
+            let written = self.draft.written()?;
+            if !is_filled {
+                return None;
+            }
+            let has_content = written.is_object();
+            let name = match written {
+                Value::String(name) => name,
+                Value::Object(variant) if variant.len() == 1 => variant.into_iter().next()?.0,
                 _ => return None,
             };
             // With `#[serde(other)]`, all further indexes stand for the last variant.
@@ -208,15 +229,20 @@ impl Explorer<'_> {
         None
     }
 
-    /// Completes the object at the place with each choice for its further tags, and adds a case for each. `tags` are the
-    /// names of the tags so far. Returns `Some(false)` if the first case was known.
+    /// Completes the object at the place once for each combination of its remaining tags, and adds a case for each.
+    ///
+    /// `tags` are the names of the tags that are set already. Returns `None` if the form cannot be found out. Returns
+    /// `Some(false)` if there is no new case, which tells the caller that it has gone past its last variant.
     fn cases(&mut self, tags: &[String], cases: &mut Vec<Case>) -> Option<bool> {
         while let Some((position, expected)) = self.draft.add_missing() {
             let Some(tag) = self.draft.as_tag(&expected) else {
-                self.draft.at(position, Draft::fill).then_some(())?;
+                if !self.draft.at(position, Draft::fill) {
+                    return None;
+                }
                 continue;
             };
-            let (before, tags) = (self.draft.here().clone(), [tags, &self.names()[position..]].concat());
+            let before = self.draft.here().clone();
+            let tags = [tags, &self.names()[position..]].concat();
             for index in INDEXES {
                 *self.draft.here() = before.clone();
                 if !self.draft.choose(position, tag(index)) || !self.cases(&tags, cases)? {
@@ -231,13 +257,14 @@ impl Explorer<'_> {
         if cases.iter().any(|known| known.tags == case.tags) {
             return Some(false);
         }
-        let (required, object) = (self.names(), self.draft.here().clone());
+        let required = self.names();
+        let object = self.draft.here().clone();
         let mut known = tags.to_vec();
         for name in [required.clone(), self.names_by_index(), written.keys().cloned().collect()].concat() {
             if !known.contains(&name) {
                 let position = self.position_of(&name);
-                let (form, is_required) =
-                    (self.at(position, Self::form), required.contains(&name) && written.contains_key(&name));
+                let form = self.at(position, Self::form);
+                let is_required = required.contains(&name) && written.contains_key(&name);
                 // An adjacently tagged variant without content takes `null` for it, and never writes that.
                 if written.contains_key(&name) || !matches!(self.found.form(form), Form::Plain(Shape::Unit)) {
                     case.fields.push(Field { name: name.clone(), form, is_required });
@@ -246,6 +273,7 @@ impl Explorer<'_> {
                 *self.draft.here() = object.clone();
             }
         }
+        // If a made-up field is written back, the type keeps unknown fields in a flattened map.
         let position = self.position_of("?");
         if self.draft.at(position, |draft| draft.fill() && draft.written().is_some()) {
             case.rest = Some(self.at(position, Self::form));

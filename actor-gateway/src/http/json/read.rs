@@ -10,6 +10,7 @@ use super::write::Layout;
 /// Arrays and objects may be nested this deep, as in serde_json.
 const DEPTH_MAX: usize = 128;
 
+/// A parameter of a method, as a request has to send it.
 pub(crate) struct JsonParameter {
     pub(crate) name: &'static str,
     /// `true` if it is `null` when it is left out.
@@ -42,8 +43,11 @@ pub(crate) fn arguments(
     if Piece::take(&mut object) != Some(Piece::Object) {
         return Err(EXPECTED.into());
     }
-    let (mut values, mut others) = (vec![None; parameters.len()], Vec::new());
-    while let (Some(Piece::Text(name)), Some(value)) = (Piece::take(&mut object), Piece::take_value(&mut object)) {
+    let mut values = vec![None; parameters.len()];
+    let mut others = Vec::new();
+    while let Some(Piece::Text(name)) = Piece::take(&mut object)
+        && let Some(value) = Piece::take_value(&mut object)
+    {
         match parameters.iter().zip(&mut values).find(|(parameter, _)| parameter.name == name) {
             Some((_, Some(_))) => return Err(format!("`{name}`: it occurs twice")),
             Some((_, slot)) => *slot = Some(value),
@@ -53,22 +57,27 @@ pub(crate) fn arguments(
     let mut arguments = Vec::with_capacity(pieces.len());
     for (parameter, value) in parameters.iter().zip(values) {
         Piece::Text(parameter.name).put(&mut arguments);
-        match (resumed.filter(|_| parameter.is_cursor), value) {
-            (Some(cursor), _) => Piece::Text(cursor).put(&mut arguments),
-            (_, Some(value)) => match &parameter.with_bytes {
-                Some(layout) => {
-                    let json = layout.print_argument(value).map_err(|why| format!("`{}`: {why}", parameter.name))?;
-                    arguments.extend(self::pieces(json.as_bytes())?);
-                }
-                None => arguments.extend_from_slice(value),
-            },
-            _ => absent(parameter, &others, query)?.put(&mut arguments),
+        if parameter.is_cursor
+            && let Some(cursor) = resumed
+        {
+            Piece::Text(cursor).put(&mut arguments);
+            continue;
+        }
+        match (value, &parameter.with_bytes) {
+            (Some(value), Some(layout)) => {
+                let json = layout.print_argument(value).map_err(|why| format!("`{}`: {why}", parameter.name))?;
+                arguments.extend(self::pieces(json.as_bytes())?);
+            }
+            (Some(value), None) => arguments.extend_from_slice(value),
+            (None, _) => absent(parameter, &others, query)?.put(&mut arguments),
         }
     }
     Ok(arguments)
 }
 
-/// Returns the value of a parameter that is not in the body, unless the client has meant to send one.
+/// Returns the default of a parameter that is not in the body.
+///
+/// Fails if it has none, or if the client has sent the parameter in another spelling or in the query.
 fn absent(parameter: &JsonParameter, other_fields: &[&str], query: Option<&str>) -> Result<Piece<'static>, String> {
     fn letters(name: &str) -> impl Iterator<Item = char> {
         name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
@@ -106,7 +115,8 @@ pub(super) fn pieces(json: &[u8]) -> Result<Vec<u8>, String> {
     let mut rest = std::str::from_utf8(json).map_err(|error| error.to_string())?;
     // From here on, the syntax is known to be right.
     serde_json::from_str::<IgnoredAny>(rest).map_err(|error| error.to_string())?;
-    let (mut pieces, mut depth) = (Vec::with_capacity(json.len() + 16), 0_usize);
+    let mut pieces = Vec::with_capacity(json.len() + 16);
+    let mut depth = 0_usize;
     while let Some(first) = rest.bytes().next() {
         let text;
         let mut length = 1;
@@ -130,7 +140,8 @@ pub(super) fn pieces(json: &[u8]) -> Result<Vec<u8>, String> {
                 length = rest.bytes().take_while(|byte| b"0123456789+-.eE".contains(byte)).count();
                 rest.get(..length).map(Piece::Verbatim)
             }
-            // The other letters of these words begin nothing.
+            // `true`, `false` and `null` are known by their first letters. Their other letters are skipped like white
+            // space.
             b't' | b'f' => Some(Piece::Bool(first == b't')),
             b'n' => Some(Piece::Null),
             _ => None,

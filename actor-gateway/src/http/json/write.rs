@@ -23,7 +23,7 @@ pub(crate) struct Style {
 /// JavaScript's numbers hold the integers below this one exactly.
 const EXACT_MAX: u128 = 1 << 53;
 
-/// What the pieces of a value do not tell. For most types, that is nothing.
+/// What the printer has to know of a type beyond the pieces of its values. For most types, it is empty.
 #[derive(Default)]
 pub(crate) struct Layout {
     /// The type, and the node of the values.
@@ -50,8 +50,8 @@ impl Layout {
     pub(crate) fn new(schema: &Schema, root: u32) -> Self {
         let nodes = 0..schema.shapes().len() as u32;
         let unordered: Vec<_> = nodes.filter(|node| is_unordered(schema, *node)).collect();
-        let matters = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
-        let matters = !unordered.is_empty() || schema.shapes().iter().any(matters);
+        let is_unclear = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
+        let matters = !unordered.is_empty() || schema.shapes().iter().any(is_unclear);
         Self { root: matters.then(|| (schema.clone(), root)), hidden: None, unordered }
     }
 
@@ -61,19 +61,19 @@ impl Layout {
 
     /// Returns the JSON of one value, on one line.
     pub(crate) fn print(&self, pieces: &[u8], style: Style) -> Result<String, String> {
-        self.print_with(pieces, style, false)
+        Printer { style, ..Printer::new(self, pieces) }.print(self.start())
     }
 
     /// Returns a text that is the same for values that differ only in the order of hash maps and hash sets. Returns `None`
     /// if the type has none.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values are compared"))]
     pub(crate) fn print_sorted(&self, pieces: &[u8], style: Style) -> Option<String> {
-        let has_opaque = self.root.as_ref()?.0.shapes().iter().any(|shape| matches!(shape, Shape::Opaque(_)));
-        (has_opaque || !self.unordered.is_empty()).then(|| self.print_with(pieces, style, true).ok())?
-    }
-
-    fn print_with(&self, pieces: &[u8], style: Style, sorts: bool) -> Result<String, String> {
-        Printer { style, sorts, ..Printer::new(self, pieces) }.print(self.start())
+        let (schema, _) = self.root.as_ref()?;
+        let has_opaque = schema.shapes().iter().any(|shape| matches!(shape, Shape::Opaque(_)));
+        if !has_opaque && self.unordered.is_empty() {
+            return None;
+        }
+        Printer { style, sorts: true, ..Printer::new(self, pieces) }.print(self.start()).ok()
     }
 
     /// Returns the JSON of a value as `serde_json` writes it.
@@ -123,21 +123,24 @@ impl<'a> Printer<'a> {
         Self { layout, style: Style::default(), sorts: false, is_argument: false, input, out }
     }
 
-    fn print(mut self, place: Position) -> Result<String, String> {
-        self.value(place, 0)?;
+    fn print(mut self, position: Position) -> Result<String, String> {
+        self.value(position, 0)?;
         String::from_utf8(self.out).map_err(|error| error.to_string())
     }
 
-    fn value(&mut self, place: Position, depth: usize) -> Printed {
+    /// Prints the next value of the input.
+    fn value(&mut self, position: Position, depth: usize) -> Printed {
         if depth > DEPTH_MAX {
             return Err("the value is nested too deeply");
         }
-        let place = self.resolve(place);
-        let ((shape, inside), form) = (self.shape(place), self.form(place));
-        let sorts = self.sorts && matches!(place, Position::At(node) if self.layout.unordered.contains(&node));
+        let position = self.resolve(position);
+        let (shape, inside) = self.shape(position);
+        let form = self.form(position);
+        let sorts = self.sorts && matches!(position, Position::At(node) if self.layout.unordered.contains(&node));
         let is_buffered = inside == Position::Buffered;
         let has_texts = self.style.has_long_integers_as_text && !is_buffered;
-        // All integers of a `serde_json::Value` have 64 bits.
+        // In a `serde_json::Value`, all integers have 64 bits. So where the type is unknown, only large ones are
+        // marked.
         let is_big =
             |size: u128| self.style.is_marked && (!is_buffered || matches!(form, Form::Plain(_)) || size >= EXACT_MAX);
         let is_map = self.is_argument && (matches!(shape, Shape::Map(..)) || matches!(form, Form::Map(_)));
@@ -145,19 +148,22 @@ impl<'a> Printer<'a> {
         match if is_map && piece == Piece::Object { Piece::Map } else { piece } {
             Piece::Null => self.put(()),
             Piece::Bool(value) => self.put(value),
-            Piece::Unsigned(number, true) if is_big(number) => self.out.extend(format!("{number}E0").bytes()),
-            Piece::Signed(number, true) if is_big(number.unsigned_abs()) => {
+            Piece::Unsigned(number, is_long) if is_long && is_big(number) => {
                 self.out.extend(format!("{number}E0").bytes())
             }
-            Piece::Unsigned(number, true) if has_texts => self.quote(number),
-            Piece::Signed(number, true) if has_texts => self.quote(number),
+            Piece::Signed(number, is_long) if is_long && is_big(number.unsigned_abs()) => {
+                self.out.extend(format!("{number}E0").bytes())
+            }
+            Piece::Unsigned(number, is_long) if is_long && has_texts => self.quote(number),
+            Piece::Signed(number, is_long) if is_long && has_texts => self.quote(number),
             Piece::Unsigned(number, _) => self.put(number),
             Piece::Signed(number, _) => self.put(number),
             Piece::F32(number) => self.float(number),
             Piece::F64(number) => self.float(number),
             Piece::Char(text) => self.put(text),
             Piece::Text(text) if self.is_argument && *form == Form::Plain(Shape::Bytes) => {
-                self.put(decode_base64(text, false).map_err(|_| "expected an array, or bytes in base64")?);
+                let is_strict = false;
+                self.put(decode_base64(text, is_strict).map_err(|_| "expected an array, or bytes in base64")?);
             }
             Piece::Text(text) => self.put(text),
             Piece::Bytes(bytes) if is_buffered => self.put(bytes),
@@ -180,14 +186,7 @@ impl<'a> Printer<'a> {
             Piece::Object | Piece::Map if matches!(form, Form::Object(..) | Form::Enum(_)) && has_names(self.input) => {
                 self.hidden_object(form, depth + 1)?;
             }
-            Piece::Object => self.parts(b"{}", false, |printer, _| {
-                let Some(Piece::Text(name)) = Piece::take(&mut printer.input) else { return Err(INCOMPLETE) };
-                let members = if let Shape::Struct(_, all) | Shape::Enum(_, all) = shape { &all[..] } else { &[] };
-                let member = members.iter().find(|member| member.names().any(|known| known == name));
-                printer.put(name);
-                printer.out.push(b':');
-                printer.value(member.map_or(inside, |member| Position::At(member.node())), depth + 1)
-            })?,
+            Piece::Object => self.object(shape, inside, depth + 1)?,
             Piece::Map => match (shape, form) {
                 (Shape::Map(key, value), _) => {
                     self.map(Position::At(*key), &|_| Position::At(*value), sorts, depth + 1)?
@@ -198,6 +197,19 @@ impl<'a> Printer<'a> {
             Piece::End => return Err(INCOMPLETE),
         }
         Ok(())
+    }
+
+    /// Prints a struct, or a variant with its content. `inside` is the position of members that `shape` lacks.
+    fn object(&mut self, shape: &Shape, inside: Position, depth: usize) -> Printed {
+        let members = if let Shape::Struct(_, all) | Shape::Enum(_, all) = shape { &all[..] } else { &[] };
+        let sorts = false;
+        self.parts(b"{}", sorts, |printer, _| {
+            let Some(Piece::Text(name)) = Piece::take(&mut printer.input) else { return Err(INCOMPLETE) };
+            let member = members.iter().find(|member| member.names().any(|known| known == name));
+            printer.put(name);
+            printer.out.push(b':');
+            printer.value(member.map_or(inside, |member| Position::At(member.node())), depth)
+        })
     }
 
     /// Prints an object whose form was found out. Its tags say which fields it has.
@@ -224,20 +236,25 @@ impl<'a> Printer<'a> {
         let is_compound = |shape: &Shape| {
             matches!(shape, Shape::Bytes | Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..))
         };
+        // An empty map has no keys to look at, so their type decides.
         let has_names = if Piece::is_end(self.input) && !self.is_argument {
             !is_compound(self.shape(self.resolve(key)).0)
         } else {
             has_names(self.input)
         };
         self.parts(if has_names { b"{}" } else { b"[]" }, sorts, |printer, _| {
-            let value =
-                value(if let Some(Piece::Text(name)) = Piece::take(&mut { printer.input }) { name } else { "" });
+            let mut ahead = printer.input;
+            let name = if let Some(Piece::Text(name)) = Piece::take(&mut ahead) { name } else { "" };
+            let value = value(name);
             if !has_names {
                 printer.out.push(b'[');
             }
             let start = printer.out.len();
+            // A key of an object is a text. A number there gets quotes, and no mark.
             let style = printer.style;
-            printer.style.is_marked &= !has_names;
+            if has_names {
+                printer.style.is_marked = false;
+            }
             printer.value(key, depth)?;
             printer.style = style;
             if has_names && printer.out.get(start) != Some(&b'"') {
@@ -253,9 +270,13 @@ impl<'a> Printer<'a> {
         })
     }
 
+    /// Prints an array or an object, and calls `part` for each element or entry. If it `sorts`, they are sorted by
+    /// their text.
     fn parts(&mut self, brackets: &[u8; 2], sorts: bool, mut part: impl FnMut(&mut Self, usize) -> Printed) -> Printed {
         self.out.push(brackets[0]);
-        let (mut index, start, mut sorted) = (0, self.out.len(), Vec::new());
+        let mut index = 0;
+        let start = self.out.len();
+        let mut sorted = Vec::new();
         while !Piece::is_end(self.input) {
             if index > 0 && !sorts {
                 self.out.push(b',');
@@ -275,37 +296,37 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    /// Returns the place of a value without the options and newtypes around it.
-    fn resolve(&self, mut place: Position) -> Position {
-        let Some((schema, _)) = &self.layout.root else { return place };
+    /// Returns the position of a value without the options and newtypes around it.
+    fn resolve(&self, mut position: Position) -> Position {
+        let Some((schema, _)) = &self.layout.root else { return position };
         // A newtype may contain an option of itself.
         for _ in 0..=schema.shapes().len() {
             let hidden = |at| self.layout.hidden.as_ref()?.of_node(at);
-            place = match (place, self.form(place)) {
+            position = match (position, self.form(position)) {
                 (Position::At(at), _) => match (hidden(at), schema.shape(at)) {
                     (Some(form), _) => Position::Hidden(form),
                     (_, Shape::Option(inner) | Shape::Newtype(_, inner)) => Position::At(*inner),
                     (_, Shape::Opaque(_)) => Position::Buffered,
-                    _ => return place,
+                    _ => return position,
                 },
                 (_, Form::Nullable(inner)) => Position::Hidden(*inner),
-                _ => return place,
+                _ => return position,
             };
         }
         Position::Unknown
     }
 
-    /// Returns the shape at a place, and the place of parts that the shape does not have.
-    fn shape(&self, place: Position) -> (&'a Shape, Position) {
-        match (&self.layout.root, place) {
+    /// Returns the shape at a position, and the position of parts that the shape does not have.
+    fn shape(&self, position: Position) -> (&'a Shape, Position) {
+        match (&self.layout.root, position) {
             (Some((schema, _)), Position::At(at)) => (schema.shape(at), Position::Unknown),
             (_, Position::Hidden(_)) => (&Shape::Unit, Position::Buffered),
-            _ => (&Shape::Unit, place),
+            _ => (&Shape::Unit, position),
         }
     }
 
-    fn form(&self, place: Position) -> &'a Form {
-        match (&self.layout.hidden, place) {
+    fn form(&self, position: Position) -> &'a Form {
+        match (&self.layout.hidden, position) {
             (Some(hidden), Position::Hidden(at)) => hidden.form(at),
             _ => &Form::Any,
         }
@@ -338,7 +359,8 @@ impl<'a> Printer<'a> {
 fn has_tags(input: &[u8], case: &Case) -> bool {
     case.tags.iter().all(|(tag, variant)| {
         let mut input = input;
-        while let (Some(Piece::Text(name)), Some(mut value)) = (Piece::take(&mut input), Piece::take_value(&mut input))
+        while let Some(Piece::Text(name)) = Piece::take(&mut input)
+            && let Some(mut value) = Piece::take_value(&mut input)
         {
             if name == tag {
                 return Piece::take(&mut value) == Some(Piece::Text(variant));

@@ -47,7 +47,7 @@ const OPEN_MAX: usize = 4096;
 /// The messages that are written together, until they have this many bytes.
 const MESSAGES_TOGETHER: usize = 64;
 const BYTES_TOGETHER: usize = 64 * 1024;
-/// While the replies of a socket fill its memory, a request with a longer body is refused. Others wait.
+/// While unread replies fill the socket's memory, new requests wait. One whose body is longer than this is refused.
 const WAITING_BODY_MAX: usize = 64 * 1024;
 
 /// Why a socket is closed. `None` if the client has gone.
@@ -66,10 +66,12 @@ struct Connection<S> {
     handshake: Handshake,
     exchanges: SelectAll<Exchange>,
     open: HashMap<u64, Arc<Control>>,
-    /// Each request that waits for the head of its answer has a clone.
+    /// Each request that waits for the head of its answer holds a clone. The count of references, less one, is their
+    /// number.
     calls: Arc<()>,
     flow: Arc<Flow>,
-    /// The time at which the client's messages so far would all have come at the highest rate.
+    /// The clock of the rate limit. Each message moves it on by its share of a second. Reading pauses while it is more
+    /// than a second ahead.
     paced_until: Instant,
     /// The heartbeats since the client's last message, and since its last request was open.
     silent_beats: u8,
@@ -113,8 +115,10 @@ pub(super) async fn serve(
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Serves the socket. It returns only with the reason to close it, as an error, so that each step can use `?`.
     async fn run(&mut self, mut fate: watch::Receiver<Fate>) -> Result<std::convert::Infallible, End> {
-        let (mut beat, mut stopping) = (pin!(sleep(BEAT_INTERVAL)), pin!(self.handshake.shared.stopping()));
+        let mut beat = pin!(sleep(BEAT_INTERVAL));
+        let mut stopping = pin!(self.handshake.shared.stopping());
         // The end of the socket's life, and later the end of the time for its last requests.
         let mut limit = pin!(sleep(self.handshake.shared.settings.socket_life_max));
         // A client that sends too fast is read more slowly. It may send the messages of one second at once.
@@ -130,11 +134,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                     pause = self.pace().map(|until| Box::pin(sleep_until(until)));
                     self.receive(message)?
                 }
-                Some(()) = futures_util::future::OptionFuture::from(pause.as_mut()) => pause.take().and(None),
+                Some(()) = futures_util::future::OptionFuture::from(pause.as_mut()) => {
+                    pause = None;
+                    None
+                }
                 () = &mut stopping, if before < Some(Closing::Stopping) => self.begin_closing(Closing::Stopping),
                 () = fate.wait_for(|fate| *fate == Fate::LoggedOut).map(drop), if before < Some(Closing::LoggedOut) => {
                     self.begin_closing(Closing::LoggedOut)
                 }
+                // Either the socket's life is over, or the time for its last requests.
                 () = &mut limit, if !self.lets_streams_finish() => match before {
                     Some(_) => break,
                     None => self.begin_closing(Closing::Aged),
@@ -154,7 +162,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 Box::pin(self.write(reply)).await?;
             }
         }
-        // The streams of a user who has logged out have their last events ready.
+        // Send what is ready. After a logout, each stream has two more messages: its error, and its end.
         for _ in 0..2 * self.open.len() {
             let Some(Some(outgoing)) = tokio::task::unconstrained(self.exchanges.next()).now_or_never() else { break };
             let message = self.finish(outgoing);
@@ -173,7 +181,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.flow.is_paced.then(|| Message::text(if why == Closing::LoggedOut { LOGGED_OUT } else { CLOSING }))
     }
 
-    /// Returns `true` if the client has been notified, and so moves to another socket what can be moved.
+    /// Returns `true` if the socket stays open past the end of its life. A client of `gateway.v2` has been notified,
+    /// and moves to a new socket by itself.
     fn lets_streams_finish(&self) -> bool {
         self.flow.is_paced && self.closing == Some(Closing::Aged)
     }
@@ -181,7 +190,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn is_done(&self) -> bool {
         match self.closing {
             None => false,
-            // The client closes it. A request that has crossed the notice is then refused, instead of being cut off.
+            // Wait for the client to close. A request that it has sent before it saw the notice then gets a refusal,
+            // instead of being cut off.
             Some(_) if self.lets_streams_finish() => false,
             Some(Closing::Stopping) => self.open.is_empty(),
             Some(_) => Arc::strong_count(&self.calls) == 1,
@@ -190,7 +200,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Sends the frame that closes the socket, or the answer to that of the client.
     async fn close(&mut self, end: End) {
-        let Some((code, reason)) = end else { return drop(self.socket.flush().await) };
+        let Some((code, reason)) = end else {
+            let _ = self.socket.flush().await;
+            return;
+        };
         if self.socket.close(Some(CloseFrame { code, reason: reason.into() })).await.is_ok() {
             // With unread data, the connection would be reset, and the client might lose the frame.
             while let Some(Ok(_)) = self.socket.next().await {}
@@ -199,12 +212,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Writes a message, and those that are ready behind it.
     async fn write(&mut self, first: Message) -> Result<(), End> {
-        let (stopping, flow) = (self.handshake.shared.stopping(), self.flow.clone());
+        let stopping = self.handshake.shared.stopping();
+        let flow = self.flow.clone();
         let writing = async {
             let mut length = self.feed(first).await?;
             for _ in 1..MESSAGES_TOGETHER {
-                let next = (length < BYTES_TOGETHER).then(|| self.exchanges.next().now_or_never());
-                let Some(Some(Some(outgoing))) = next else { break };
+                if length >= BYTES_TOGETHER {
+                    break;
+                }
+                let Some(Some(outgoing)) = self.exchanges.next().now_or_never() else { break };
                 let message = self.finish(outgoing);
                 length += self.feed(message).await?;
             }
@@ -235,18 +251,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(length)
     }
 
+    /// Forgets a request if this is its last message, and returns the message.
     fn finish(&mut self, Outgoing { text, ends }: Outgoing) -> Message {
-        ends.and_then(|id| self.open.remove(&id));
+        if let Some(id) = ends {
+            self.open.remove(&id);
+        }
         to_message(text)
     }
 
-    /// Counts a message of the client. Returns until when no other is read.
+    /// Counts a message against the rate limit. Returns the end of the pause, if reading has to pause.
     fn pace(&mut self) -> Option<Instant> {
-        let (now, second) = (Instant::now(), Duration::from_secs(1));
+        let now = Instant::now();
+        let second = Duration::from_secs(1);
         self.paced_until = self.paced_until.max(now) + second / self.handshake.shared.settings.socket_rate_max;
         (self.paced_until > now + second).then(|| self.paced_until - second)
     }
 
+    /// Counts a heartbeat. Fails if the client has been silent, idle or not reading for too many of them.
     fn count_beat(&mut self) -> Result<(), End> {
         self.silent_beats += 1;
         self.idle_beats = if self.open.is_empty() { self.idle_beats + 1 } else { 0 };
@@ -255,13 +276,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             _ => (now, 0),
         });
         let stalled_beats = self.stalled.map_or(0, |(_, beats)| beats);
-        match self.silent_beats.max(self.idle_beats).max(stalled_beats) {
-            _ if stalled_beats > 0 && self.flow.is_overfull() => {
-                Err(Some((CloseCode::Policy, "the replies are not read".into())))
-            }
-            ..=QUIET_BEATS_MAX => Ok(()),
-            _ => Err(Some((CloseCode::Normal, "the socket is not used".into()))),
+        if stalled_beats > 0 && self.flow.is_overfull() {
+            return Err(Some((CloseCode::Policy, "the replies are not read".into())));
         }
+        if self.silent_beats.max(self.idle_beats).max(stalled_beats) > QUIET_BEATS_MAX {
+            return Err(Some((CloseCode::Normal, "the socket is not used".into())));
+        }
+        Ok(())
     }
 
     /// Acts on what the client has sent. Returns the answer, if there is one at once.
@@ -278,12 +299,22 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         match message::parse(text.into()).map_err(violated)? {
             Order::Post(id, _) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
             Order::Post(id, post) => {
-                let refused = self.begin(id, post).inspect_err(|failure| self.handshake.shared.note(failure));
-                return Ok(refused.err().map(|failure| to_message(refusal(id, &failure))));
+                if let Err(failure) = self.begin(id, post) {
+                    self.handshake.shared.note(&failure);
+                    return Ok(Some(to_message(refusal(id, &failure))));
+                }
             }
             // The request may have ended meanwhile.
-            Order::Read(id, count) => self.open.get(&id).into_iter().for_each(|control| control.read(count)),
-            Order::Cancel(id) => self.open.remove(&id).into_iter().for_each(|control| control.cancel()),
+            Order::Read(id, count) => {
+                if let Some(control) = self.open.get(&id) {
+                    control.read(count);
+                }
+            }
+            Order::Cancel(id) => {
+                if let Some(control) = self.open.remove(&id) {
+                    control.cancel();
+                }
+            }
             Order::Ping => return Ok(Some(Message::text(HEARTBEAT))),
             Order::Mark(mark) => self.flow.confirm(mark),
             Order::Lost(name) => self.handshake.shared.leases.sockets.report_lost(&name),

@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 use tonic::Code;
 
 use super::{
-    flow::{Flow, Held, Waiter},
+    flow::{Flow, Held, NextPart, Waiter},
     message::{self, Post},
 };
 use crate::{
@@ -60,6 +60,8 @@ pub(super) struct Handshake {
 
 impl Handshake {
     pub(super) fn new(shared: Arc<Shared>, client: Client, head: Parts) -> Self {
+        // Keep what describes the client, such as its cookies. Leave out what belongs to the handshake or to one
+        // request.
         let is_kept = |name: &str| {
             let is_of_one_request = OWN_HEADERS.contains(&name) || name.starts_with("content-");
             let is_of_socket = matches!(name, "connection" | "upgrade") || name.starts_with("sec-websocket-");
@@ -80,7 +82,7 @@ impl Handshake {
             let why = format!("a message cannot have the header `{name}` (see `Gateway::socket_header`)");
             return Err(Failure::new(Code::InvalidArgument, why).named("header-refused"));
         }
-        // A proxy may have set it, and the hook may trust it for that reason.
+        // The handshake's `Authorization` wins. A proxy may have set it, and the hook may trust it for that reason.
         if self.headers.iter().any(|(name, _)| name == header::AUTHORIZATION) {
             headers.remove(header::AUTHORIZATION);
         }
@@ -88,8 +90,10 @@ impl Handshake {
             headers.append(name, value.clone());
         }
         let mut request = Request::new(Body::from(body));
-        (*request.method_mut(), *request.uri_mut()) = (axum::http::Method::POST, path);
-        (*request.headers_mut(), *request.extensions_mut()) = (headers, self.extensions.clone());
+        *request.method_mut() = axum::http::Method::POST;
+        *request.uri_mut() = path;
+        *request.headers_mut() = headers;
+        *request.extensions_mut() = self.extensions.clone();
         Ok(request)
     }
 }
@@ -97,6 +101,7 @@ impl Handshake {
 /// How the messages of the client reach an exchange.
 #[derive(Default)]
 pub(super) struct Control {
+    /// The parts that were sent, and that the client has not reported as read.
     unread: AtomicU32,
     is_cancelled: AtomicBool,
     waiter: Arc<Waiter>,
@@ -104,6 +109,7 @@ pub(super) struct Control {
 
 impl Control {
     pub(super) fn read(&self, count: u32) {
+        // Only the socket's task changes the count, so a load and a store cannot race.
         self.unread.store(self.unread.load(Ordering::Relaxed).saturating_sub(count), Ordering::Relaxed);
         self.waiter.waker.wake();
     }
@@ -119,7 +125,7 @@ pub(super) struct Exchange {
     id: u64,
     control: Arc<Control>,
     flow: Arc<Flow>,
-    /// What has to be sent before the stage goes on.
+    /// The unsent bytes of a body or of events. They are sent before anything else is taken from `stage`.
     rest: Option<(Bytes, Held)>,
     stage: Stage,
     /// A clone of the socket's counter of calls, until the request has its answer or the head of its stream.
@@ -130,14 +136,17 @@ enum Stage {
     /// The call has a task, so that it ends and frees its permit even while the client does not read.
     Calling(Task),
     Streaming(Body),
+    /// The body has no more data. `rest` and the message that ends the request remain to be sent.
     Ending,
     Over,
 }
 
 /// Dropping it cancels the call.
-struct Task(JoinHandle<Answer>);
+struct Task(JoinHandle<BegunResponse>);
 
-struct Answer {
+/// A response whose head is known.
+struct BegunResponse {
+    /// The message with the head, and with the body if that is short.
     first: Vec<u8>,
     /// A body that is too long for the first message.
     rest: Bytes,
@@ -167,35 +176,41 @@ impl Exchange {
         flow: &Arc<Flow>,
     ) -> Result<(Self, Arc<Control>), Failure> {
         let request = handshake.request(post)?;
-        let (shared, client) = (handshake.shared.clone(), handshake.client.clone().with_token(&request));
+        let shared = handshake.shared.clone();
+        let client = handshake.client.clone().with_token(&request);
         shared.settings.access.authenticate(&client)?;
-        let (flow, own_flow) = (flow.clone(), flow.clone());
+        let own_flow = flow.clone();
+        let flow = flow.clone();
         let task = Task(tokio::spawn(async move {
             let call = async { answer(id, http::serve(&shared, &client, request).await, &own_flow).await };
             own_flow.run(std::pin::pin!(call)).await
         }));
-        let (control, counted) = (Arc::new(Control::default()), Some(calls.clone()));
+        let control = Arc::new(Control::default());
+        let counted = Some(calls.clone());
         Ok((Self { id, control: control.clone(), flow, rest: None, stage: Stage::Calling(task), counted }, control))
     }
 
     fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Vec<u8>> {
         if let Stage::Calling(task) = &mut self.stage {
-            let Ok(Answer { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
+            let Ok(BegunResponse { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
                 self.stage = Stage::Over;
                 let failure = Failure::new(Code::Unknown, "the request was interrupted");
                 return Poll::Ready(refusal(self.id, &failure.with_outcome(Outcome::Unknown)));
             };
             if rest.is_empty() {
-                (self.stage, self.counted) = (stream.map_or(Stage::Over, Stage::Streaming), None);
+                self.stage = stream.map_or(Stage::Over, Stage::Streaming);
+                self.counted = None;
             } else {
-                (self.stage, self.rest) = (Stage::Ending, Some((rest, held)));
+                self.stage = Stage::Ending;
+                self.rest = Some((rest, held));
             }
             return Poll::Ready(first);
         }
-        // An event that has begun is finished in any case, so that a page that does not read it holds no memory here.
+        // The limit on unread parts applies only between events. One that has begun is sent to its end, so that a page
+        // that does not read holds no memory here.
         if self.rest.is_none() && matches!(self.stage, Stage::Streaming(_)) {
             if self.control.unread.load(Ordering::Relaxed) >= UNREAD_MAX
-                || !self.flow.has_room(&self.control.waiter, true)
+                || !self.flow.has_room(&self.control.waiter, NextPart::InStream)
             {
                 return Poll::Pending;
             }
@@ -205,18 +220,21 @@ impl Exchange {
             self.stage = Stage::Over;
             return Poll::Ready(message::end(self.id));
         };
-        if !self.flow.has_room(&self.control.waiter, false) {
+        if !self.flow.has_room(&self.control.waiter, NextPart::Held) {
             return Poll::Pending;
         }
         let part = rest.split_to(if self.flow.is_paced { part_length(rest) } else { rest.len() });
-        self.rest.take_if(|(rest, _)| rest.is_empty());
+        if rest.is_empty() {
+            self.rest = None;
+        }
         self.control.unread.fetch_add(1, Ordering::Relaxed);
         Poll::Ready(message::part(self.id, &part))
     }
 
     /// Returns the events that are ready, or `None` at the end.
     fn poll_events(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
-        let (mut events, mut length) = (Vec::new(), 0);
+        let mut events = Vec::new();
+        let mut length = 0;
         while let Stage::Streaming(body) = &mut self.stage
             && length < PART_LENGTH
         {
@@ -230,7 +248,7 @@ impl Exchange {
                 Poll::Pending => break,
             }
         }
-        // Subscribers share a single event.
+        // A single event is not copied, because its bytes may be shared with other subscribers.
         Poll::Ready(if events.len() > 1 { Some(events.concat().into()) } else { events.pop() })
     }
 }
@@ -245,18 +263,25 @@ impl Stream for Exchange {
         }
         let text = ready!(self.poll_message(cx));
         let ends = matches!(self.stage, Stage::Over).then_some(self.id);
-        self.counted.take_if(|_| ends.is_some());
+        if ends.is_some() {
+            self.counted = None;
+        }
         Poll::Ready(Some(Outgoing { text, ends }))
     }
 }
 
 /// Returns the length of the next part of a text, which ends between two characters.
 fn part_length(text: &[u8]) -> usize {
+    // In UTF-8, the later bytes of a character begin with the bits `10`.
     let is_inside = |at: usize| text.get(at).is_some_and(|byte| byte & 0xc0 == 0x80);
-    (PACED_PART_LENGTH..).find(|at| !is_inside(*at)).map_or(text.len(), |at| at.min(text.len()))
+    let mut length = PACED_PART_LENGTH;
+    while is_inside(length) {
+        length += 1;
+    }
+    length.min(text.len())
 }
 
-async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
+async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> BegunResponse {
     let (head, body) = response.into_parts();
     let (mut rest, stream) = match body.size_hint().exact() {
         // A body of a known length is in memory.
@@ -266,11 +291,17 @@ async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> Answer {
     let held = flow.hold(rest.len());
     let is_whole = stream.is_none() && (!flow.is_paced || rest.len() <= PACED_PART_LENGTH);
     let body = if is_whole { std::mem::take(&mut rest) } else { Bytes::new() };
-    Answer { first: message::answer(id, (head.status.as_u16(), &head.headers), !is_whole, &body), rest, held, stream }
+    BegunResponse {
+        first: message::answer(id, (head.status.as_u16(), &head.headers), !is_whole, &body),
+        rest,
+        held,
+        stream,
+    }
 }
 
 /// Returns the answer to a request that has failed.
 pub(super) fn refusal(id: u64, failure: &Failure) -> Vec<u8> {
     let response = failure.to_response();
-    message::answer(id, (response.status().as_u16(), response.headers()), false, failure.to_json().as_bytes())
+    let is_open = false;
+    message::answer(id, (response.status().as_u16(), response.headers()), is_open, failure.to_json().as_bytes())
 }

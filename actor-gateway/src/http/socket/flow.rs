@@ -1,4 +1,8 @@
 //! Keeps little data waiting for one client: in the gateway's memory, and in the buffers of the network.
+//!
+//! Memory is limited by counting the *held* bytes: answers that exist, but are not written yet. The network is limited
+//! by a *window*. The gateway writes marks with its position, the client returns them, and only a window's length of
+//! bytes may be unconfirmed.
 
 use std::{
     sync::{
@@ -19,12 +23,14 @@ use crate::call::within;
 
 /// While this many bytes wait to be written, no call begins, and no stream yields.
 const HELD_MAX: usize = 8 << 20;
-/// Calls that had begun before can add to them. With this many, a client that does not read soon loses its socket.
+/// Calls that had begun can exceed `HELD_MAX`. With this many held bytes, a client that does not read soon loses its
+/// socket.
 const OVERFULL: usize = 4 * HELD_MAX;
-/// So many calls begin together. Further ones wait until one of them has its reply, or has run for the time.
+/// At most this many calls begin together. Further ones wait until one of them has its reply, or has run for
+/// `START_TIME_MAX`.
 const STARTS_MAX: usize = 16;
 const START_TIME_MAX: Duration = Duration::from_millis(50);
-/// The window is what the client has received in this time. So a reply waits about as long behind the parts of others.
+/// The window's length is what the client receives in this time. So a reply waits about this long behind other data.
 const WINDOW_TIME: Duration = Duration::from_millis(400);
 const WINDOW_MIN: u64 = 32 << 10;
 const WINDOW_MAX: u64 = 4 << 20;
@@ -42,12 +48,15 @@ pub(super) struct Flow {
 /// Positions are counts of the bytes that were written.
 struct Window {
     written: u64,
+    /// The position of the latest mark that was written.
     marked: u64,
+    /// The position of the latest mark that the client has returned.
     received: u64,
+    /// How far `written` may be ahead of `received`.
     length: u64,
     /// Where and when the measurement of the next length has begun.
     measured_from: (u64, Instant),
-    /// In the order in which they have come.
+    /// The exchanges that wait for room, oldest first.
     waiting: Vec<Arc<Waiter>>,
 }
 
@@ -58,6 +67,14 @@ pub(super) struct Waiter {
     is_listed: AtomicBool,
 }
 
+/// Where the part is that an exchange wants to write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum NextPart {
+    /// It has yet to be taken from its stream, which adds to the held bytes.
+    InStream,
+    Held,
+}
+
 /// Counts bytes as held, until this is dropped.
 pub(super) struct Held(Arc<Flow>, usize);
 
@@ -65,7 +82,8 @@ impl Flow {
     pub(super) fn new(is_paced: bool) -> Arc<Self> {
         let measured_from = (0, Instant::now());
         let window = Window { written: 0, marked: 0, received: 0, length: WINDOW_MIN, measured_from, waiting: vec![] };
-        let (held, starts) = (watch::Sender::new(0), Semaphore::new(STARTS_MAX));
+        let held = watch::Sender::new(0);
+        let starts = Semaphore::new(STARTS_MAX);
         Arc::new(Self { is_paced, held, starts, window: Mutex::new(window) })
     }
 
@@ -95,11 +113,13 @@ impl Flow {
         *self.held.borrow() >= OVERFULL
     }
 
-    /// Returns `true` if a part may be written. Otherwise, the waiter is woken later. A part that `is_new` has yet to be
-    /// taken from its stream.
-    pub(super) fn has_room(&self, waiter: &Arc<Waiter>, is_new: bool) -> bool {
+    /// Returns `true` if a part may be written. Otherwise, the waiter is woken later.
+    pub(super) fn has_room(&self, waiter: &Arc<Waiter>, part: NextPart) -> bool {
         let mut window = lock(&self.window);
-        let has_room = !(self.is_paced && (window.is_full() || (is_new && self.is_full())));
+        if !self.is_paced {
+            return true;
+        }
+        let has_room = !window.is_full() && (part == NextPart::Held || !self.is_full());
         if !has_room && !waiter.is_listed.swap(true, Ordering::Relaxed) {
             window.waiting.push(waiter.clone());
         }
@@ -111,27 +131,30 @@ impl Flow {
         let mut window = lock(&self.window);
         window.written += length as u64;
         let is_due = self.is_paced && window.written - window.marked >= window.length / 4;
-        is_due.then(|| {
-            window.marked = window.written;
-            window.marked
-        })
+        if !is_due {
+            return None;
+        }
+        window.marked = window.written;
+        Some(window.marked)
     }
 
     /// Notes that the client has received all up to a mark.
     pub(super) fn confirm(&self, mark: u64) {
         let mut window = lock(&self.window);
+        // The mark comes from the client. It may neither go back, nor be ahead of what was sent.
         window.received = mark.clamp(window.received, window.marked);
-        let (length, time) = (window.received - window.measured_from.0, window.measured_from.1.elapsed());
+        let length = window.received - window.measured_from.0;
+        let time = window.measured_from.1.elapsed();
         // What is not marked yet has to fit, or no further mark would be written.
         let least = WINDOW_MIN.max(2 * (window.written - window.marked));
-        window.length = if time >= WINDOW_TIME {
+        // After a full period, scale what has arrived to `WINDOW_TIME`. Before that, the window can only grow.
+        let measured = if time >= WINDOW_TIME {
             window.measured_from = (window.received, Instant::now());
             (length as f64 * WINDOW_TIME.div_duration_f64(time)) as u64
         } else {
             window.length.max(length)
-        }
-        .max(least)
-        .min(WINDOW_MAX);
+        };
+        window.length = measured.max(least).min(WINDOW_MAX);
         window.wake();
     }
 

@@ -73,7 +73,8 @@ pub(super) async fn call(address: SocketAddr, path: &str, messages: &[Vec<u8>]) 
     }
     let body = body.collect().await.unwrap();
     let status = Status::from_header_map(body.trailers().unwrap()).unwrap();
-    let (mut body, mut answers) = (body.to_bytes(), Vec::new());
+    let mut body = body.to_bytes();
+    let mut answers = Vec::new();
     while !body.is_empty() {
         let length = u32::from_be_bytes(body.split_to(5)[1..].try_into().unwrap());
         answers.push(body.split_to(length as usize).to_vec());
@@ -96,8 +97,8 @@ pub(crate) async fn reflect(address: SocketAddr) -> (Vec<String>, DescriptorPool
     let MessageResponse::ListServicesResponse(list) = ask(MessageRequest::ListServices(String::new())).await else {
         panic!("expected a list")
     };
-    let (names, mut pool): (Vec<_>, _) =
-        (list.service.into_iter().map(|service| service.name).collect(), DescriptorPool::new());
+    let names: Vec<_> = list.service.into_iter().map(|service| service.name).collect();
+    let mut pool = DescriptorPool::new();
     for name in &names {
         let MessageResponse::FileDescriptorResponse(files) =
             ask(MessageRequest::FileContainingSymbol(name.clone())).await
@@ -110,10 +111,10 @@ pub(crate) async fn reflect(address: SocketAddr) -> (Vec<String>, DescriptorPool
     (names, pool)
 }
 
-pub(super) type Answer = Response<UnsyncBoxBody<Bytes, Infallible>>;
+pub(super) type MockResponse = Response<UnsyncBoxBody<Bytes, Infallible>>;
 
 /// Starts a server that answers each request with a function.
-pub(super) async fn mock<F: Future<Output = Answer> + Send + 'static>(
+pub(super) async fn mock<F: Future<Output = MockResponse> + Send + 'static>(
     answer: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
 ) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -133,7 +134,7 @@ pub(super) async fn mock<F: Future<Output = Answer> + Send + 'static>(
 }
 
 /// Returns an answer with these frames, which ends with `status`.
-pub(super) fn answer(frames: Vec<u8>, status: &Status) -> Answer {
+pub(super) fn answer(frames: Vec<u8>, status: &Status) -> MockResponse {
     let mut trailers = HeaderMap::new();
     status.add_header(&mut trailers).unwrap();
     let body = Full::from(frames).with_trailers(std::future::ready(Some(Ok(trailers))));
