@@ -1,6 +1,9 @@
 //! Passes the result of a queued local call to its caller.
 
-use std::task::{Poll, Waker};
+use std::{
+    mem,
+    task::{Poll, Waker},
+};
 
 use actor_wire::{store_waker, wake};
 
@@ -34,15 +37,23 @@ pub(crate) struct ReplyCell<V, E, F> {
     state: Mutex<ReplyState<V, E, F>>,
 }
 
-enum ReplyState<V, E, F> {
-    Queued(Option<Waker>),
-    Running(Option<Waker>),
-    /// Runs, or has run. The result is not delivered yet.
-    Held(Option<Waker>, Option<Result<V, CallError<E, F>>>),
-    Done(Result<V, CallError<E, F>>),
-    Taken,
-    /// The caller has given up. The function counts the reply if it still comes.
-    Abandoned(Box<dyn FnOnce() + Send>),
+struct ReplyState<V, E, F> {
+    stage: ReplyStage,
+    caller: Option<Waker>,
+    result: Option<Result<V, CallError<E, F>>>,
+    /// Set if the caller has given up. Counts the reply if it still comes.
+    count_late: Option<Box<dyn FnOnce() + Send>>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum ReplyStage {
+    Queued,
+    Running,
+    /// The job runs, or has run. Its result is not delivered yet.
+    Held,
+    Done,
+    /// The caller has taken the result, or has given up.
+    Over,
 }
 
 /// The state of a call when its caller gave up waiting.
@@ -58,98 +69,92 @@ pub(crate) enum Waited<V, E, F> {
 impl<V, E, F> ReplyCell<V, E, F> {
     #[inline]
     pub(crate) fn new() -> Self {
-        Self { state: Mutex::new(ReplyState::Queued(None)) }
+        let state = ReplyState { stage: ReplyStage::Queued, caller: None, result: None, count_late: None };
+        Self { state: Mutex::new(state) }
     }
 
     /// Stores the result. Only the first one counts.
     #[inline]
     pub(crate) fn fill(&self, result: Result<V, CallError<E, F>>) {
-        let waker = {
-            let mut state = lock(&self.state);
-            match &mut *state {
-                ReplyState::Queued(waker) | ReplyState::Running(waker) => {
-                    let waker = waker.take();
-                    *state = ReplyState::Done(result);
-                    waker
-                }
-                ReplyState::Held(_, held) => {
-                    held.get_or_insert(result);
-                    return;
-                }
-                ReplyState::Done(_) | ReplyState::Taken => return,
-                ReplyState::Abandoned(_) => {
-                    if let ReplyState::Abandoned(count) = std::mem::replace(&mut *state, ReplyState::Taken)
-                        && !matches!(result, Err(CallError::System(_)))
-                    {
-                        count();
-                    }
-                    return;
+        let mut state = lock(&self.state);
+        match state.stage {
+            ReplyStage::Queued | ReplyStage::Running => {
+                state.stage = ReplyStage::Done;
+                state.result.get_or_insert(result);
+                let caller = state.caller.take();
+                drop(state);
+                wake_after_methods(caller);
+            }
+            ReplyStage::Held => {
+                state.result.get_or_insert(result);
+            }
+            ReplyStage::Done => {}
+            ReplyStage::Over => {
+                if let Some(count) = state.count_late.take()
+                    && !matches!(result, Err(CallError::System(_)))
+                {
+                    count();
                 }
             }
-        };
-        wake_after_methods(waker);
+        }
     }
 
     /// Returns the result as soon as it is there.
     #[inline]
     pub(crate) fn poll(&self, waker: &Waker) -> Poll<Result<V, CallError<E, F>>> {
         let mut state = lock(&self.state);
-        match &mut *state {
-            ReplyState::Queued(known) | ReplyState::Running(known) | ReplyState::Held(known, _) => {
-                store_waker(known, waker);
-                return Poll::Pending;
+        match state.stage {
+            ReplyStage::Queued | ReplyStage::Running | ReplyStage::Held => {
+                store_waker(&mut state.caller, waker);
+                Poll::Pending
             }
-            ReplyState::Taken | ReplyState::Abandoned(_) => return Poll::Pending,
-            ReplyState::Done(_) => {}
-        }
-        match std::mem::replace(&mut *state, ReplyState::Taken) {
-            ReplyState::Done(result) => Poll::Ready(result),
-            _ => Poll::Pending,
+            ReplyStage::Done => {
+                state.stage = ReplyStage::Over;
+                state.result.take().map_or(Poll::Pending, Poll::Ready)
+            }
+            ReplyStage::Over => Poll::Pending,
         }
     }
 
     /// Gives up waiting for the result. If it may still come, `late` returns the function that counts it.
     pub(crate) fn abandon(&self, late: &dyn Fn() -> Option<Box<dyn FnOnce() + Send>>) -> Waited<V, E, F> {
         let mut state = lock(&self.state);
-        match std::mem::replace(&mut *state, ReplyState::Taken) {
-            ReplyState::Queued(_) => Waited::NeverBegan,
-            ReplyState::Done(result) => Waited::Done(result),
-            ReplyState::Running(_) | ReplyState::Held(..) => {
-                *state = late().map_or(ReplyState::Taken, ReplyState::Abandoned);
+        let result = state.result.take();
+        state.caller = None;
+        match mem::replace(&mut state.stage, ReplyStage::Over) {
+            ReplyStage::Queued => Waited::NeverBegan,
+            ReplyStage::Running | ReplyStage::Held => {
+                state.count_late = late();
                 Waited::Running
             }
-            before @ (ReplyState::Taken | ReplyState::Abandoned(_)) => {
-                *state = before;
-                Waited::Running
-            }
+            ReplyStage::Done | ReplyStage::Over => result.map_or(Waited::Running, Waited::Done),
         }
     }
 
     /// Returns `true` if the job has not begun.
     pub(crate) fn is_queued(&self) -> bool {
-        matches!(*lock(&self.state), ReplyState::Queued(_))
+        lock(&self.state).stage == ReplyStage::Queued
     }
 
-    /// Goes back to the state before `hold`, and returns the result that was kept back.
+    /// Goes back to the stage before `hold`, and returns the result that was kept back.
     fn end_hold(&self) -> Option<Result<V, CallError<E, F>>> {
         let mut state = lock(&self.state);
-        let ReplyState::Held(waker, held) = &mut *state else { return None };
-        let (waker, held) = (waker.take(), held.take());
-        *state = ReplyState::Running(waker);
-        held
+        if state.stage != ReplyStage::Held {
+            return None;
+        }
+        state.stage = ReplyStage::Running;
+        state.result.take()
     }
 }
 
 impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<V, E, F> {
     fn begin(&self) -> bool {
         let mut state = lock(&self.state);
-        match &mut *state {
-            ReplyState::Queued(waker) => {
-                *state = ReplyState::Running(waker.take());
-                true
-            }
-            _ => false,
+        if state.stage != ReplyStage::Queued {
+            return false;
         }
+        state.stage = ReplyStage::Running;
+        true
     }
 
     fn fail(&self, error: SystemError) {
@@ -159,8 +164,8 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
 
     fn hold(&self) {
         let mut state = lock(&self.state);
-        if let ReplyState::Running(waker) = &mut *state {
-            *state = ReplyState::Held(waker.take(), None);
+        if state.stage == ReplyStage::Running {
+            state.stage = ReplyStage::Held;
         }
     }
 
@@ -174,10 +179,7 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
 /// A caller that still waits at the tick has to set the timer of its deadline.
 impl<V: Send, E: Send, F: Send> Listed for ReplyCell<V, E, F> {
     fn tick(&self) {
-        let caller = match &mut *lock(&self.state) {
-            ReplyState::Queued(caller) | ReplyState::Running(caller) | ReplyState::Held(caller, _) => caller.take(),
-            ReplyState::Done(_) | ReplyState::Taken | ReplyState::Abandoned(_) => None,
-        };
+        let caller = lock(&self.state).caller.take();
         wake(caller);
     }
 }
