@@ -119,7 +119,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[inline(never)]
     fn enqueue(&mut self, actor: &'a ActorCell<S>, header: Header, cx: &mut Context<'_>) -> Ended<S> {
-        let (reply, mut parts) = PendingReply::new(actor, header, self.info, self.method.delegates);
+        // A call behind others will not have ended by the time it is queued, so its reply gets the waker at once.
+        let will_wait = actor.mailbox.has_backlog();
+        let waker = if will_wait { Some(cx.waker().clone()) } else { None };
+        let (reply, mut parts) = PendingReply::new(actor, header, self.info, self.method.delegates, waker);
         parts.span = span_of_caller();
         if self.callee.may_move_here() {
             parts.unsent = Some(self.options.expect_move(parts.header.deadline));
@@ -128,6 +131,9 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             Ok(ticket) => QueuedCall::new(actor, reply, ticket),
             Err(refused) => return self.failed(refused.error.into()),
         };
+        if will_wait {
+            queued.skip_first_look();
+        }
         // A short method of an idle actor has ended by now, and its call needs no box.
         match Pin::new(&mut queued).poll_result(cx, self.call.result()) {
             Poll::Ready(Ok(())) => self.returned(),
@@ -255,7 +261,7 @@ struct LocalCaller<'a, 'poll, S: ActorSystem> {
 
 impl<S: ActorSystem> Recipient<S> for LocalCaller<'_, '_, S> {
     fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>) {
-        let (reply, mut parts) = PendingReply::new(self.actor, header, self.method, false);
+        let (reply, mut parts) = PendingReply::new(self.actor, header, self.method, false, None);
         parts.span = span_of_caller();
         let receiver = reply.of_begun_method();
         *self.reply = Some(Box::pin(QueuedCall::new(self.actor, reply, None)));

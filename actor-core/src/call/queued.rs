@@ -1,6 +1,7 @@
 //! A local call that waits for its result.
 
 use std::{
+    mem,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker, ready},
@@ -34,6 +35,8 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     page: PanicWatch,
     /// Set if a child actor waits for this call.
     wait: Option<Arc<Wait>>,
+    /// `true` until the first poll, if the reply has got the caller's waker when it was made.
+    has_waker: bool,
     /// `true` once the result was taken.
     is_over: bool,
 }
@@ -49,14 +52,18 @@ pub(crate) struct PendingReply<S: ActorSystem> {
 
 impl<S: ActorSystem> PendingReply<S> {
     /// Returns the caller's side of a call, and the job's side. That has no span yet.
+    ///
+    /// The reply wakes `caller`, even if that has not polled for it.
     #[inline]
     pub(crate) fn new(
         actor: &ActorCell<S>,
         header: Header,
         method: &MethodInfo,
         delegates: bool,
+        caller: Option<Waker>,
     ) -> (Self, Box<CallParts>) {
-        let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &header, method, delegates));
+        let cell = Arc::new(ReplyCell::waking(caller));
+        let cancel = cancel_token(actor, &header, method, delegates);
         let reply =
             Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
         (reply, Box::new(CallParts { answer: Some(cell), header, cancel, is_local: true, ..CallParts::default() }))
@@ -73,12 +80,7 @@ impl<S: ActorSystem> PendingReply<S> {
         self.receiver()
     }
 
-    /// Has the reply wake a caller that does not know of it yet.
-    pub(crate) fn wake_at_reply(&self, caller: &Waker) {
-        let _pending = self.cell.poll(caller);
-    }
-
-    /// Returns what wakes such a caller at the tick, so that it watches its deadline.
+    /// Returns what wakes the caller at the tick, so that it watches its deadline.
     pub(crate) fn listed(&self) -> Arc<dyn Listed> {
         self.cell.clone()
     }
@@ -87,7 +89,39 @@ impl<S: ActorSystem> PendingReply<S> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
-        Self { reply, actor, ticket, expiry: Expiry::Unset, page: PanicWatch::default(), wait: None, is_over: false }
+        Self {
+            reply,
+            actor,
+            ticket,
+            expiry: Expiry::Unset,
+            page: PanicWatch::default(),
+            wait: None,
+            has_waker: false,
+            is_over: false,
+        }
+    }
+
+    /// Notes that the reply has the waker of the first poll, which therefore need not lock it.
+    pub(super) fn skip_first_look(&mut self) {
+        self.has_waker = true;
+    }
+
+    /// Waits until the call's deadline. The reply has to have the caller's waker already.
+    #[inline]
+    fn poll_deadline(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(deadline) = self.reply.deadline else {
+            self.note_wait();
+            return Poll::Pending;
+        };
+        let system = &self.actor.system;
+        if let Expiry::Unset = self.expiry {
+            let cell = self.reply.cell.clone();
+            if self.expiry.list(system, deadline, cell) {
+                return Poll::Pending;
+            }
+        }
+        self.note_wait();
+        self.expiry.poll(system, deadline, cx)
     }
 
     /// Records that the call waits for its turn. Most calls end before the next tick, and never get here.
@@ -118,7 +152,8 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
         cx: &mut Context<'_>,
         result: &mut dyn AnyResult<S>,
     ) -> Poll<Result<(), S::Error>> {
-        let ended = if let Poll::Ready(ended) = self.reply.cell.poll(cx.waker()) {
+        let polled = if mem::take(&mut self.has_waker) { Poll::Pending } else { self.reply.cell.poll(cx.waker()) };
+        let ended = if let Poll::Ready(ended) = polled {
             self.is_over = true;
             ended
         } else if self.page.has_panicked(cx) {
@@ -128,20 +163,7 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
                 Waited::Done(ended) => ended,
             }
         } else {
-            let Some(deadline) = self.reply.deadline else {
-                self.note_wait();
-                return Poll::Pending;
-            };
-            let system = &self.actor.system;
-            // The cell has the caller's waker already.
-            if let Expiry::Unset = self.expiry {
-                let cell = self.reply.cell.clone();
-                if self.expiry.list(system, deadline, cell) {
-                    return Poll::Pending;
-                }
-            }
-            self.note_wait();
-            ready!(self.expiry.poll(system, deadline, cx));
+            ready!(self.poll_deadline(cx));
             let after = self.reply.timeout;
             match self.abandon() {
                 Waited::NeverBegan => {

@@ -69,7 +69,13 @@ pub(crate) enum Waited<V, E, F> {
 impl<V, E, F> ReplyCell<V, E, F> {
     #[inline]
     pub(crate) fn new() -> Self {
-        let state = ReplyState { stage: ReplyStage::Queued, caller: None, result: None, count_late: None };
+        Self::waking(None)
+    }
+
+    /// Creates a cell that wakes `caller` even if that has not polled it.
+    #[inline]
+    pub(crate) fn waking(caller: Option<Waker>) -> Self {
+        let state = ReplyState { stage: ReplyStage::Queued, caller, result: None, count_late: None };
         Self { state: Mutex::new(state) }
     }
 

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{drop_safely, now};
+use actor_wire::{Instant, drop_safely, now};
 
 use super::{
     ActorCell, CellState, Envelope, Invoking, Job, JobEnd, JobHead, MessageInfo, NextMessage, PendingMethod,
@@ -125,7 +125,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 return turn.leaves_jobs(state);
             }
             state.first = None;
-            state = match self.run_job(state, Envelope::Message(message), estimate, &mut turn) {
+            state = match self.run_job(state, Envelope::Message(message), estimate, &mut turn, None) {
                 Ok((state, JobEnd::Done)) => match self.mailbox.restore(state) {
                     Some(state) => state,
                     None => return turn.over(),
@@ -133,7 +133,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 ran => return self.interrupt(ran, turn),
             };
         }
-        self.work_on(state, turn)
+        self.work_on(state, turn, None)
     }
 
     /// Goes on after a method that has waited. `nanos` is what the turn has taken so far.
@@ -146,12 +146,21 @@ impl<S: ActorSystem> ActorCell<S> {
         nanos: u32,
     ) -> TurnEnd<S> {
         let turn = Turn { nanos, has_waited: true, ..Turn::new(runner) };
-        if let JobEnd::Done = end { self.work_on(state, turn) } else { self.end(state, &end, turn) }
+        match end {
+            JobEnd::Done => self.work_on(state, turn, None),
+            JobEnd::DoneAt(ended) => self.work_on(state, turn, Some(ended)),
+            JobEnd::Panicked | JobEnd::StoppedNow => self.end(state, &end, turn),
+        }
     }
 
-    /// Runs jobs until none is left, or until other actors have to run.
+    /// Runs jobs until none is left, or until other actors have to run. `time` is set if the clock was just read.
     #[inline(never)]
-    fn work_on(self: &Arc<Self>, mut state: Box<CellState<S>>, mut turn: Turn<'_>) -> TurnEnd<S> {
+    fn work_on(
+        self: &Arc<Self>,
+        mut state: Box<CellState<S>>,
+        mut turn: Turn<'_>,
+        mut time: Option<Instant>,
+    ) -> TurnEnd<S> {
         let mut taken = None;
         loop {
             if state.first.is_none() || self.actor_type.has_conditions {
@@ -182,7 +191,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 };
             }
             let Some(first) = state.first.take() else { continue };
-            state = match self.run_job(state, first, estimate, &mut turn) {
+            state = match self.run_job(state, first, estimate, &mut turn, time.take()) {
                 Ok((state, JobEnd::Done)) => state,
                 ran => {
                     self.mailbox.put_back(&mut taken);
@@ -285,6 +294,7 @@ impl<S: ActorSystem> ActorCell<S> {
         first: Envelope<S>,
         estimate: Estimate,
         turn: &mut Turn<'_>,
+        time: Option<Instant>,
     ) -> Ran<S> {
         let is_short = estimate.mode != RunMode::Schedule;
         // The actor's own task keeps the state for long, however short its jobs are.
@@ -297,7 +307,7 @@ impl<S: ActorSystem> ActorCell<S> {
             Envelope::Message(message) if estimate.mode == RunMode::Inline => {
                 self.run_message(state, message, RunMode::Inline, turn.runner)
             }
-            first => self.run_apart(state, first, estimate, turn.runner),
+            first => self.run_apart(state, first, estimate, turn.runner, time),
         }
     }
 
@@ -309,13 +319,14 @@ impl<S: ActorSystem> ActorCell<S> {
         first: Envelope<S>,
         estimate: Estimate,
         runner: Runner<'_>,
+        time: Option<Instant>,
     ) -> Ran<S> {
         let _method = self.prepare_thread(first.method(), estimate);
         match first {
             Envelope::Message(message) => {
                 self.run_message(state, message, self.mode_of(Some(message.method), estimate), runner)
             }
-            Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner),
+            Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner, time),
         }
     }
 
@@ -398,6 +409,7 @@ impl<S: ActorSystem> ActorCell<S> {
         mut queued: Box<Job<S>>,
         estimate: Estimate,
         runner: Runner<'_>,
+        time: Option<Instant>,
     ) -> Ran<S> {
         let JobHead { method, kind, .. } = queued.head;
         if kind == MethodKind::Shared {
@@ -406,7 +418,7 @@ impl<S: ActorSystem> ActorCell<S> {
         // A call that may wait is measured the first time, whatever other actors know.
         let mode = if kind == MethodKind::Sync { self.mode_of(method, estimate) } else { estimate.mode };
         let mut job = RunningJob::new(method, kind);
-        if !job.begin_queued(self, &mut queued.head, mode.measured()) {
+        if !job.begin_queued(self, &mut queued.head, mode.measured(), time) {
             drop_safely(queued);
             return Ok((state, JobEnd::Done));
         }

@@ -192,7 +192,9 @@ impl<S: ActorSystem> ActorCell<S> {
             (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt, Runner::Caller) {
                 Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
                 Err(rest) if caller.is_some() => ActorTask::new(self.arc(), Rest::Method(rest)).spawn(),
-                Err(rest) => ActorTask::new(self.arc(), Rest::Method(rest)).go_on_after_reader(),
+                // A connection's reader has begun it, beside other calls that have shared its budget. So the method may only have
+                // yielded. If a round finishes such methods, their replies leave in one write.
+                Err(rest) => ActorTask::new(self.arc(), Rest::Method(rest)).go_on_in_round(),
             },
         }
         Some(attempt.begun)

@@ -9,6 +9,8 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use actor_wire::now;
+
 use super::{
     ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
     access::{Access, Held, Returning, no_state},
@@ -217,9 +219,15 @@ impl<S: ActorSystem> Future for Alone<S> {
     type Output = (Box<CellState<S>>, JobEnd);
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let (pending, returning) = (&mut self.0, Returning::expect());
+        let pending = &mut self.0;
+        let returning = Returning::expect();
         let (Poll::Ready(ran), Some(state)) = (pending.poll(cx), returning.take()) else { return Poll::Pending };
-        Poll::Ready(pending.cell.end_alone(state, &mut pending.job, ran))
+        let ended = now();
+        pending.job.ends_at(ended);
+        Poll::Ready(match pending.cell.end_alone(state, &mut pending.job, ran) {
+            (state, JobEnd::Done) => (state, JobEnd::DoneAt(ended)),
+            interrupted => interrupted,
+        })
     }
 }
 

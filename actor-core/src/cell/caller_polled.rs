@@ -204,9 +204,9 @@ impl<S: ActorSystem> CallerSlot<S> {
         else {
             return;
         };
-        let (reply, parts) = PendingReply::new(&cell, job.frame.header.clone().unwrap_or_default(), info, false);
+        let header = job.frame.header.clone().unwrap_or_default();
+        let (reply, parts) = PendingReply::new(&cell, header, info, false, Some(caller));
         let receiver = reply.of_begun_method();
-        reply.wake_at_reply(&caller);
         job.follow_caller(&cell, parts);
         job.takes_long(&cell);
         state.replies.insert(number, reply);

@@ -479,7 +479,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if let Some(waiting) = inner.next_nested() {
             return Next::Job(state, waiting.job);
         }
-        if let Some(backlog) = &mut inner.backlog {
+        if let Some(backlog) = &mut inner.backlog
+            && backlog.sharing.is_some()
+        {
             backlog.sharing = None;
         }
         match inner.pop(self.room()) {

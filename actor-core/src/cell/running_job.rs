@@ -119,16 +119,19 @@ impl RunningJob {
     }
 
     /// Begins a job from the mailbox. Returns `false` if the call has expired or was cancelled.
+    ///
+    /// `time` is set if the clock was just read.
     #[inline(never)]
     pub(super) fn begin_queued<S: ActorSystem>(
         &mut self,
         cell: &ActorCell<S>,
         job: &mut JobHead,
         measured: Option<Measured>,
+        time: Option<Instant>,
     ) -> bool {
         let mut call = job.call.take();
         if call.as_ref().is_some_and(|call| call.header.deadline.is_some()) {
-            self.began = Some(now());
+            self.began = Some(time.unwrap_or_else(now));
         }
         if let Some(Err(error)) = call.as_deref().map(|call| is_wanted(call, self.began)) {
             if let Some(error) = error {
@@ -399,7 +402,7 @@ impl RunningJob {
         self.waits(&cell.system, began);
     }
 
-    /// Notes when such a method has ended, which saves reading the clock again.
+    /// Notes when a method that has waited has ended, which saves reading the clock again.
     #[inline]
     pub(super) fn ends_at(&mut self, end: Instant) {
         if let Some(record) = &mut self.record

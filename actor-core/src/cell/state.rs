@@ -9,7 +9,7 @@ use std::{
     task::Context,
 };
 
-use actor_wire::drop_safely;
+use actor_wire::{Instant, drop_safely};
 
 use super::{ActorCell, Envelope, Remains, access::Held, mailbox::PackedMessages, nothing, spare};
 use crate::{
@@ -218,6 +218,8 @@ pub(crate) type PendingMethod<S> = BoxFuture<'static, (Box<CellState<S>>, JobEnd
 pub(crate) enum JobEnd {
     /// The actor goes on.
     Done,
+    /// The actor goes on after a job that has waited. Its next job begins at this time, and need not read the clock.
+    DoneAt(Instant),
     /// The actor ends with the job.
     Panicked,
     /// The actor was asked to end.

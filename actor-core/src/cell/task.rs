@@ -111,19 +111,16 @@ impl<S: ActorSystem> ActorTask<S> {
         Some(HeldWakes::begin(settings))
     }
 
-    /// Has a method go on that is pending after a poll without a waker.
+    /// Has the work go on after a poll without a waker.
     ///
-    /// One that `has_yielded` waits for nothing, but has made many short calls. In a round, it takes turns with the actors that
-    /// it calls, so they all stay on one thread.
+    /// A method that `has_yielded` waits for nothing, but has made many short calls. In a round, it takes turns with the actors
+    /// that it calls, so they all stay on one thread.
     pub(super) fn go_on_later(self, has_yielded: bool) {
-        if has_yielded && self.fits_round() { self.join_round() } else { self.spawn() }
+        if has_yielded { self.go_on_in_round() } else { self.spawn() }
     }
 
-    /// Has a method go on that a connection's reader has begun, beside the other calls that have arrived with it.
-    ///
-    /// They have shared the reader's budget, so the method may only have yielded. If a round finishes such methods, their replies
-    /// leave in one write. One that still waits there gets its task then.
-    pub(super) fn go_on_after_reader(self) {
+    /// Gives a pending method another poll in a round, if it may run there. If it waits there, it gets its task.
+    pub(super) fn go_on_in_round(self) {
         if self.fits_round() { self.join_round() } else { self.spawn() }
     }
 

@@ -61,8 +61,14 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     /// Puts back the messages that were taken and did not run.
+    #[inline]
     pub(crate) fn put_back(&self, more: &mut Option<Batch<J>>) {
-        let Some(Batch { waiting, next }) = more else { return };
+        if let Some(batch) = more {
+            self.put_batch_back(batch);
+        }
+    }
+
+    fn put_batch_back(&self, Batch { waiting, next }: &mut Batch<J>) {
         if waiting.get(*next).is_none_or(Option::is_none) {
             return;
         }
