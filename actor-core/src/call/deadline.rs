@@ -2,7 +2,7 @@
 
 use std::{
     sync::{Arc, Mutex},
-    task::{Context, Poll, Waker},
+    task::{Context, Poll, Waker, ready},
 };
 
 use actor_wire::{Instant, lock, now, wake};
@@ -22,6 +22,8 @@ pub(crate) enum Expiry {
     /// The next tick wakes the future in another way. If anything else does so first, that costs a timer.
     ListedElsewhere,
     Timer(BoxFuture<'static, ()>),
+    /// The timer has ended, and must not be polled again.
+    Passed,
 }
 
 /// Holds a waker until the next tick, or until it is dropped.
@@ -54,15 +56,18 @@ impl Expiry {
             Self::Listed(waker) if waker.renew(cx.waker()) => return Poll::Pending,
             Self::Listed(_) | Self::ListedElsewhere => *self = Self::Timer(system.sleep_until(deadline)),
             Self::Timer(_) => {}
+            Self::Passed => return Poll::Ready(()),
         }
         let Self::Timer(timer) = self else { return Poll::Pending };
-        poll_without_budget(timer.as_mut(), cx)
+        ready!(poll_without_budget(timer.as_mut(), cx));
+        *self = Self::Passed;
+        Poll::Ready(())
     }
 
     /// Returns `true` if the deadline may have passed. Until the tick, it cannot have.
     #[inline]
     pub(crate) fn has_timer(&self) -> bool {
-        matches!(self, Self::Timer(_))
+        matches!(self, Self::Timer(_) | Self::Passed)
     }
 }
 

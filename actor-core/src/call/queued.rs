@@ -25,6 +25,9 @@ use crate::{
     system::any_result::{AnyResult, AwaitedResult},
 };
 
+/// The result of a call's method, or why there is none.
+type Ended<S> = Result<Box<dyn AnyResult<S>>, CallError<Never, SystemError>>;
+
 /// The caller's side of a call in a mailbox, or of a method that the scheduler runs.
 pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     reply: PendingReply<S>,
@@ -106,26 +109,34 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
         self.has_waker = true;
     }
 
-    /// Waits until the call's deadline. The reply has to have the caller's waker already.
+    /// Lists the call for the tick at its first poll. Returns `false` if its deadline needs a timer.
     #[inline]
-    fn poll_deadline(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Some(deadline) = self.reply.deadline else {
-            self.note_wait();
-            return Poll::Pending;
-        };
-        let system = &self.actor.system;
-        if let Expiry::Unset = self.expiry {
-            let cell = self.reply.cell.clone();
-            if self.expiry.list(system, deadline, cell) {
-                return Poll::Pending;
-            }
+    fn list(&mut self) -> bool {
+        if let Expiry::Unset = self.expiry
+            && let Some(deadline) = self.reply.deadline
+        {
+            return self.expiry.list(&self.actor.system, deadline, self.reply.cell.clone());
         }
-        self.note_wait();
-        self.expiry.poll(system, deadline, cx)
+        false
     }
 
-    /// Records that the call waits for its turn. Most calls end before the next tick, and never get here.
+    /// Waits until the caller has to give up. Most calls end before the next tick, and never get here.
     #[cold]
+    fn poll_give_up(&mut self, cx: &mut Context<'_>) -> Poll<Ended<S>> {
+        self.note_wait();
+        let Some(deadline) = self.reply.deadline else { return Poll::Pending };
+        ready!(self.expiry.poll(&self.actor.system, deadline, cx));
+        let after = self.reply.timeout;
+        Poll::Ready(match self.abandon() {
+            Waited::NeverBegan => {
+                Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))
+            }
+            Waited::Running => Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })),
+            Waited::Done(ended) => ended,
+        })
+    }
+
+    /// Records that the call waits for its turn.
     fn note_wait(&mut self) {
         if self.wait.is_none() && self.reply.cell.is_queued() {
             let cell = self.reply.cell.clone();
@@ -134,6 +145,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
+    #[cold]
     fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, SystemError> {
         let waited = self.reply.cell.abandon(&|| late_reply(&self.actor.system));
         if let Some(cancel) = self.reply.cancel.take() {
@@ -162,16 +174,11 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
                 Waited::Running => Err(CallError::System(SystemError::Cancelled)),
                 Waited::Done(ended) => ended,
             }
+        } else if self.list() {
+            // The cell has the caller's waker already.
+            return Poll::Pending;
         } else {
-            ready!(self.poll_deadline(cx));
-            let after = self.reply.timeout;
-            match self.abandon() {
-                Waited::NeverBegan => {
-                    Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))
-                }
-                Waited::Running => Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })),
-                Waited::Done(ended) => ended,
-            }
+            ready!(self.poll_give_up(cx))
         };
         let ended = ended.map_err(|error| SystemError::from(error).into());
         Poll::Ready(ended.map(|mut returned| result.take_from(&mut *returned)))

@@ -265,6 +265,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Lets other work run before the next job.
+    #[inline(never)]
     fn pause(&self, state: Box<CellState<S>>, turn: Turn<'_>) -> TurnEnd<S> {
         self.mailbox.begins(false);
         if matches!(turn.runner, Runner::Task(_)) && self.dispatcher().is_none() {
@@ -440,7 +441,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn interrupt(&self, ran: Ran<S>, turn: Turn<'_>) -> TurnEnd<S> {
         match ran {
             Ok((state, end)) => self.end(state, &end, turn),
-            Err(rest) => turn.waits_for(rest),
+            Err(rest) => TurnEnd { nanos: turn.nanos, rest: Some(rest) },
         }
     }
 

@@ -459,6 +459,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Returns an error that names the cause, if callers could not guess why the actor ends.
+    #[cold]
     pub(super) fn unexpected_end(&self) -> Option<SystemError> {
         let dropped = "its node was dropped; keep the `Node` while you use its actors";
         self.start_failure()

@@ -15,7 +15,7 @@ use super::{
     mailbox::{PackedMessages, Pushed, Sent},
     ready::start,
     running_job::RunningJob,
-    task::{ActorTask, Rest},
+    task::ActorTask,
 };
 use crate::{
     ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
@@ -191,10 +191,10 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt, Runner::Caller) {
                 Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
-                Err(rest) if caller.is_some() => ActorTask::new(self.arc(), Rest::Method(rest)).spawn(),
+                Err(rest) if caller.is_some() => ActorTask::new(self.arc(), rest).spawn(),
                 // A connection's reader has begun it, beside other calls that have shared its budget. So the method may only have
                 // yielded. If a round finishes such methods, their replies leave in one write.
-                Err(rest) => ActorTask::new(self.arc(), Rest::Method(rest)).go_on_in_round(),
+                Err(rest) => ActorTask::new(self.arc(), rest).go_on_in_round(),
             },
         }
         Some(attempt.begun)
@@ -339,6 +339,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Applies the actor's policy to a job that found the mailbox full.
+    #[cold]
     fn overflowed(&self, mut job: Envelope<S>) -> Enqueued<S> {
         let full = || SystemError::Overloaded {
             what: format!("the mailbox of actor {} is full ({MAILBOX_LIMIT})", self.id).into(),
@@ -439,6 +440,7 @@ fn descends<S: ActorSystem>(job: &Envelope<S>, runs: &dyn Fn(u64) -> bool) -> bo
     job.parent().is_some_and(|parent| parent.descends_from(runs))
 }
 
+#[cold]
 fn deadlock(parent: Option<&CallScope>, method: Option<&'static MethodInfo>, actor: &dyn Named) -> SystemError {
     let mut chain = parent.map(CallScope::describe).unwrap_or_default();
     chain.push(format!("{} of {}", method.map_or("when_local", MethodInfo::name), actor.name()));

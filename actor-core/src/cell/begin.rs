@@ -17,6 +17,7 @@ use super::{
     activity::Runner,
     interleaving::PendingSet,
     running_job::{Interruption, PendingJob, RunningJob, note_running},
+    task::Rest,
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
@@ -28,9 +29,8 @@ use crate::{
     system::any_result::BegunMethod,
 };
 
-/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
-/// then polled again without being woken.
-pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), PendingMethod<S>>;
+/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll.
+pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), Rest<S>>;
 
 /// An `async fn` that has not returned at its first poll.
 pub(super) enum Unfinished<S: ActorSystem> {
@@ -129,11 +129,11 @@ impl<S: ActorSystem> ActorCell<S> {
         match unfinished {
             Unfinished::Panicked(state, text) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
             Unfinished::Pending(method) => {
-                let mut pending = PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method));
-                if let Runner::Task(_) = runner {
-                    pending.begun_on_task();
-                }
-                Err(pending_alone(pending))
+                let future = receiver.send_later(method);
+                let mut pending = Box::pin(Alone(PendingJob::new(self.arc(), mem::take(job), future)));
+                let Runner::Task(waker) = runner else { return Err(Rest::Method(pending)) };
+                pending.0.wait_on_task(waker);
+                Err(Rest::Waiting(pending))
             }
         }
     }
@@ -233,6 +233,9 @@ impl<S: ActorSystem> Future for Alone<S> {
 
 impl<S: ActorSystem> Drop for Alone<S> {
     fn drop(&mut self) {
+        if !self.0.is_pending() {
+            return;
+        }
         let returning = Returning::expect();
         self.0.abandon();
         if let Some(state) = returning.take() {

@@ -19,6 +19,7 @@ use super::{
     begin::Ran,
     mailbox::NextShared,
     running_job::{PendingJob, RunningJob},
+    task::Rest,
 };
 use crate::{
     ActorSystem,
@@ -149,7 +150,7 @@ pub(super) fn interleave<S: ActorSystem>(
     }
     cell.mailbox.leave_pending(Box::new(set));
     let has_to_yield = cell.belongs_to_pool();
-    Err(Box::pin(Interleaving { cell, state: Some(state), jobs_max, has_to_yield }))
+    Err(Rest::Method(Box::pin(Interleaving { cell, state: Some(state), jobs_max, has_to_yield })))
 }
 
 /// The activity of an actor whose methods interleave. If it is dropped early, their callers learn that the actor was stopped.

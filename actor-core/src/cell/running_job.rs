@@ -5,7 +5,7 @@ use std::{
     mem,
     pin::Pin,
     sync::{Arc, Mutex, atomic::Ordering::Relaxed},
-    task::{Context as TaskContext, Poll},
+    task::{Context as TaskContext, Poll, Waker},
     time::Duration,
 };
 
@@ -338,6 +338,7 @@ impl RunningJob {
     }
 
     /// Drops the future of a job that ends early. Returns `why`, unless dropping it has panicked.
+    #[cold]
     fn interrupt(
         &mut self,
         system: &impl ActorSystem,
@@ -494,8 +495,6 @@ pub(super) struct PendingJob<S: ActorSystem> {
     expiry: Expiry,
     /// Set if this run is measured for the estimate of its method, so that each of its polls is timed.
     measured: Option<Measured>,
-    /// `true` if the method has just been polled with the waker of the next poll, and so has nothing to do in that.
-    is_up_to_date: bool,
 }
 
 impl<S: ActorSystem> PendingJob<S> {
@@ -509,20 +508,30 @@ impl<S: ActorSystem> PendingJob<S> {
             // A hook has no estimate, and so never proves short.
             None => Some(Measured::Always),
         };
-        Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured, is_up_to_date: false }
+        Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured }
     }
 
-    /// Notes that the method was begun with the waker of the task that polls this job next.
-    pub(super) fn begun_on_task(&mut self) {
-        self.is_up_to_date = true;
+    /// Lets the job wait, whose method has just had its first poll with the waker of this `task`.
+    #[inline]
+    pub(super) fn wait_on_task(&mut self, task: &Waker) {
+        let cx = &mut TaskContext::from_waker(task);
+        if interruption(&self.cell, &self.job, &mut self.expiry, cx).is_some() {
+            // The next poll finds the same reason, before it polls the method.
+            task.wake_by_ref();
+        }
+        self.job.takes_long(&self.cell);
+    }
+
+    pub(super) fn is_pending(&self) -> bool {
+        self.future.is_some()
     }
 
     /// Polls the job, and drops its future when it ends.
     #[inline]
     pub(super) fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         let polled = match self.measured {
-            Some(measured) if !self.is_up_to_date => self.poll_measured(measured, cx),
-            _ => self.poll_method(cx),
+            Some(measured) => self.poll_measured(measured, cx),
+            None => self.poll_method(cx),
         };
         if polled.is_pending() {
             self.job.takes_long(&self.cell);
@@ -530,6 +539,7 @@ impl<S: ActorSystem> PendingJob<S> {
         polled
     }
 
+    #[cold]
     fn poll_measured(&mut self, measured: Measured, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         // Only a method that has not proved short is measured always.
         let _method = (measured == Measured::Always).then(begin_long_method);
@@ -543,36 +553,17 @@ impl<S: ActorSystem> PendingJob<S> {
 
     #[inline]
     fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
-        let Self { cell, job, future, expiry, is_up_to_date, .. } = self;
+        let Self { cell, job, future, expiry, .. } = self;
         let cancel = job.call.as_ref().and_then(|call| call.cancel.as_ref());
         let may_be_cut =
             expiry.has_timer() || cell.mailbox.is_stopping() || cancel.is_some_and(CancelToken::is_cancelled);
-        let mut cut = |job: &RunningJob, cx: &mut TaskContext<'_>| {
-            // For methods that interleave, their set checks this once.
-            if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
-                return Some(Interruption::StoppedNow);
-            }
-            let (call, method) = job.call.as_ref().zip(job.frame.method)?;
-            let completes = cell.completes_method(method);
-            if completes.unwrap_or(call.is_local || call.cancel.is_none()) {
-                return None;
-            }
-            let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
-            if completes.is_none() && method.is_exclusive() && !cell.is_part() {
-                warn_of_cut(&cell.system, method);
-            }
-            Some(interruption)
-        };
-        if mem::take(is_up_to_date) {
-            let Some(interruption) = cut(job, cx) else { return Poll::Pending };
-            return Poll::Ready(Err(job.interrupt(&cell.system, Some(&**cell), future, interruption)));
-        }
+        let cut = |job: &RunningJob, cx: &mut TaskContext<'_>| interruption(cell, job, expiry, cx);
         job.poll(&cell.system, Some(&**cell), future, may_be_cut, cut, cx)
     }
 
     /// Ends the job if it is pending. A panic while its locals are dropped is reported, but changes nothing.
     pub(super) fn abandon(&mut self) {
-        if self.future.is_some() {
+        if self.is_pending() {
             drop(self.job.drop_future(&self.cell.system, Some(&*self.cell), &mut self.future));
             self.job.end(&self.cell, Err(Interruption::StoppedNow));
         }
@@ -586,6 +577,31 @@ impl<S: ActorSystem> Drop for PendingJob<S> {
             self.cell.input_calls().pending.fetch_sub(1, Relaxed);
         }
     }
+}
+
+/// Returns why a pending job has to end early, if it has to. Otherwise its task is woken when it has to.
+#[inline]
+fn interruption<S: ActorSystem>(
+    cell: &ActorCell<S>,
+    job: &RunningJob,
+    expiry: &mut Expiry,
+    cx: &mut TaskContext<'_>,
+) -> Option<Interruption> {
+    // For methods that interleave, their set checks this once.
+    if job.frame.kind != MethodKind::Shared && cell.mailbox.poll_stop_now(cx.waker()) {
+        return Some(Interruption::StoppedNow);
+    }
+    let call = job.call.as_ref()?;
+    let method = job.frame.method?;
+    let completes = cell.completes_method(method);
+    if completes.unwrap_or(call.is_local || call.cancel.is_none()) {
+        return None;
+    }
+    let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
+    if completes.is_none() && method.is_exclusive() && !cell.is_part() {
+        warn_of_cut(&cell.system, method);
+    }
+    Some(interruption)
 }
 
 /// Shows a tool that records the calls between actors which method runs, until the result is dropped.

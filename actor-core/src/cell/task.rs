@@ -31,8 +31,10 @@ use crate::{
 pub(super) enum Rest<S: ActorSystem> {
     /// Its first job, and those in the mailbox.
     Jobs(Box<CellState<S>>),
-    /// A pending method, and then the jobs in the mailbox.
+    /// A pending method that has to be polled, and then the jobs in the mailbox.
     Method(PendingMethod<S>),
+    /// A method that has just begun on the actor's task, and so has its waker. It need not be polled before that is woken.
+    Waiting(PendingMethod<S>),
 }
 
 /// The work of an actor that is not idle. If it is dropped before its end, because its runtime was shut down, it ends the actor.
@@ -84,7 +86,7 @@ impl<S: ActorSystem> ActorTask<S> {
                 return Poll::Ready(());
             }
             match this.rest {
-                Some(Rest::Method(_)) => {}
+                Some(Rest::Method(_) | Rest::Waiting(_)) => {}
                 // Continue after timers, sockets and other tasks have had their turn.
                 Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
                 None => {
@@ -150,6 +152,10 @@ impl<S: ActorSystem> ActorTask<S> {
                     drop(method);
                     self.cell.resume(state, end, runner, nanos.saturating_add(UNKNOWN_NANOS))
                 }
+                Some(Rest::Waiting(method)) => {
+                    self.rest = Some(Rest::Method(method));
+                    return nanos;
+                }
                 rest => {
                     self.rest = rest;
                     return nanos;
@@ -188,7 +194,7 @@ impl<S: ActorSystem> Drop for ActorTask<S> {
                 state.cell = Some(self.cell.clone());
                 abandon(state);
             }
-            Some(Rest::Method(method)) => {
+            Some(Rest::Method(method) | Rest::Waiting(method)) => {
                 drop_safely(method);
                 self.cell.finish(None, Terminated::Stopped);
             }

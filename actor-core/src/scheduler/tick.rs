@@ -11,7 +11,7 @@ use std::{
     collections::VecDeque,
     mem,
     sync::{
-        Arc, Mutex, OnceLock,
+        Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
@@ -78,9 +78,21 @@ impl Ticker {
             return false;
         }
         entries.push(entry);
-        if entries.due.is_some() {
-            return true;
+        if entries.due.is_none() {
+            self.add_list(system, list, entries, due);
         }
+        true
+    }
+
+    /// Has the next tick look at `list`, whose `entries` these are. If no tick is planned, it comes at `due`.
+    #[cold]
+    fn add_list(
+        &self,
+        system: &impl ActorSystem,
+        list: &Arc<ThreadList>,
+        mut entries: MutexGuard<'_, Entries>,
+        due: Instant,
+    ) {
         let mut next = lock(&self.next);
         let needs_timer = next.is_none();
         let tick = next.get_or_insert_with(|| NextTick { at: due, lists: Vec::new() });
@@ -91,7 +103,6 @@ impl Ticker {
         if needs_timer {
             self.start_timer(system, due);
         }
-        true
     }
 
     /// No lock may be held here, because a runtime that has ended drops the task at once, which ticks.

@@ -64,6 +64,7 @@ impl ErrorType {
         ENDED_WITH.replace(error);
     }
 
+    #[inline]
     pub(crate) fn take_latest() -> Option<Self> {
         ENDED_WITH.take()
     }
