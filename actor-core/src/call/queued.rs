@@ -1,6 +1,7 @@
 //! A local call that waits for its result.
 
 use std::{
+    mem,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker, ready},
@@ -24,6 +25,9 @@ use crate::{
     system::any_result::{AnyResult, AwaitedResult},
 };
 
+/// The result of a call's method, or why there is none.
+type Ended<S> = Result<Box<dyn AnyResult<S>>, CallError<Never, SystemError>>;
+
 /// The caller's side of a call in a mailbox, or of a method that the scheduler runs.
 pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     reply: PendingReply<S>,
@@ -34,6 +38,8 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     page: PanicWatch,
     /// Set if a child actor waits for this call.
     wait: Option<Arc<Wait>>,
+    /// `true` until the first poll, if the reply has got the caller's waker when it was made.
+    has_waker: bool,
     /// `true` once the result was taken.
     is_over: bool,
 }
@@ -49,14 +55,18 @@ pub(crate) struct PendingReply<S: ActorSystem> {
 
 impl<S: ActorSystem> PendingReply<S> {
     /// Returns the caller's side of a call, and the job's side. That has no span yet.
+    ///
+    /// The reply wakes `caller`, even if that has not polled for it.
     #[inline]
     pub(crate) fn new(
         actor: &ActorCell<S>,
         header: Header,
         method: &MethodInfo,
         delegates: bool,
+        caller: Option<Waker>,
     ) -> (Self, Box<CallParts>) {
-        let (cell, cancel) = (Arc::new(ReplyCell::new()), cancel_token(actor, &header, method, delegates));
+        let cell = Arc::new(ReplyCell::waking(caller));
+        let cancel = cancel_token(actor, &header, method, delegates);
         let reply =
             Self { cell: cell.clone(), deadline: header.deadline, timeout: header.timeout, cancel: cancel.clone() };
         (reply, Box::new(CallParts { answer: Some(cell), header, cancel, is_local: true, ..CallParts::default() }))
@@ -73,12 +83,7 @@ impl<S: ActorSystem> PendingReply<S> {
         self.receiver()
     }
 
-    /// Has the reply wake a caller that does not know of it yet.
-    pub(crate) fn wake_at_reply(&self, caller: &Waker) {
-        let _pending = self.cell.poll(caller);
-    }
-
-    /// Returns what wakes such a caller at the tick, so that it watches its deadline.
+    /// Returns what wakes the caller at the tick, so that it watches its deadline.
     pub(crate) fn listed(&self) -> Arc<dyn Listed> {
         self.cell.clone()
     }
@@ -87,11 +92,51 @@ impl<S: ActorSystem> PendingReply<S> {
 impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     #[inline]
     pub(super) fn new(actor: &'a ActorCell<S>, reply: PendingReply<S>, ticket: Option<Ticket<S>>) -> Self {
-        Self { reply, actor, ticket, expiry: Expiry::Unset, page: PanicWatch::default(), wait: None, is_over: false }
+        Self {
+            reply,
+            actor,
+            ticket,
+            expiry: Expiry::Unset,
+            page: PanicWatch::default(),
+            wait: None,
+            has_waker: false,
+            is_over: false,
+        }
     }
 
-    /// Records that the call waits for its turn. Most calls end before the next tick, and never get here.
+    /// Notes that the reply has the waker of the first poll, which therefore need not lock it.
+    pub(super) fn skip_first_look(&mut self) {
+        self.has_waker = true;
+    }
+
+    /// Lists the call for the tick at its first poll. Returns `false` if its deadline needs a timer.
+    #[inline]
+    fn list(&mut self) -> bool {
+        if let Expiry::Unset = self.expiry
+            && let Some(deadline) = self.reply.deadline
+        {
+            return self.expiry.list(&self.actor.system, deadline, self.reply.cell.clone());
+        }
+        false
+    }
+
+    /// Waits until the caller has to give up. Most calls end before the next tick, and never get here.
     #[cold]
+    fn poll_give_up(&mut self, cx: &mut Context<'_>) -> Poll<Ended<S>> {
+        self.note_wait();
+        let Some(deadline) = self.reply.deadline else { return Poll::Pending };
+        ready!(self.expiry.poll(&self.actor.system, deadline, cx));
+        let after = self.reply.timeout;
+        Poll::Ready(match self.abandon() {
+            Waited::NeverBegan => {
+                Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))
+            }
+            Waited::Running => Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })),
+            Waited::Done(ended) => ended,
+        })
+    }
+
+    /// Records that the call waits for its turn.
     fn note_wait(&mut self) {
         if self.wait.is_none() && self.reply.cell.is_queued() {
             let cell = self.reply.cell.clone();
@@ -100,6 +145,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
     }
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
+    #[cold]
     fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, SystemError> {
         let waited = self.reply.cell.abandon(&|| late_reply(&self.actor.system));
         if let Some(cancel) = self.reply.cancel.take() {
@@ -118,7 +164,8 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
         cx: &mut Context<'_>,
         result: &mut dyn AnyResult<S>,
     ) -> Poll<Result<(), S::Error>> {
-        let ended = if let Poll::Ready(ended) = self.reply.cell.poll(cx.waker()) {
+        let polled = if mem::take(&mut self.has_waker) { Poll::Pending } else { self.reply.cell.poll(cx.waker()) };
+        let ended = if let Poll::Ready(ended) = polled {
             self.is_over = true;
             ended
         } else if self.page.has_panicked(cx) {
@@ -127,29 +174,11 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
                 Waited::Running => Err(CallError::System(SystemError::Cancelled)),
                 Waited::Done(ended) => ended,
             }
-        } else {
-            let Some(deadline) = self.reply.deadline else {
-                self.note_wait();
-                return Poll::Pending;
-            };
-            let system = &self.actor.system;
+        } else if self.list() {
             // The cell has the caller's waker already.
-            if let Expiry::Unset = self.expiry {
-                let cell = self.reply.cell.clone();
-                if self.expiry.list(system, deadline, cell) {
-                    return Poll::Pending;
-                }
-            }
-            self.note_wait();
-            ready!(self.expiry.poll(system, deadline, cx));
-            let after = self.reply.timeout;
-            match self.abandon() {
-                Waited::NeverBegan => {
-                    Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))
-                }
-                Waited::Running => Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })),
-                Waited::Done(ended) => ended,
-            }
+            return Poll::Pending;
+        } else {
+            ready!(self.poll_give_up(cx))
         };
         let ended = ended.map_err(|error| SystemError::from(error).into());
         Poll::Ready(ended.map(|mut returned| result.take_from(&mut *returned)))

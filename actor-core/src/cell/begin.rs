@@ -9,12 +9,15 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
+use actor_wire::now;
+
 use super::{
     ActorCell, AnyActor, CellState, JobEnd, PendingMethod,
     access::{Access, Held, Returning, no_state},
     activity::Runner,
     interleaving::PendingSet,
     running_job::{Interruption, PendingJob, RunningJob, note_running},
+    task::Rest,
 };
 use crate::{
     ActorSystem, MethodInfo, SystemError,
@@ -26,9 +29,8 @@ use crate::{
     system::any_result::BegunMethod,
 };
 
-/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll. It is
-/// then polled again without being woken.
-pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), PendingMethod<S>>;
+/// The state after a job, and how the job has ended. Or, as an error, the method if it is pending after its first poll.
+pub(super) type Ran<S> = Result<(Box<CellState<S>>, JobEnd), Rest<S>>;
 
 /// An `async fn` that has not returned at its first poll.
 pub(super) enum Unfinished<S: ActorSystem> {
@@ -127,11 +129,11 @@ impl<S: ActorSystem> ActorCell<S> {
         match unfinished {
             Unfinished::Panicked(state, text) => Ok(self.end_alone(state, job, Err(Interruption::Panicked(text)))),
             Unfinished::Pending(method) => {
-                let mut pending = PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method));
-                if let Runner::Task(_) = runner {
-                    pending.begun_on_task();
-                }
-                Err(pending_alone(pending))
+                let future = receiver.send_later(method);
+                let mut pending = Box::pin(Alone(PendingJob::new(self.arc(), mem::take(job), future)));
+                let Runner::Task(waker) = runner else { return Err(Rest::Method(pending)) };
+                pending.0.wait_on_task(waker);
+                Err(Rest::Waiting(pending))
             }
         }
     }
@@ -217,14 +219,23 @@ impl<S: ActorSystem> Future for Alone<S> {
     type Output = (Box<CellState<S>>, JobEnd);
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        let (pending, returning) = (&mut self.0, Returning::expect());
+        let pending = &mut self.0;
+        let returning = Returning::expect();
         let (Poll::Ready(ran), Some(state)) = (pending.poll(cx), returning.take()) else { return Poll::Pending };
-        Poll::Ready(pending.cell.end_alone(state, &mut pending.job, ran))
+        let ended = now();
+        pending.job.ends_at(ended);
+        Poll::Ready(match pending.cell.end_alone(state, &mut pending.job, ran) {
+            (state, JobEnd::Done) => (state, JobEnd::DoneAt(ended)),
+            interrupted => interrupted,
+        })
     }
 }
 
 impl<S: ActorSystem> Drop for Alone<S> {
     fn drop(&mut self) {
+        if !self.0.is_pending() {
+            return;
+        }
         let returning = Returning::expect();
         self.0.abandon();
         if let Some(state) = returning.take() {

@@ -19,6 +19,7 @@ use super::{
     begin::Ran,
     mailbox::NextShared,
     running_job::{PendingJob, RunningJob},
+    task::Rest,
 };
 use crate::{
     ActorSystem,
@@ -77,7 +78,7 @@ impl<S: ActorSystem> PendingSet<S> {
         let mut job = RunningJob::new(queued.head.method, queued.head.kind);
         let estimate = queued.head.method.map_or(Estimate::UNKNOWN, |method| cell.estimate(method));
         let _method = cell.prepare_thread(queued.head.method, estimate);
-        if job.begin_queued(cell, &mut queued.head, estimate.mode.measured()) {
+        if job.begin_queued(cell, &mut queued.head, estimate.mode.measured(), None) {
             return cell.begin_shared(self, &mut job, &mut Some(queued));
         }
         drop_safely(queued);
@@ -149,7 +150,7 @@ pub(super) fn interleave<S: ActorSystem>(
     }
     cell.mailbox.leave_pending(Box::new(set));
     let has_to_yield = cell.belongs_to_pool();
-    Err(Box::pin(Interleaving { cell, state: Some(state), jobs_max, has_to_yield }))
+    Err(Rest::Method(Box::pin(Interleaving { cell, state: Some(state), jobs_max, has_to_yield })))
 }
 
 /// The activity of an actor whose methods interleave. If it is dropped early, their callers learn that the actor was stopped.

@@ -31,8 +31,10 @@ use crate::{
 pub(super) enum Rest<S: ActorSystem> {
     /// Its first job, and those in the mailbox.
     Jobs(Box<CellState<S>>),
-    /// A pending method, and then the jobs in the mailbox.
+    /// A pending method that has to be polled, and then the jobs in the mailbox.
     Method(PendingMethod<S>),
+    /// A method that has just begun on the actor's task, and so has its waker. It need not be polled before that is woken.
+    Waiting(PendingMethod<S>),
 }
 
 /// The work of an actor that is not idle. If it is dropped before its end, because its runtime was shut down, it ends the actor.
@@ -84,7 +86,7 @@ impl<S: ActorSystem> ActorTask<S> {
                 return Poll::Ready(());
             }
             match this.rest {
-                Some(Rest::Method(_)) => {}
+                Some(Rest::Method(_) | Rest::Waiting(_)) => {}
                 // Continue after timers, sockets and other tasks have had their turn.
                 Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
                 None => {
@@ -111,19 +113,16 @@ impl<S: ActorSystem> ActorTask<S> {
         Some(HeldWakes::begin(settings))
     }
 
-    /// Has a method go on that is pending after a poll without a waker.
+    /// Has the work go on after a poll without a waker.
     ///
-    /// One that `has_yielded` waits for nothing, but has made many short calls. In a round, it takes turns with the actors that
-    /// it calls, so they all stay on one thread.
+    /// A method that `has_yielded` waits for nothing, but has made many short calls. In a round, it takes turns with the actors
+    /// that it calls, so they all stay on one thread.
     pub(super) fn go_on_later(self, has_yielded: bool) {
-        if has_yielded && self.fits_round() { self.join_round() } else { self.spawn() }
+        if has_yielded { self.go_on_in_round() } else { self.spawn() }
     }
 
-    /// Has a method go on that a connection's reader has begun, beside the other calls that have arrived with it.
-    ///
-    /// They have shared the reader's budget, so the method may only have yielded. If a round finishes such methods, their replies
-    /// leave in one write. One that still waits there gets its task then.
-    pub(super) fn go_on_after_reader(self) {
+    /// Gives a pending method another poll in a round, if it may run there. If it waits there, it gets its task.
+    pub(super) fn go_on_in_round(self) {
         if self.fits_round() { self.join_round() } else { self.spawn() }
     }
 
@@ -152,6 +151,10 @@ impl<S: ActorSystem> ActorTask<S> {
                     };
                     drop(method);
                     self.cell.resume(state, end, runner, nanos.saturating_add(UNKNOWN_NANOS))
+                }
+                Some(Rest::Waiting(method)) => {
+                    self.rest = Some(Rest::Method(method));
+                    return nanos;
                 }
                 rest => {
                     self.rest = rest;
@@ -191,7 +194,7 @@ impl<S: ActorSystem> Drop for ActorTask<S> {
                 state.cell = Some(self.cell.clone());
                 abandon(state);
             }
-            Some(Rest::Method(method)) => {
+            Some(Rest::Method(method) | Rest::Waiting(method)) => {
                 drop_safely(method);
                 self.cell.finish(None, Terminated::Stopped);
             }
