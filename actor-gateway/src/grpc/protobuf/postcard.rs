@@ -30,7 +30,12 @@ impl<'a> Reader<'a> {
         let mut number = 0;
         for shift in (0..128).step_by(7) {
             let [byte] = self.array()?;
-            number |= u128::from(byte & 0x7f) << shift;
+            let bits = u128::from(byte & 0x7f);
+            // The last byte has room for only two bits.
+            if bits.leading_zeros() < shift {
+                break;
+            }
+            number |= bits << shift;
             if byte < 0x80 {
                 return Ok(number);
             }
@@ -103,4 +108,20 @@ pub(crate) fn put_integer(number: i128, integer: Integer, out: &mut Vec<u8>) -> 
 pub(crate) fn put_bytes(bytes: &[u8], out: &mut Vec<u8>) {
     put_varint(bytes.len() as u128, out);
     out.extend_from_slice(bytes);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_beyond_128_bits_is_refused() {
+        let mut largest = Vec::new();
+        put_varint(u128::MAX, &mut largest);
+        assert_eq!(Reader(&largest).varint().ok(), Some(u128::MAX));
+
+        let mut too_large = vec![0x80; 18];
+        too_large.push(0x04);
+        assert!(Reader(&too_large).varint().is_err());
+    }
 }
