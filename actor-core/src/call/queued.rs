@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The result of a call's method, or why there is none.
-type Ended<S> = Result<Box<dyn AnyResult<S>>, CallError<Never, SystemError>>;
+type Ended<S> = Result<Box<dyn AnyResult<S>>, CallError<Never, Box<SystemError>>>;
 
 /// The caller's side of a call in a mailbox, or of a method that the scheduler runs.
 pub(crate) struct QueuedCall<'a, S: ActorSystem> {
@@ -127,13 +127,19 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
         let Some(deadline) = self.reply.deadline else { return Poll::Pending };
         ready!(self.expiry.poll(&self.actor.system, deadline, cx));
         let after = self.reply.timeout;
-        Poll::Ready(match self.abandon() {
-            Waited::NeverBegan => {
-                Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::NotExecuted }))
-            }
-            Waited::Running => Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })),
+        let never_began = SystemError::Deadline { after, outcome: Outcome::NotExecuted };
+        let running = SystemError::Deadline { after, outcome: Outcome::Unknown };
+        Poll::Ready(self.give_up(never_began, running))
+    }
+
+    /// Abandons the call. Returns its result if that has just come, and otherwise the error for its state.
+    #[cold]
+    fn give_up(&mut self, never_began: SystemError, running: SystemError) -> Ended<S> {
+        match self.abandon() {
+            Waited::NeverBegan => Err(CallError::System(Box::new(never_began))),
+            Waited::Running => Err(CallError::System(Box::new(running))),
             Waited::Done(ended) => ended,
-        })
+        }
     }
 
     /// Records that the call waits for its turn.
@@ -146,7 +152,7 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
 
     /// Gives up waiting. A call that has not begun is removed from the mailbox, and its arguments are dropped.
     #[cold]
-    fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, SystemError> {
+    fn abandon(&mut self) -> Waited<Box<dyn AnyResult<S>>, Never, Box<SystemError>> {
         let waited = self.reply.cell.abandon(&|| late_reply(&self.actor.system));
         if let Some(cancel) = self.reply.cancel.take() {
             cancel.cancel();
@@ -169,19 +175,21 @@ impl<S: ActorSystem> AwaitedResult<S> for QueuedCall<'_, S> {
             self.is_over = true;
             ended
         } else if self.page.has_panicked(cx) {
-            match self.abandon() {
-                Waited::NeverBegan => Err(CallError::System(SystemError::ShuttingDown)),
-                Waited::Running => Err(CallError::System(SystemError::Cancelled)),
-                Waited::Done(ended) => ended,
-            }
+            self.give_up(SystemError::ShuttingDown, SystemError::Cancelled)
         } else if self.list() {
             // The cell has the caller's waker already.
             return Poll::Pending;
         } else {
             ready!(self.poll_give_up(cx))
         };
-        let ended = ended.map_err(|error| SystemError::from(error).into());
-        Poll::Ready(ended.map(|mut returned| result.take_from(&mut *returned)))
+        match ended {
+            Ok(mut returned) => {
+                result.take_from(&mut *returned);
+                Poll::Ready(Ok(()))
+            }
+            Err(CallError::System(error)) => Poll::Ready(Err((*error).into())),
+            Err(CallError::Actor(never)) => match never {},
+        }
     }
 }
 

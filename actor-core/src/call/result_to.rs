@@ -25,8 +25,8 @@ pub(crate) enum Receiver<S: ActorSystem> {
     Other(Receive<S>),
 }
 
-/// Where a caller in this process waits.
-pub(crate) type ResultCell<S> = ReplyCell<Box<dyn AnyResult<S>>, Never, SystemError>;
+/// Where a caller in this process waits. The error is boxed, because each result would have its size otherwise.
+pub(crate) type ResultCell<S> = ReplyCell<Box<dyn AnyResult<S>>, Never, Box<SystemError>>;
 
 type Receive<S> = Box<dyn FnOnce(&mut dyn AnyResult<S>) + Send>;
 

@@ -7,9 +7,7 @@
 //! come back to it, and threads share a lock only for their first entry after a tick.
 
 use std::{
-    array,
-    collections::VecDeque,
-    mem,
+    array, mem,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -26,7 +24,7 @@ use crate::{ActorSystem, Settings};
 pub(crate) const TICK: Duration = Duration::from_millis(20);
 /// The number of lists of a system. Further threads share some.
 const LISTS: usize = 64;
-/// How many of its oldest entries a list checks for each new one. With two, it is at most about twice as long as necessary.
+/// How many of its entries a list checks for each new one. With two, it is at most about twice as long as necessary.
 const CHECKS: usize = 2;
 
 static THREADS: AtomicUsize = AtomicUsize::new(0);
@@ -62,7 +60,9 @@ struct ThreadList(Mutex<Entries>);
 struct Entries {
     /// The time of their tick. `None` while no tick knows of this list.
     due: Option<Instant>,
-    listed: VecDeque<Arc<dyn Listed>>,
+    listed: Vec<Arc<dyn Listed>>,
+    /// The entry that is checked next.
+    next: usize,
 }
 
 impl Ticker {
@@ -132,13 +132,16 @@ impl Entries {
     #[inline]
     fn push(&mut self, entry: Arc<dyn Listed>) {
         for _ in 0..CHECKS {
-            if let Some(oldest) = self.listed.pop_front()
-                && Arc::strong_count(&oldest) > 1
-            {
-                self.listed.push_back(oldest);
+            if self.next >= self.listed.len() {
+                self.next = 0;
             }
+            if self.listed.get(self.next).is_some_and(|listed| Arc::strong_count(listed) == 1) {
+                self.listed.swap_remove(self.next);
+            }
+            // This also skips the entry that has filled the gap. That is the newest one, and is likely to wait still.
+            self.next += 1;
         }
-        self.listed.push_back(entry);
+        self.listed.push(entry);
     }
 }
 
