@@ -59,7 +59,8 @@ impl EntityNames {
         if self.0.is_empty() {
             return None;
         }
-        let (mut bytes, mut index) = (Vec::new(), Vec::with_capacity(self.0.len() * ENTRY_LENGTH));
+        let mut bytes = Vec::new();
+        let mut index = Vec::with_capacity(self.0.len() * ENTRY_LENGTH);
         // Messages and records are far shorter than 4 GiB.
         let number = |length: usize| u32::try_from(length).unwrap_or(u32::MAX).to_le_bytes();
         for (id, name) in &self.0 {
@@ -96,7 +97,8 @@ impl NameTable {
         let number = |bytes: &[u8; 4]| usize::try_from(u32::from_le_bytes(*bytes)).ok();
         let (rest, count) = bytes.strip_suffix(MAGIC)?.split_last_chunk()?;
         let (rest, names_length) = rest.split_last_chunk()?;
-        let (count, names_length) = (number(count)?, number(names_length)?);
+        let count = number(count)?;
+        let names_length = number(names_length)?;
         let start = rest.len().checked_sub(count.checked_mul(ENTRY_LENGTH)?)?.checked_sub(names_length)?;
         Some(Self { bytes: bytes.slice(start..), names_length, count })
     }

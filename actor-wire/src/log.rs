@@ -55,7 +55,8 @@ impl Write for Escaping<'_, '_> {
 /// Limits a log line that may repeat: to once a minute for each subject, and to five subjects a minute.
 ///
 /// ```
-/// # let (limit, error) = (actor_core::LogLimit::default(), "disk full");
+/// # let limit = actor_core::LogLimit::default();
+/// # let error = "disk full";
 /// if let Some(line) = limit.admit(error) {
 ///     tracing::warn!(error, skipped = line.skipped, "a file cannot be written");
 /// }
@@ -82,9 +83,11 @@ pub struct LogLine {
 impl LogLimit {
     /// Returns `Some` if a line about this subject may be logged now.
     pub fn admit(&self, subject: impl Hash) -> Option<LogLine> {
-        let (now, mut hasher) = (now(), DefaultHasher::new());
+        let now = now();
+        let mut hasher = DefaultHasher::new();
         subject.hash(&mut hasher);
-        let (subject, mut logged) = (hasher.finish(), lock(&self.0));
+        let subject = hasher.finish();
+        let mut logged = lock(&self.0);
         logged.latest.retain(|(_, at)| now.saturating_duration_since(*at) < PERIOD);
         if logged.latest.len() >= LINES_MAX || logged.latest.iter().any(|(known, _)| *known == subject) {
             logged.skipped += 1;

@@ -52,7 +52,8 @@ impl MethodInfo {
     #[doc(hidden)]
     #[must_use]
     pub const fn new(parts: MethodParts) -> Self {
-        let (hash, takes_stream) = (hash_name(parts.name), has_stream(parts.parameters));
+        let hash = hash_name(parts.name);
+        let takes_stream = has_stream(parts.parameters);
         let place = if parts.of_protocol { estimate_place(hash) } else { parts.position };
         Self { parts, hash, takes_stream, is_cancellable: false, is_local: false, place }
     }

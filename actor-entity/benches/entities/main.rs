@@ -225,7 +225,8 @@ print(changes / (time.time() - begun))
 /// Reads of a loaded entity, beside calls of an ordinary actor.
 async fn calls() {
     let node = node(MemoryStore::new()).await;
-    let (entity, actor) = (node.entity::<Item>("a"), node.spawn(Item::default()));
+    let entity = node.entity::<Item>("a");
+    let actor = node.spawn(Item::default());
     let mut nanoseconds = [Vec::new(), Vec::new()];
     for _ in 0..9 {
         for (item, times) in [&entity, &actor].into_iter().zip(&mut nanoseconds) {
@@ -323,7 +324,8 @@ mod alone {
                 }
             }
             "once" | "overtaking" => {
-                let (other, item) = (node.entity::<Item>("other"), node.entity::<Item>("item"));
+                let other = node.entity::<Item>("other");
+                let item = node.entity::<Item>("item");
                 if part == "overtaking" {
                     tokio::spawn(async move { other.wait().exactly_once().timeout(Duration::from_secs(600)).await });
                 }

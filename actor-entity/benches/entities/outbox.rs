@@ -37,7 +37,8 @@ pub(crate) async fn transfers(database: &str, connections: usize, batch: usize) 
     let batches = rate(connections, move |number| {
         let clients = clients.clone();
         async move {
-            let ((pay, deliver, client), first) = (&clients[number], random());
+            let (pay, deliver, client) = &clients[number];
+            let first = random();
             let senders: Vec<_> = (first..first + batch).map(|id| (id % BUSY) as i32).collect();
             let receivers: Vec<_> = senders.iter().map(|_| random() as i32).collect();
             let rows = client.query(pay, &[&senders, &receivers]).await.unwrap();

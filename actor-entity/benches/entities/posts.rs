@@ -77,7 +77,8 @@ struct Bank {
 }
 
 pub(crate) async fn measure(part: &str, name: &str, store: impl StateStore) {
-    let (store, window) = (Arc::new(Counted::new(store)), Arc::new(Semaphore::new(WINDOW as usize)));
+    let store = Arc::new(Counted::new(store));
+    let window = Arc::new(Semaphore::new(WINDOW as usize));
     let builder = Node::builder().provide(Window(window.clone())).call_timeout(Duration::from_secs(600));
     let node = builder.entities::<Account>(store.clone()).entities::<Room>(store.clone()).start().await.unwrap();
     let run = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() % 1_000_000_000;
@@ -100,9 +101,12 @@ async fn transfers(bank: &Arc<Bank>, name: &str) {
         totals.into_iter().fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
     };
     totals().await;
-    let (begun, paying, senders) = (Instant::now(), bank.clone(), accounts.clone());
+    let begun = Instant::now();
+    let paying = bank.clone();
+    let senders = accounts.clone();
     rate(BUSY, move |number| {
-        let (bank, accounts) = (paying.clone(), senders.clone());
+        let bank = paying.clone();
+        let accounts = senders.clone();
         async move { bank.pay(&accounts[number], random()).await }
     })
     .await;
@@ -115,7 +119,9 @@ async fn transfers(bank: &Arc<Bank>, name: &str) {
 
 /// The time from the sender's call until the receiver's change is durable, beside that of a direct call.
 async fn effect(bank: &Bank, name: &str) {
-    let (sender, receiver, mut times) = (bank.account(0), bank.account(1), [Vec::new(), Vec::new()]);
+    let sender = bank.account(0);
+    let receiver = bank.account(1);
+    let mut times = [Vec::new(), Vec::new()];
     for _ in 0..(200 / *SHARE).max(5) {
         for (posts, times) in [false, true].into_iter().zip(&mut times) {
             sleep(Duration::from_millis(20)).await;
@@ -165,7 +171,8 @@ async fn log(bank: &Bank, name: &str) {
     for _ in 0..100 {
         rooms[1].say(*MANY / 100).await.unwrap();
     }
-    let (mut times, mut bytes) = ([Vec::new(), Vec::new()], [0, 0]);
+    let mut times = [Vec::new(), Vec::new()];
+    let mut bytes = [0, 0];
     for _ in 0..(200 / *SHARE).max(5) {
         for (place, room) in rooms.iter().enumerate() {
             bank.counts.take();

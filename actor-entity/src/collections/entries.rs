@@ -89,7 +89,8 @@ impl Entries<'_> {
         lines: &VecDeque<T>,
         first: u64,
     ) -> Result<HashMap<u64, Bytes>, Box<str>> {
-        let (Former { mut entries, others }, mut found) = (std::mem::take(&mut self.former), HashMap::new());
+        let Former { mut entries, others } = std::mem::take(&mut self.former);
+        let mut found = HashMap::new();
         if entries.is_empty() {
             return Ok(found);
         }
@@ -143,7 +144,8 @@ impl Entries<'_> {
         if before.is_none() && self.scope.known.record.is_some() {
             self.scope.added.extend(print(value).map(|print| (self.number, print)));
         }
-        let (key, value) = (self.encode(key, key_before)?, self.encode(value, value_before)?);
+        let key = self.encode(key, key_before)?;
+        let value = self.encode(value, value_before)?;
         let pair = entry::pair(&record::with_note(key.record, value.note.as_deref()), &value.record);
         self.put(slot, pair, key.has_unknown || value.has_unknown);
         Ok(())
@@ -200,7 +202,8 @@ impl Entries<'_> {
     }
 
     fn put(&mut self, slot: u64, value: Bytes, has_unknown: bool) {
-        let (unread, place) = (&mut self.scope.known.unread, (self.number, slot));
+        let unread = &mut self.scope.known.unread;
+        let place = (self.number, slot);
         let stored = if has_unknown { unread.insert(place, value.clone()) } else { unread.remove(&place) };
         if stored.as_ref() != Some(&value) {
             self.scope.edits.push((self.number, Edit::Put { key: entry::key(self.number, slot), value }));
@@ -209,7 +212,8 @@ impl Entries<'_> {
 
     /// Encodes a key, a value or a line, with the unknown fields of the record that it had `before`.
     fn encode<T: Serialize + DeserializeOwned>(&self, value: &T, before: Option<&[u8]>) -> Result<Encoded, Box<str>> {
-        let (removed, context) = (&self.scope.removed, context());
+        let removed = &self.scope.removed;
+        let context = context();
         // A record that cannot be read is from a collection of another type.
         let mut notes = match before.map(|before| reread::<T>(before, removed)) {
             Some(Ok((_, notes))) => notes,

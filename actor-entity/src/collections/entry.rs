@@ -48,7 +48,8 @@ impl Marker {
     /// Returns how many entries the collections in a record have. An estimate, because a text may look like a marker.
     pub(crate) fn entries_in(record: &[u8]) -> usize {
         let counts = record.windows(TABLE.len() + 16).filter_map(|window| {
-            let ((magic, _), count) = (window.split_first_chunk()?, window.last_chunk()?);
+            let (magic, _) = window.split_first_chunk()?;
+            let count = window.last_chunk()?;
             [TABLE, LOG].contains(&magic).then(|| u32::try_from(u64::from_be_bytes(*count)).ok())?
         });
         counts.fold(0, |sum, count| sum.saturating_add(count as usize))

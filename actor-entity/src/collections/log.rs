@@ -225,7 +225,8 @@ impl<T> Log<T> {
 impl<T: Serialize + DeserializeOwned> Log<T> {
     /// Hands over what differs from the stored entries, or everything if the log `is_new`.
     fn write(&self, entries: &mut Entries<'_>, stored: &mut Stored, is_new: bool) -> Result<(), Box<str>> {
-        let (now, runs) = (self.positions(), &self.lineage.runs);
+        let now = self.positions();
+        let runs = &self.lineage.runs;
         let first_run = runs.front().map(|(start, _)| *start);
         let mut before = std::mem::replace(stored, Stored { positions: now.clone(), first_run });
         if is_new {
@@ -240,7 +241,8 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         for (start, mark) in runs.range(self.lineage.runs_before(before.positions.end)..) {
             entries.put_run(*start, *mark);
         }
-        let (start, stale) = (before.positions.end.max(now.start), entries.take_stale());
+        let start = before.positions.end.max(now.start);
+        let stale = entries.take_stale();
         let mut former = entries.take_former_lines(&self.lines, now.start)?;
         for position in stale.range(now.start..start).copied().chain(start..now.end) {
             entries.put_line(position, &self.lines[(position - now.start) as usize], former.remove(&position))?;
@@ -255,7 +257,8 @@ impl<T: Serialize + DeserializeOwned> Serialize for Log<T> {
             let (link, stored) = &mut *lock(&self.stored);
             scope::write(link, |entries, is_new| self.write(entries, stored, is_new))
         };
-        let (count, Lineage { id, first, .. }) = (self.len() as u64, &self.lineage);
+        let count = self.len() as u64;
+        let Lineage { id, first, .. } = &self.lineage;
         let Some(number) = number.map_err(ser::Error::custom)? else {
             return self.lines.serialize(serializer).inspect(|_| plain::was_written(count, &self.lineage));
         };
@@ -293,7 +296,8 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
             return Err(E::invalid_type(de::Unexpected::Other("a table or a byte string"), &self));
         };
         let end = first.checked_add(count).filter(|end| *end <= i64::MAX as u64);
-        let (mut lines, end) = (VecDeque::new(), end.ok_or_else(|| E::custom("the log is damaged"))?);
+        let mut lines = VecDeque::new();
+        let end = end.ok_or_else(|| E::custom("the log is damaged"))?;
         let mut lineage = Lineage { id, first, runs: VecDeque::new() };
         let link = scope::read(marker, |entries, slots| {
             lineage.runs = entries.runs();

@@ -68,7 +68,8 @@ pub(super) fn noted_lineage(count: u64) -> Option<Lineage> {
 /// Runs `write`. Also returns the note for the logs that it has written, if one of them has had a line.
 pub(super) fn writing<R>(write: impl FnOnce() -> R) -> (R, Option<Vec<u8>>) {
     let _outer = Outer::replace(&WRITTEN, Lineages::new());
-    let (result, logs) = (write(), WRITTEN.take().filter(|logs| logs.iter().any(|(_, lineage)| lineage.id != 0)));
+    let result = write();
+    let logs = WRITTEN.take().filter(|logs| logs.iter().any(|(_, lineage)| lineage.id != 0));
     (result, logs.and_then(|logs| postcard::to_extend(&logs, Vec::new()).ok()))
 }
 

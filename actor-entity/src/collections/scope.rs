@@ -100,7 +100,8 @@ pub(crate) fn loading<A>(
         numbers: numbers.into(),
         ..KnownTables::default()
     };
-    let (mut stored, mut runs) = (Vec::new(), BTreeMap::new());
+    let mut stored = Vec::new();
+    let mut runs = BTreeMap::new();
     for (key, value) in entries {
         runs.extend(entry::parse_run(&key, &value));
         stored.extend(entry::parse_key(&key).map(|key| (key, value)));
@@ -200,7 +201,8 @@ pub(super) fn read(
     read: impl FnOnce(&mut Entries<'_>, Vec<(u64, Bytes)>) -> Result<(), Box<str>>,
 ) -> Result<Link, Box<str>> {
     let link = with_scope(|scope| {
-        let (home, number) = (scope.known.home, marker.number);
+        let home = scope.known.home;
+        let number = marker.number;
         let Mode::Loading(stored) = &scope.mode else { return Ok(Link { home, number, instance: None }) };
         let slots = stored.range((number, 0)..=(number, u64::MAX));
         let slots: Vec<_> = slots.map(|((_, slot), value)| (*slot, value.clone())).collect();
@@ -261,7 +263,8 @@ impl Scope {
 
     fn run<R>(self, run: impl FnOnce() -> R) -> (R, Option<Self>) {
         let outer = Restore(CURRENT.replace(Some(self)));
-        let (result, scope) = (run(), CURRENT.take());
+        let result = run();
+        let scope = CURRENT.take();
         drop(outer);
         (result, scope)
     }

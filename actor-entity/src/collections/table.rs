@@ -246,11 +246,13 @@ impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Ser
         let number = {
             let Changes { link, changed, removed } = &mut *lock(&self.changes);
             scope::write(link, |entries, is_new| {
-                let (changed, removed) = (std::mem::take(changed), std::mem::take(removed));
+                let changed = std::mem::take(changed);
+                let removed = std::mem::take(removed);
                 for slot in removed.into_iter().filter(|_| !is_new) {
                     entries.remove_pair(slot);
                 }
-                let (mut former, stale) = (entries.take_former_pairs::<K>(), entries.take_stale());
+                let mut former = entries.take_former_pairs::<K>();
+                let stale = entries.take_stale();
                 let mut put =
                     |(key, (slot, value)): (&K, &(u64, V))| entries.put_pair(*slot, key, value, former.remove(key));
                 if is_new || !stale.is_empty() {

@@ -51,7 +51,8 @@ impl<T> Batches<T> {
         if !rows.is_empty() {
             waiting.push(Batch { rows, was_sent: false });
         }
-        let (succeeded_at, failures_left) = (Instant::now(), Some(FAILURES_MAX));
+        let succeeded_at = Instant::now();
+        let failures_left = Some(FAILURES_MAX);
         Self { waiting, length_of, patience, succeeded_at, failures_left, error: None }
     }
 
@@ -80,7 +81,8 @@ impl<T> Batches<T> {
 
     /// Takes back a request that has had no effect, because rows were `locked`. Returns the rows that have to wait.
     pub(crate) fn met_lock(&mut self, batch: Batch<T>, locked: &[EntityId], id_of: fn(&T) -> &EntityId) -> Vec<T> {
-        let (Batch { rows, was_sent }, locked) = (batch, locked.iter().collect::<HashSet<_>>());
+        let Batch { rows, was_sent } = batch;
+        let locked = locked.iter().collect::<HashSet<_>>();
         let (locked, rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| locked.contains(id_of(row)));
         if !locked.is_empty() {
             self.waiting.extend((!rows.is_empty()).then_some(Batch { rows, was_sent }));

@@ -126,7 +126,8 @@ impl<S: ActorSystem> Committer<S> {
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let mut entries = Vec::<(Bytes, Bytes)>::new();
         loop {
-            let (id, after) = (id.clone(), entries.last().map(|(key, _)| key).or(start.as_ref()).cloned());
+            let id = id.clone();
+            let after = entries.last().map(|(key, _)| key).or(start.as_ref()).cloned();
             let page = self.within_limit(|store| match store.entries() {
                 Some(store) => store.read(id, epoch, after),
                 None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
@@ -281,7 +282,8 @@ impl<S: ActorSystem> Committer<S> {
         key: &str,
         change: impl FnOnce(&[u8]) -> Option<Bytes>,
     ) -> Result<(), StoreError> {
-        let (id, mut replaces) = (EntityId::new(OWN_KINDS, key), None);
+        let id = EntityId::new(OWN_KINDS, key);
+        let mut replaces = None;
         for _ in 0..2 {
             match one_each(self.claim_now(vec![Claim { id: id.clone(), replaces }]).await, 1)?.remove(0) {
                 Claimed::Held { epoch, .. } => replaces = Some(epoch),
@@ -579,7 +581,8 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Returns how many entities may be claimed next.
     pub(super) async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
-        let (count, mut length) = (claims.len(), 0);
+        let count = claims.len();
+        let mut length = 0;
         let mut batches = Batches::new(claims, |_| 0, self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
             let (failed, error) = match given_up {
@@ -647,7 +650,8 @@ impl<S: ActorSystem> Committer<S> {
         let store = actor_wire::lock(&self.store).clone();
         let store = store.ok_or_else(|| StoreError::new("the node is shutting down"))?;
         let late = || StoreError::new(format_args!("the store has not answered within {} ms", limit.as_millis()));
-        let (begun, request) = (Instant::now(), waiting_at_most(self.timeout / 2, request(&*store)));
+        let begun = Instant::now();
+        let request = waiting_at_most(self.timeout / 2, request(&*store));
         let result = timeout(limit, request).await.unwrap_or_else(|_| Err(late()));
         self.meter.count(begun, result.as_ref().err());
         result

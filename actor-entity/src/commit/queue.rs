@@ -97,7 +97,8 @@ impl<S: ActorSystem> Postponed<S> {
 
     /// Keeps changes for another attempt. Returns those that would then have waited for longer than `patience`.
     pub(super) fn add(&mut self, rows: Vec<Saving<S>>, patience: Duration) -> Vec<Saving<S>> {
-        let (now, mut given_up) = (Instant::now(), Vec::new());
+        let now = Instant::now();
+        let mut given_up = Vec::new();
         for mut row in rows {
             if now + LOCKED_PAUSE - *row.locked_since.get_or_insert(now) < patience {
                 self.due.get_or_insert(now + LOCKED_PAUSE);
@@ -131,7 +132,8 @@ impl<S: ActorSystem> Postponed<S> {
         mut releasing: Vec<oneshot::Sender<()>>,
     ) -> Vec<oneshot::Sender<()>> {
         if self.due.is_some() {
-            let (Self { rows, held, .. }, count) = (self, released.len());
+            let Self { rows, held, .. } = self;
+            let count = released.len();
             held.released.extend(released.extract_if(.., |(id, _)| rows.contains_key(id)));
             held.claims.extend(claims.extract_if(.., |(claim, _)| rows.contains_key(&claim.id)));
             held.flushes.extend(flushes);

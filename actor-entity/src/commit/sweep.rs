@@ -22,7 +22,8 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
     placement: Weak<dyn Placement>,
     kind: Arc<str>,
 ) {
-    let (mut pause, mut after) = (FIRST_PAUSE, None);
+    let mut pause = FIRST_PAUSE;
+    let mut after = None;
     loop {
         sleep(pause).await;
         let Some((committer, placement)) = committer.upgrade().filter(|it| it.is_open()).zip(placement.upgrade())

@@ -18,7 +18,8 @@ pub(super) struct Running<S: ActorSystem> {
 
 pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
-    let (mut claims_max, mut postponed) = (*CLAIMS.start(), Postponed::new());
+    let mut claims_max = *CLAIMS.start();
+    let mut postponed = Postponed::new();
     loop {
         if let Some((rows, held)) = postponed.take_due() {
             committer.lock().put_back(held);
@@ -27,7 +28,8 @@ pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
         let (batches, mut released, mut claims, flushes, releasing, pause) = {
             let mut queue = committer.lock();
             let Queue { changed, released, claims, flushes, releasing, is_running, is_paused, .. } = &mut *queue;
-            let (flushes, releasing) = (mem::take(flushes), mem::take(releasing));
+            let flushes = mem::take(flushes);
+            let releasing = mem::take(releasing);
             let is_idle = changed.is_empty() && released.is_empty() && claims.is_empty();
             if is_idle && postponed.due().is_none() {
                 *is_running = false;

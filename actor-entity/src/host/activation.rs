@@ -149,7 +149,8 @@ impl<S: ActorSystem> Activation<S> {
     /// Changes the ledger in the current epoch. Returns `None` if there is none, or if the activation has ended.
     pub(crate) fn change_ledger<R>(&self, run: impl FnOnce(&mut OpenLedger, u64) -> R) -> Option<R> {
         let mut unsaved = self.lock();
-        let (epoch, is_running) = (unsaved.epoch.get(), unsaved.is_running());
+        let epoch = unsaved.epoch.get();
+        let is_running = unsaved.is_running();
         unsaved.ledger.as_deref_mut().filter(|_| is_running).map(|open| run(open, epoch))
     }
 
@@ -209,7 +210,9 @@ impl<S: ActorSystem> Activation<S> {
         let mut record = None;
         match update {
             Some(update) if unsaved.ledger.is_some() || update.needs_ledger(rules) => {
-                let (epoch, deletes, before) = (unsaved.epoch.get(), update.deletes(), unsaved.ledger.take());
+                let epoch = unsaved.epoch.get();
+                let deletes = update.deletes();
+                let before = unsaved.ledger.take();
                 let is_first = before.is_none();
                 let mut open = before.unwrap_or_else(|| OpenLedger::new(Ledger::default(), None, rules));
                 open.set_may_be_long(rules.may_be_long);

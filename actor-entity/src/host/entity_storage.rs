@@ -49,7 +49,8 @@ impl<S: ActorSystem> HostCore<S> {
     /// host was dropped in between.
     pub(crate) async fn call_reminder(&self, key: &str, tried: &Tried) -> Option<Result<bool, SystemError>> {
         let (entity, actor) = self.with_actor(key)?;
-        let (running, now) = (entity.activation().filter(|activation| activation.is_running()), self.alarm().now());
+        let running = entity.activation().filter(|activation| activation.is_running());
+        let now = self.alarm().now();
         match running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired()))) {
             Some((true, _)) => return Some(Ok(false)),
             // It is deleted when it is loaded again.
@@ -60,7 +61,8 @@ impl<S: ActorSystem> HostCore<S> {
             }
             _ => {}
         }
-        let (entity, tried) = (Arc::downgrade(&entity), tried.clone());
+        let entity = Arc::downgrade(&entity);
+        let tried = tried.clone();
         Some(self.ty.call_reminder(&actor, Box::new(move || entity.upgrade()?.take_due(&tried))).await)
     }
 
@@ -108,7 +110,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     fn write(&self, state: &dyn Any, notes: &mut Notes) -> Result<(Record, Option<TableChanges>), Box<str>> {
-        let (remind_at, removed) = (notes.reminders.next()?, &self.settings.removed_fields);
+        let remind_at = notes.reminders.next()?;
+        let removed = &self.settings.removed_fields;
         let (bytes, tables) =
             scope::saving(notes, removed, |notes| self.ty.encode(state, notes, removed, &self.context))?;
         Ok((Record { bytes, version: self.settings.version, remind_at }, tables))
@@ -120,7 +123,8 @@ impl<S: ActorSystem> HostCore<S> {
             self.alarm().note_used();
         }
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
-        let ((mut ledger, mut state), rules) = (Ledger::split(record.clone())?, self.latest_rules());
+        let (mut ledger, mut state) = Ledger::split(record.clone())?;
+        let rules = self.latest_rules();
         let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
         let (failed, mut entries) = (lock(&self.failed).remove(id), Vec::new());
         if let Some(ledger) = ledger.as_mut().filter(|it| it.is_long() || (it.tables.are_outside() && !has_expired)) {
@@ -128,7 +132,8 @@ impl<S: ActorSystem> HostCore<S> {
         }
         let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
         let table_entries = failed.filter(|_| are_outside).map(|_| entries.iter().cloned().collect());
-        let (no_tables, kept) = (Tables::default(), state.as_ref().filter(|_| !has_expired));
+        let no_tables = Tables::default();
+        let kept = state.as_ref().filter(|_| !has_expired);
         let (actor, notes) = self.read(kept, ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables), entries)?;
         let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), rules));
         if let Some(open) = &mut ledger {
@@ -180,7 +185,8 @@ impl<S: ActorSystem> HostCore<S> {
 
 impl<S: ActorSystem> Entity<S> {
     async fn activate(self: Arc<Self>, actor: AnyLocal<S>) -> Result<AnyState, SystemError> {
-        let (host, id) = (&self.host, &self.id);
+        let host = &self.host;
+        let id = &self.id;
         // Set first: an operator either sees this load and waits for it, or has added the gate before.
         self.is_loading.store(true, Ordering::SeqCst);
         let mut _turn = None;
@@ -234,7 +240,8 @@ impl<S: ActorSystem> Entity<S> {
     fn take_due(&self, tried: &Tried) -> Option<Box<str>> {
         let activation = self.activation()?;
         self.tend(&activation);
-        let (host, now) = (&self.host, self.host.alarm().now());
+        let host = &self.host;
+        let now = self.host.alarm().now();
         // Without a method for them, reminders wait for a version of the program that has one.
         let waiting = activation.with_notes(|notes| notes.reminders.first()).filter(|(_, at)| *at <= now);
         let unhandled = waiting.filter(|_| !host.ty.has_on_reminder()).map(|(name, _)| name);
@@ -256,7 +263,8 @@ impl<S: ActorSystem> Entity<S> {
         state: &dyn Any,
         reply: &mut HeldReply,
     ) -> Result<Update, SystemError> {
-        let (host, mut effects) = (&self.host, reply.take_effects());
+        let host = &self.host;
+        let mut effects = reply.take_effects();
         if let Some(effects) = &mut effects {
             effects.error.take().map_or(Ok(()), Err)?;
             let mut entities = effects.posts.iter().filter(|post| post.to.kind().is_some());
@@ -295,7 +303,8 @@ impl<S: ActorSystem> Entity<S> {
     }
 
     pub(crate) fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
-        let (host, activation) = (self.host.clone(), self.activation());
+        let host = self.host.clone();
+        let activation = self.activation();
         Box::pin(async move {
             let Some(activation) = activation else { return Ok(false) };
             host.committer().confirm(&activation).await.map_err(|error| {
@@ -341,7 +350,8 @@ impl<S: ActorSystem> Entity<S> {
 
     pub(crate) fn has_room_for(&self, user: &str, call: OnceId) -> bool {
         let default = || if self.host.rules().has_entry_store { KEYS_MAX } else { ROW_KEYS_MAX };
-        let (user, count_max) = (User::named(user), self.host.settings.keys_max.unwrap_or_else(default));
+        let user = User::named(user);
+        let count_max = self.host.settings.keys_max.unwrap_or_else(default);
         self.activation().and_then(|it| it.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)))
             != Some(false)
     }
@@ -412,7 +422,8 @@ impl<S: ActorSystem> Receiving<S> for (Arc<Entity<S>>, AnyLocal<S>) {
         Box::pin(async move {
             // The posts are checked at their turn, even if this activation has ended by then.
             let (sender, loaded) = tokio::sync::oneshot::channel();
-            let (ty, entity) = (&entity.host.ty, entity.clone());
+            let ty = &entity.host.ty;
+            let entity = entity.clone();
             ty.when_loaded(actor, Box::new(move || drop(sender.send(entity.activation())))).await?;
             loaded.await.ok().flatten().ok_or(SystemError::ActorStopped { outcome: Outcome::NotExecuted })
         })

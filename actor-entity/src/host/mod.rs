@@ -103,7 +103,8 @@ impl<S: ActorSystem> HostCore<S> {
         (ty, mut settings): (Box<dyn EntityType<S>>, Settings),
         placement: Arc<dyn Placement>,
     ) -> Arc<Self> {
-        let (system, kind) = (system.unguarded(), ty.kind());
+        let system = system.unguarded();
+        let kind = ty.kind();
         let is_shared = settings.is_shared();
         if !is_shared {
             settings.stale_max = Duration::MAX;
@@ -117,7 +118,8 @@ impl<S: ActorSystem> HostCore<S> {
             Alarm::new(settings.clock_ahead),
         );
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let (lifetime, clock_ahead) = (settings.expire_after.map(milliseconds), milliseconds(settings.clock_ahead));
+        let lifetime = settings.expire_after.map(milliseconds);
+        let clock_ahead = milliseconds(settings.clock_ahead);
         let rules = Rules { lifetime, has_entry_store: committer.has_entries(), may_be_long: false, clock_ahead };
         let store_watch = StoreProbe::new(&committer, placement.clone(), kind.into());
         // A store of this process alone does not go away by itself.
@@ -169,7 +171,8 @@ impl<S: ActorSystem> HostCore<S> {
 
     /// Makes this node the owner of an entity, and reads its state.
     pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>, Option<RowVersion>), StoreError> {
-        let (mut replaces, mut pauses) = (None, PAUSES);
+        let mut replaces = None;
+        let mut pauses = PAUSES;
         let patience_ends = Instant::now() + LET_GO_TIME_MAX;
         loop {
             let claimed = self.committer.claim_with_version(Claim { id: id.clone(), replaces }).await;
@@ -365,13 +368,15 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
     }
 
     fn store_report(&self) -> StoreReport {
-        let (failing_posts, damage) = (self.courier.failures.report(), self.committer.damage());
+        let failing_posts = self.courier.failures.report();
+        let damage = self.committer.damage();
         let unhandled_reminders = self.alarm().stuck.unhandled(self.alarm().now());
         StoreReport { failing_posts, damage, unhandled_reminders, ..self.committer.meter.report() }
     }
 
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
-        let (exact, loaded) = (self.known(text).map(|(entity, _)| entity), lock(&self.loaded).all());
+        let exact = self.known(text).map(|(entity, _)| entity);
+        let loaded = lock(&self.loaded).all();
         let others = loaded.into_iter().filter(|entity| entity.id.key() != text && entity.id.key().contains(text));
         exact.into_iter().chain(others).filter_map(|entity| Some(entity.activation()?.report())).take(limit).collect()
     }
@@ -406,7 +411,8 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
     }
 
     fn let_go(&self, key: &str) -> BoxFuture<'static, ()> {
-        let (known, committer) = (self.known(key), self.committer.clone());
+        let known = self.known(key);
+        let committer = self.committer.clone();
         // Without the store nothing can be saved, and waiting for that takes long.
         let waits = !self.store_watch.is_lost();
         Box::pin(async move {

@@ -128,7 +128,8 @@ impl StoreMeter {
 
     /// Counts a request that has ended.
     pub(crate) fn count(&self, begun: Instant, error: Option<&StoreError>) {
-        let (time, report) = (begun.elapsed(), &mut self.lock().report);
+        let time = begun.elapsed();
+        let report = &mut self.lock().report;
         report.latencies[LATENCY_BOUNDS.partition_point(|bound| u128::from(*bound) < time.as_nanos())] += 1;
         report.seconds += time.as_secs_f64();
         if let Some(error) = error {
@@ -169,7 +170,9 @@ impl StoreMeter {
         if !self.has_outage()
             && let Some(line) = self.unloaded_lines.admit(error.to_string())
         {
-            let (kind, key, error) = (id.kind(), OneLine(id.key()), OneLine(error));
+            let kind = id.kind();
+            let key = OneLine(id.key());
+            let error = OneLine(error);
             tracing::error!(kind, %key, %error, skipped = line.skipped, "the state of an entity cannot be loaded");
         }
     }
@@ -196,7 +199,9 @@ impl StoreMeter {
     /// Logs that a state cannot be read or written.
     pub(crate) fn bad_state(&self, id: &EntityId, why: &str, verb: &str) {
         if let Some(line) = self.state_lines.admit(id) {
-            let (kind, key, error) = (id.kind(), OneLine(id.key()), OneLine(why));
+            let kind = id.kind();
+            let key = OneLine(id.key());
+            let error = OneLine(why);
             tracing::error!(kind, %key, %error, skipped = line.skipped, "the state of an entity cannot be {verb}");
         }
     }

@@ -158,8 +158,10 @@ impl Ledger {
     /// After an error, it has the entries that can be read, and must not be saved.
     pub(crate) fn read_entries(&mut self, entries: &mut Vec<(Bytes, Bytes)>) -> Result<(), Box<str>> {
         let Some((count, _)) = self.entries else { return Ok(()) };
-        let (own, mut receivers) = (entries.partition_point(|(key, _)| Entry::is_key(key)), HashMap::new());
-        let (mut is_whole, found) = (true, own + self.results.len());
+        let own = entries.partition_point(|(key, _)| Entry::is_key(key));
+        let mut receivers = HashMap::new();
+        let mut is_whole = true;
+        let found = own + self.results.len();
         for (key, value) in entries.drain(..own) {
             let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
                 Part::Signature => self.signatures.read_entry(&entry),
@@ -212,7 +214,8 @@ impl Ledger {
         may_be_long: bool,
         edits: &mut Vec<Edit>,
     ) -> Record {
-        let (was_long, before) = (self.is_long(), edits.len());
+        let was_long = self.is_long();
+        let before = edits.len();
         let is_long = may_be_long && self.weighs_more_than(if was_long { SHORT_BYTES.0 } else { SHORT_BYTES.1 });
         if was_long {
             edits.iter_mut().for_each(journal::spare);
@@ -247,7 +250,8 @@ impl Ledger {
             let mut values = outbox.values().chain(marks.values());
             results.has_structure(signature.results) || values.any(|it| it.structure == signature.structure)
         });
-        let (mut results, mut with_results) = (results.to_list(), None);
+        let mut results = results.to_list();
+        let mut with_results = None;
         let is_plain = outbox.is_empty() && marks.is_empty() && expiry.is_none() && tables.numbers.is_empty();
         if let Some(state) = state.filter(|_| !results.is_empty()) {
             if is_plain {
@@ -261,7 +265,8 @@ impl Ledger {
         if is_plain && results.is_empty() {
             return with_results.or_else(|| state.cloned()).unwrap_or_else(|| Record::deleted(&[], None));
         }
-        let (results, reminder) = (results.into_stateless(), self.reminder(state));
+        let results = results.into_stateless();
+        let reminder = self.reminder(state);
         let fields = (&self.outbox, &self.marks, &self.signatures, self.expiry, results, &self.tables, reminder);
         with_head(SHORT, &fields, with_results.as_ref().or(state), self.remind_at(state, lifetime))
     }

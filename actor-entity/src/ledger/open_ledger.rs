@@ -125,7 +125,9 @@ impl OpenLedger {
         // The store may keep entries since the record was written.
         let inside = ledger.tables.inside.take_if(|_| rules.has_entry_store);
         let edits = inside.into_iter().flatten().map(|(key, value)| Edit::Put { key, value }).collect();
-        let (waiters, confirmed_at, now) = (Vec::new(), Instant::now(), rules.now());
+        let waiters = Vec::new();
+        let confirmed_at = Instant::now();
+        let now = rules.now();
         Box::new(Self {
             ledger,
             state,
@@ -155,8 +157,9 @@ impl OpenLedger {
         is_other: bool,
         (epoch, stamp_of): (u64, &dyn Fn(&PostAddress) -> PostNumber),
     ) -> Result<(), SystemError> {
-        let (revision, expiry, deletes) =
-            (self.revision + 1, self.ledger.expiry, effects.as_ref().is_some_and(|it| it.deletes));
+        let revision = self.revision + 1;
+        let expiry = self.ledger.expiry;
+        let deletes = effects.as_ref().is_some_and(|it| it.deletes);
         let has_edits = tables.as_ref().is_some_and(|tables| !tables.edits.is_empty());
         let has_changed = is_other || result.is_some() || effects.is_some() || has_edits;
         if let Some(effects) = effects {
@@ -188,7 +191,8 @@ impl OpenLedger {
     }
 
     fn add_effects(&mut self, effects: Effects, numbering: &Numbering<'_>) -> Result<(), SystemError> {
-        let (Ledger { outbox, marks, signatures, expiry, .. }, rules) = (&mut self.ledger, self.rules);
+        let Ledger { outbox, marks, signatures, expiry, .. } = &mut self.ledger;
+        let rules = self.rules;
         if !effects.posts.is_empty() {
             let values = effects.posts.iter().flat_map(|post| post.reply.iter().chain([&post.call]));
             let is_posted = effects.arrived.is_some() || effects.replied.is_some();
@@ -377,8 +381,10 @@ impl OpenLedger {
         }
         self.taken_at = self.rules.now();
         self.ledger.marks.tend(self.state.is_some(), self.taken_at);
-        let (state, Rules { lifetime, may_be_long, .. }) = (self.state.as_ref(), self.rules);
-        let (mut edits, before) = (std::mem::take(&mut self.edits), self.ledger.stored_entries());
+        let state = self.state.as_ref();
+        let Rules { lifetime, may_be_long, .. } = self.rules;
+        let mut edits = std::mem::take(&mut self.edits);
+        let before = self.ledger.stored_entries();
         // If a new state follows an expired one in the same commit, only this shows the store that it has data to erase.
         let hides_deletion = std::mem::take(&mut self.was_deleted) && state.is_some();
         if hides_deletion && self.rules.has_entry_store && edits.first() != Some(&Edit::Clear) {

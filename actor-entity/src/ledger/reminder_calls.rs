@@ -62,8 +62,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
     }
 
     async fn look_regularly(self: Arc<Self>) {
-        let (mut probe_at, has_on_reminder) =
-            (Instant::now(), self.open().is_some_and(|host| host.ty.has_on_reminder()));
+        let mut probe_at = Instant::now();
+        let has_on_reminder = self.open().is_some_and(|host| host.ty.has_on_reminder());
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let next = Instant::now() + PERIOD;
             if !has_on_reminder && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
@@ -78,7 +78,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Finds out whether any entity of the type will ever be due. Most types have none, and need no regular looks.
     async fn probe(&self) -> Option<()> {
-        let (mut after, mut limit) = (None, 1);
+        let mut after = None;
+        let mut limit = 1;
         loop {
             let host = self.open()?;
             let page = host.committer().due(host.kind(), i64::MAX as u64, after, limit).await.ok()?;
@@ -95,7 +96,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
     /// Reads each due entity once, and has its reminders called, unless another member does that.
     async fn look(self: &Arc<Self>) -> Option<()> {
         self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
-        let (now, mut after) = (self.open()?.alarm().now(), None);
+        let now = self.open()?.alarm().now();
+        let mut after = None;
         loop {
             let host = self.open()?;
             let page = host.committer().due(host.kind(), now, after, PAGE).await;
@@ -131,7 +133,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
     fn begin(self: &Arc<Self>, ids: Vec<EntityId>, awaited: Option<Awaited>) {
         let Some(host) = self.open() else { return };
         // Only what the store reports waits for the end of a pause. This node's own alarms are news.
-        let (stuck, now) = (&host.alarm().stuck, host.alarm().now());
+        let stuck = &host.alarm().stuck;
+        let now = host.alarm().now();
         let is_paused = |id: &EntityId| awaited.is_some() && stuck.is_paused(id, now);
         for id in ids.into_iter().filter(|id| !is_paused(id) && host.placement().is_here(id)) {
             match lock(&self.called).entry(id.clone()) {
@@ -147,7 +150,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Calls the reminders of an entity that are due.
     async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
-        let (tried, mut pauses) = (Tried::default(), AGAIN);
+        let tried = Tried::default();
+        let mut pauses = AGAIN;
         // When those that have failed are called again. Others are called in time.
         let mut again_at = None;
         while let Some(host) = self.open().filter(|host| host.placement().is_here(&id)) {
@@ -181,7 +185,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
         let moves = matches!(error, SystemError::WrongNode { .. } | SystemError::ShuttingDown)
             || self.open().is_none_or(|host| !host.placement().is_here(id));
         if !moves && let Some(line) = self.failure_lines.admit(id) {
-            let (id, error) = (OneLine(id), OneLine(error));
+            let id = OneLine(id);
+            let error = OneLine(error);
             tracing::warn!(%error, skipped = line.skipped, "a reminder of {id} has failed, and will be called again");
         }
     }

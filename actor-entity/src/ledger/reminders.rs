@@ -215,7 +215,8 @@ impl Alarm {
             if let Some((ids, awaited)) = passed.pop() {
                 return (ids, Some(awaited));
             }
-            let (now, mut due) = (self.now(), std::mem::take(again));
+            let now = self.now();
+            let mut due = std::mem::take(again);
             while soon.first().is_some_and(|(at, _)| *at <= now)
                 && let Some((_, id)) = soon.pop_first()
             {

@@ -12,14 +12,17 @@ use crate::{
 
 impl<S: ActorSystem> HostCore<S> {
     pub(crate) fn begin_watch(&self, key: &str) -> Option<(AnyLocal<S>, Watch)> {
-        let ((entity, actor), watchers) = (self.with_actor(key)?, self.committer().watched.get_or_add(key));
+        let (entity, actor) = self.with_actor(key)?;
+        let watchers = self.committer().watched.get_or_add(key);
         // Asked after the watch is listed, so that no move goes unnoticed.
         if self.is_closed() || !self.placement().is_here(&entity.id) {
             return None;
         }
-        let (erased, is_shared) = (actor.clone(), self.settings.stale_max != Duration::MAX);
+        let erased = actor.clone();
+        let is_shared = self.settings.stale_max != Duration::MAX;
         let check = move || -> BoxFuture<'static, ()> {
-            let (entity, _known) = (entity.clone(), &actor);
+            let entity = entity.clone();
+            let _known = &actor;
             Box::pin(async move {
                 if is_shared {
                     check(&entity).await;
@@ -32,7 +35,8 @@ impl<S: ActorSystem> HostCore<S> {
 
 /// Has the subscribers read again, unless the store shows that no other node has had the entity. Does not load it.
 async fn check<S: ActorSystem>(entity: &Entity<S>) {
-    let (committer, id) = (entity.host.committer(), &entity.id);
+    let committer = entity.host.committer();
+    let id = &entity.id;
     let Some(watchers) = committer.watched.get(id.key()) else { return };
     // One claim would find the row held by another.
     let _turn = watchers.checking.lock().await;
@@ -42,7 +46,9 @@ async fn check<S: ActorSystem>(entity: &Entity<S>) {
             watchers.doubt();
         }
     } else if watchers.has_left() {
-        let (committer, id, watchers) = (committer.clone(), id.clone(), watchers.clone());
+        let committer = committer.clone();
+        let id = id.clone();
+        let watchers = watchers.clone();
         let (done, is_done) = tokio::sync::oneshot::channel::<()>();
         // A task of its own gives the row up again, even if the watch ends meanwhile.
         drop(entity.host.system().execute(Box::pin(async move {

@@ -50,7 +50,9 @@ impl<'a> Exported<'a> {
     /// Returns the JSON of the next collection in the state, with the entries that are intact.
     pub(super) fn show(&self, Marker { number, count, log }: Marker) -> Json {
         let plain = |record: &[u8]| state_of(record, &|_| Ok(None)).ok();
-        let (mut values, mut notes, mut slots) = (Vec::new(), Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut notes = Vec::new();
+        let mut slots = Vec::new();
         // Lines before the first are left if the store has lost their removal.
         let start = log.map_or(0, |(_, first)| first);
         for (key, value) in self.entries.range(entry::key(number, start)..entry::key(number, u64::MAX)) {
@@ -64,7 +66,8 @@ impl<'a> Exported<'a> {
             slots.extend(entry::parse_key(key).map(|(_, slot)| slot));
             values.push(json);
         }
-        let (found, values) = (values.len() as u64, Json::List(values));
+        let found = values.len() as u64;
+        let values = Json::List(values);
         self.losses.borrow_mut().push((found != count).then(|| match log {
             _ if found > count => format!("has {found} entries in place of {count}, so some were removed before"),
             Some(_) => format!("has {found} of its {count} lines, and lacks {}", gaps(&slots, start, count)),
@@ -125,7 +128,9 @@ impl Imported {
     /// Adds the entries of the next collection in the state to `edits`.
     pub(super) fn take(&mut self, tag: &str, json: &Json, edits: &mut Vec<Edit>) -> Result<Marker, Box<str>> {
         let ("$log" | "$table", Json::List(values)) = (tag, json) else { return Err(malformed(tag)) };
-        let (place, number, count) = (self.places.pop_front().unwrap_or_default(), random(), values.len() as u64);
+        let place = self.places.pop_front().unwrap_or_default();
+        let number = random();
+        let count = values.len() as u64;
         let note = |value: &Json| {
             let notes = Some(&self.notes).filter(|notes| !notes.is_empty())?;
             notes.get(&name(&place, &hash_of(value))).map(Vec::as_slice)
@@ -166,7 +171,8 @@ fn new_lineage(count: u64) -> Lineage {
 
 /// Names the lines of a log that are not in these slots. They are counted from 1.
 fn gaps(slots: &[u64], first: u64, count: u64) -> String {
-    let (mut gaps, mut next) = (Vec::new(), 0);
+    let mut gaps = Vec::new();
+    let mut next = 0;
     for index in slots.iter().map(|slot| slot.saturating_sub(first).min(count)).chain([count]) {
         match index.saturating_sub(next) {
             0 => {}

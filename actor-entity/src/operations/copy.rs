@@ -40,7 +40,8 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
     let no_inventory = || StoreError::new("the store cannot be copied: it lacks `StateStore::inventory`");
     let inventory = from.inventory().ok_or_else(no_inventory)?;
     let owner = any_node();
-    let (mut count, mut after) = (0, None);
+    let mut count = 0;
+    let mut after = None;
     loop {
         let mut ids = inventory.rows(after).await?;
         after = ids.last().cloned();
@@ -50,7 +51,8 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
         // The row with which nodes test their store.
         ids.retain(|id| id.kind() != OWN_KINDS);
         for ids in ids.chunks(ROWS_MAX) {
-            let (originals, copies) = (take_over(from, owner, ids).await?, take_over(to, owner, ids).await?);
+            let originals = take_over(from, owner, ids).await?;
+            let copies = take_over(to, owner, ids).await?;
             let copied = copy_rows((from, &originals), (to, &copies)).await;
             let held = |rows: Vec<Row>| rows.into_iter().map(|row| (row.id, row.epoch)).collect();
             let released = from.release(held(originals)).await.and(to.release(held(copies)).await);
@@ -99,7 +101,9 @@ async fn copy_rows(
     (from, originals): (&dyn StateStore, &[Row]),
     (to, copies): (&dyn StateStore, &[Row]),
 ) -> Result<u64, StoreError> {
-    let (mut count, mut plain, mut length) = (0, Vec::new(), 0);
+    let mut count = 0;
+    let mut plain = Vec::new();
+    let mut length = 0;
     for (original, copy) in originals.iter().zip(copies) {
         let Some(mut record) = original.record.clone() else { continue };
         let mut edits = entries_of(from, original).await?;
@@ -130,7 +134,8 @@ async fn copy_rows(
 
 /// Returns the edits that write the entries of a row.
 pub(super) async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<Edit>, StoreError> {
-    let (mut edits, mut after) = (Vec::new(), None::<Bytes>);
+    let mut edits = Vec::new();
+    let mut after = None::<Bytes>;
     let has_ledger = row.record.clone().is_some_and(|record| !matches!(Ledger::split(record), Ok((None, _))));
     let Some(entries) = store.entries().filter(|_| has_ledger) else { return Ok(edits) };
     loop {
@@ -145,7 +150,8 @@ pub(super) async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<
 
 /// Returns a record that contains its entries, for a store that has none.
 fn with_entries(record: Record, edits: Vec<Edit>) -> Result<Record, Box<str>> {
-    let (remind_at, (ledger, state)) = (record.remind_at, Ledger::split(record)?);
+    let remind_at = record.remind_at;
+    let (ledger, state) = Ledger::split(record)?;
     let mut ledger = ledger.unwrap_or_default();
     let mut entries = edits.into_iter().filter_map(Edit::into_entry).collect();
     ledger.read_entries(&mut entries)?;

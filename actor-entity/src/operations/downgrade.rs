@@ -42,7 +42,9 @@ pub struct Downgraded {
 /// # Cancel safety
 /// Each entity is rewritten with one write. After an error or a cancellation, call this again for the others.
 pub async fn downgrade_store(store: &dyn StateStore) -> Result<Downgraded, StoreError> {
-    let (owner, mut rows, mut done) = (any_node(), Rows::default(), Downgraded::default());
+    let owner = any_node();
+    let mut rows = Rows::default();
+    let mut done = Downgraded::default();
     loop {
         let (mut ids, rest) = rows.next(store).await?;
         if ids.is_empty() {
@@ -66,7 +68,8 @@ pub async fn downgrade_store(store: &dyn StateStore) -> Result<Downgraded, Store
 /// Returns `false` if the row has the former form already.
 async fn downgrade(store: &dyn StateStore, row: &Row) -> Result<bool, StoreError> {
     let Some(stored) = row.record.clone() else { return Ok(false) };
-    let (remind_at, (ledger, state)) = (stored.remind_at, Ledger::split(stored).map_err(StoreError::new)?);
+    let remind_at = stored.remind_at;
+    let (ledger, state) = Ledger::split(stored).map_err(StoreError::new)?;
     let Some(mut ledger) = ledger.filter(Ledger::is_long) else { return Ok(false) };
     let entry_store = store.entries().ok_or_else(|| StoreError::new("the store lacks `StateStore::entries`"))?;
     let mut entries = entries_of(store, row).await?.into_iter().filter_map(Edit::into_entry).collect();

@@ -41,7 +41,8 @@ async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     let first = u8::from(open()?.rules().lifetime.is_none());
     for pass in first..PASSES {
-        let (mut pause, mut again) = (PASS_PAUSES[usize::from(pass)], AGAIN);
+        let mut pause = PASS_PAUSES[usize::from(pass)];
+        let mut again = AGAIN;
         loop {
             sleep(pause).await;
             let host = open()?;
@@ -57,9 +58,12 @@ async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
 }
 
 async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(), StoreError> {
-    let (committer, key) = (host.committer(), format!("checked/{}", host.kind()));
+    let committer = host.committer();
+    let key = format!("checked/{}", host.kind());
     let note = |pass: u8| Bytes::from(format!("lifetime {:?}, pass {pass}", host.rules().lifetime));
-    let (mut rows, mut count, mut result) = (Rows::default(), 0, Ok(()));
+    let mut rows = Rows::default();
+    let mut count = 0;
+    let mut result = Ok(());
     loop {
         let running = committer.unless_ending().await.ok_or_else(closed)?;
         let (mut ids, rest) = committer.request(|store| Box::pin(rows.next(store))).await?;
@@ -102,8 +106,12 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
 
 /// Corrects the rows without an owner. Also returns those of other nodes.
 async fn correct<S: ActorSystem>(host: &HostCore<S>, ids: &[EntityId]) -> (Vec<EntityId>, Result<(), StoreError>) {
-    let (committer, lifetime) = (host.committer(), host.rules().lifetime);
-    let (mut held, mut won, mut changes, mut result) = (Vec::new(), Vec::new(), Vec::new(), Ok(()));
+    let committer = host.committer();
+    let lifetime = host.rules().lifetime;
+    let mut held = Vec::new();
+    let mut won = Vec::new();
+    let mut changes = Vec::new();
+    let mut result = Ok(());
     let claims = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     for (id, claimed) in ids.iter().cloned().zip(committer.claim_each(claims).await) {
         match claimed {

@@ -95,8 +95,8 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
         return Ok(Import { state: None, tables: Tables::default(), edits: Vec::new(), expires_at: None, posts });
     }
     let version = json.get("version").and_then(Json::as_u64).and_then(|version| u32::try_from(version).ok());
-    let (version, state) =
-        (version.ok_or("it needs a `version`, which is a number")?, json.get("state").ok_or("it needs a `state`")?);
+    let version = version.ok_or("it needs a `version`, which is a number")?;
+    let state = json.get("state").ok_or("it needs a `state`")?;
     let mut reminders = Reminders::default();
     match json.get("reminders") {
         Some(Json::Object(all)) => {
@@ -105,7 +105,8 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
         Some(_) => return Err("`reminders` has to be an object".into()),
         None => {}
     }
-    let (mut tables, mut edits) = (Tables::default(), vec![Edit::Clear]);
+    let mut tables = Tables::default();
+    let mut edits = vec![Edit::Clear];
     let mut collections = Imported::new(state, json.get("cursors"))?;
     let mut take = |tag: &str, value: &Json| {
         let marker = collections.take(tag, value, &mut edits)?;

@@ -40,13 +40,15 @@ type Mark = (u128, PostNumber, Vec<(PostNumber, StoredValues)>);
 pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let get = |values: &Values| ledger.signatures.get(values);
     let open = ledger.outbox.all().filter_map(|post @ (to, place, call, reply)| {
-        let (call, reply) = (call.and_then(get), reply.and_then(get));
+        let call = call.and_then(get);
+        let reply = reply.and_then(get);
         let exported = match place {
             Place::Lane(number) => Exported::Sending { number, call: call?, reply },
             Place::Replies(number, result) => Exported::Replying { number, reply: reply?, result: get(result)? },
             Place::Delayed(at, _) => Exported::Delayed { at, call: call?, reply },
         };
-        let (receiver, method) = (Json::Text(to.to_string()), Json::Text(next_method(ledger, post)));
+        let receiver = Json::Text(to.to_string());
+        let method = Json::Text(next_method(ledger, post));
         Some(Json::Object(vec![
             ("to".into(), receiver),
             ("method".into(), method),
@@ -56,7 +58,8 @@ pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let marks = ledger.marks.all().map(|(sender, mark)| {
         (sender, mark.last, mark.results.iter().filter_map(|(number, result)| Some((*number, get(result)?))).collect())
     });
-    let (open, marks): (Vec<_>, Vec<Mark>) = (open.collect(), marks.collect());
+    let open: Vec<_> = open.collect();
+    let marks: Vec<Mark> = marks.collect();
     (!open.is_empty() || !ledger.marks.is_empty()).then(|| {
         let sender = Json::Text(key.into());
         Json::Object(vec![
@@ -102,7 +105,8 @@ impl Posts {
             Place::Lane(number) | Place::Replies(number, _) => (to, Some((number.0, number.1)), None),
             Place::Delayed(at, _) => (to, None, Some(at)),
         });
-        let (own, open): (HashSet<_>, _) = (own.collect(), std::mem::take(&mut self.open));
+        let own: HashSet<_> = own.collect();
+        let open = std::mem::take(&mut self.open);
         let is_missing = |(to, post): &&(PostAddress, Exported)| {
             let at = if let Exported::Delayed { at, .. } = post { Some(*at) } else { None };
             !own.contains(&(to, post.number().map(|number| (number.0, number.1)), at))

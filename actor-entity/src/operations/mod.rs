@@ -94,7 +94,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
-        let (bad, rules) = (|why| SystemError::BadArguments { method: "import_entity".into(), why }, self.rules());
+        let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
+        let rules = self.rules();
         // Checked first, so that a bad import does not disturb the entity.
         let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
         drop(
@@ -120,7 +121,8 @@ impl<S: ActorSystem> HostCore<S> {
             Some(posts) if posts.sender == key => posts.merge_into(&mut ledger).map_err(bad)?,
             // A copy must not send them again.
             Some(posts) if posts.count() > 0 => {
-                let (entity, count) = (OneLine(&row.id), posts.count());
+                let entity = OneLine(&row.id);
+                let count = posts.count();
                 tracing::warn!(%entity, count, "an import has left out the open posts of another key");
             }
             _ => {}
@@ -154,7 +156,8 @@ impl<S: ActorSystem> HostCore<S> {
         let id = EntityId::new(self.kind(), key);
         let turn = self.gates.find_or_add(key).lock_owned().await;
         let (entity, _actor) = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
-        let (begun, mut pauses) = (Instant::now(), PAUSES);
+        let begun = Instant::now();
+        let mut pauses = PAUSES;
         // In this order: a load sets the activation before it ends.
         while entity.is_loading.load(Ordering::SeqCst) || entity.activation().is_some() {
             if begun.elapsed() < METHOD_TIME_MAX {
@@ -203,14 +206,16 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
 
     /// Writes the row. `edits` are those of the state's tables.
     async fn replace(self, mut ledger: Ledger, state: Option<Record>, edits: Vec<Edit>) -> Result<(), SystemError> {
-        let (committer, actor) = (self.host.committer(), self.id.to_string().into());
+        let committer = self.host.committer();
+        let actor = self.id.to_string().into();
         let mut edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         let rules = self.host.latest_rules();
         ledger.marks.tend(state.is_some(), rules.now());
         let record = ledger.write(state.as_ref(), rules.lifetime, rules.may_be_long, &mut edits);
         // A failed attempt may have left as many entries as this one has.
         let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();
-        let (remind_at, change) = (record.remind_at, Change { id: self.id.clone(), epoch: self.epoch, record });
+        let remind_at = record.remind_at;
+        let change = Change { id: self.id.clone(), epoch: self.epoch, record };
         let written = committer.write(vec![(change, edits)], removed).await;
         committer.watched.doubt(self.id.key());
         match written.map(|results| results.first().copied()) {
@@ -265,7 +270,8 @@ impl<S: ActorSystem> Drop for ClaimedRow<'_, S> {
 fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
     let mut parts = Vec::new();
     while !edits.is_empty() {
-        let (mut count, mut length) = (0, 0);
+        let mut count = 0;
+        let mut length = 0;
         while count < edits.len().min(EDITS_PER_LIMIT / 2) && length < LENGTH_MAX {
             (count, length) = (count + 1, length + edits[count].length());
         }
@@ -278,7 +284,8 @@ fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
 fn removing_others(mut keys: Vec<Bytes>) -> Vec<Edit> {
     keys.sort_unstable();
     let number = |key: &Bytes| key.first_chunk::<8>().copied();
-    let (mut edits, mut from) = (Vec::new(), Bytes::new());
+    let mut edits = Vec::new();
+    let mut from = Bytes::new();
     for collection in keys.chunk_by(|left, right| number(left) == number(right)) {
         edits.push(Edit::Remove { from, to: collection[0].clone() });
         from = successor(&collection[collection.len() - 1]).into();

@@ -18,7 +18,8 @@ const PAGE: usize = 8192;
 impl<S: ActorSystem> HostCore<S> {
     /// Returns the keys of the entities with posts under way, whose rows are always due.
     pub(crate) async fn list_senders(&self) -> Result<Vec<String>, SystemError> {
-        let (mut keys, mut after) = (Vec::new(), None);
+        let mut keys = Vec::new();
+        let mut after = None;
         loop {
             let page = self.committer().due(self.kind(), 0, after, PAGE).await;
             let page = page.map_err(|error| storage_error(&EntityId::new(self.kind(), ""), &error.to_string()))?;
@@ -32,7 +33,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     pub(crate) async fn list_posts(&self, key: &str) -> Result<Vec<OpenPost>, SystemError> {
-        let (id, failures) = (EntityId::new(self.kind(), key), &self.courier.failures);
+        let id = EntityId::new(self.kind(), key);
+        let failures = &self.courier.failures;
         // A loaded entity is not disturbed.
         let activation = self.with_actor(key).and_then(|(entity, _)| entity.activation());
         if let Some(activation) = activation.filter(|activation| activation.is_running()) {

@@ -33,7 +33,8 @@ impl<S: ActorSystem> HostCore<S> {
 async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     for pass in 0..PASSES_MAX {
-        let (mut after, mut is_complete) = (None, true);
+        let mut after = None;
+        let mut is_complete = true;
         loop {
             let host = open()?;
             let Ok(page) = host.committer().due(host.kind(), i64::MAX as u64, after, PAGE).await else {

@@ -116,7 +116,9 @@ impl<'a> Value<'a> {
     /// Takes a value from the front of `rest`, without recursion.
     pub(super) fn take(rest: &mut &'a [u8]) -> Result<Self, Fault> {
         let whole = *rest;
-        let (mut left, mut outer, mut depth) = (1_usize, Vec::new(), 0);
+        let mut left = 1_usize;
+        let mut outer = Vec::new();
+        let mut depth = 0;
         loop {
             if left == 0 {
                 let Some(outer_left) = outer.pop() else { break };

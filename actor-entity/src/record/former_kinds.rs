@@ -30,7 +30,8 @@ impl<A: DistributedActor> Entities<A> {
     #[doc(hidden)]
     #[must_use]
     pub fn with_former_kind(mut self, former: Option<&'static str>) -> Self {
-        let (kind, path) = (kind_of::<A>(), type_name::<A>());
+        let kind = kind_of::<A>();
+        let path = type_name::<A>();
         add_former_kinds(&mut self.settings, kind, former, implements_protocols::<A>().then_some(path));
         self
     }
@@ -83,7 +84,10 @@ impl FormerKinds {
     async fn import(&self, owner: NodeId, former: &Former, entities: Vec<Won<'_>>) -> Result<(), StoreError> {
         let ids = entities.iter().map(|entity| EntityId::new(former.kind, entity.id.key())).collect();
         let rows = self.take_over(owner, ids).await?;
-        let (mut imports, mut updates, mut kept, mut unneeded) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut imports = Vec::new();
+        let mut updates = Vec::new();
+        let mut kept = Vec::new();
+        let mut unneeded = Vec::new();
         for (entity, (id, epoch, stored)) in entities.into_iter().zip(rows) {
             let stored = stored.filter(|record| !record.is_vacant());
             let (state, original) = stored.clone().map(without_mark).unzip();
@@ -238,7 +242,8 @@ impl StateStore for FormerKinds {
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
             self.remove_originals(changes.iter()).await?;
-            let (mut places, mut copies) = (Vec::new(), Vec::new());
+            let mut places = Vec::new();
+            let mut copies = Vec::new();
             for (place, change) in changes.iter().enumerate() {
                 if let Some((id, epoch)) = self.copies().get(&(change.id.clone(), change.epoch)).cloned() {
                     places.push(place);

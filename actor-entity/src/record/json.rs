@@ -89,7 +89,8 @@ pub(crate) fn record_of(state: &Json, reminders: &Reminders, take: TakeTagged<'_
     put_json(state, take, &mut bytes)?;
     let reminders =
         (!reminders.is_empty()).then(|| write(reminders, Dialect::Original, 0)).transpose().map_err(text)?;
-    let (results, reminders) = (None, reminders.as_ref().map(Written::value));
+    let results = None;
+    let reminders = reminders.as_ref().map(Written::value);
     let state = Value::take(&mut &*bytes).map_err(text)?;
     Ok(Sections { dialect, state, results, reminders, names: table }.to_bytes())
 }
@@ -144,7 +145,8 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         }
         (_, Some(("$extension", Json::List(parts)))) => {
             let [Json::Scalar(kind), bytes] = &parts[..] else { return Err(malformed("$extension")) };
-            let (kind, bytes) = (kind.as_i64().and_then(|kind| i8::try_from(kind).ok()), bytes_of(bytes)?);
+            let kind = kind.as_i64().and_then(|kind| i8::try_from(kind).ok());
+            let bytes = bytes_of(bytes)?;
             let (kind, length) = kind.zip(u32::try_from(bytes.len()).ok()).ok_or_else(|| malformed("$extension"))?;
             let _ = rmp::encode::write_ext_meta(out, length, kind);
             out.extend(bytes);

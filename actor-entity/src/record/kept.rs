@@ -147,7 +147,8 @@ impl Search<'_> {
 
     fn compare_maps(&mut self, stored: &Item<'_>, known: &Item<'_>) -> Option<Patch> {
         let values: HashMap<_, _> = known.entries().map(|(key, value)| (key.bytes, value)).collect();
-        let (mut unknown, mut inner) = (Vec::new(), HashMap::new());
+        let mut unknown = Vec::new();
+        let mut inner = HashMap::new();
         for (key, value) in stored.entries() {
             match values.get(key.bytes) {
                 // This program writes the field too, and never reads it.
@@ -211,7 +212,8 @@ impl Search<'_> {
 /// Replaces the values at these places by a text that no state has.
 fn with_nonsense(bytes: &[u8], mut places: Vec<&Range<usize>>) -> Vec<u8> {
     places.sort_unstable_by_key(|place| place.start);
-    let (mut out, mut copied) = (Vec::with_capacity(bytes.len()), 0);
+    let mut out = Vec::with_capacity(bytes.len());
+    let mut copied = 0;
     for place in places {
         out.extend_from_slice(bytes.get(copied..place.start).unwrap_or_default());
         put_text("\0unknown?\0", &mut out);

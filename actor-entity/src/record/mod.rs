@@ -151,7 +151,8 @@ fn encode_in<A: Serialize + DeserializeOwned>(
     }
     let results = write_note(&notes.results, notes.results.is_empty())?;
     let reminders = write_note(&notes.reminders, notes.reminders.is_empty())?;
-    let (results, reminders) = (results.as_ref().map(Written::value), reminders.as_ref().map(Written::value));
+    let results = results.as_ref().map(Written::value);
+    let reminders = reminders.as_ref().map(Written::value);
     Ok(Sections { dialect, state: value, results, reminders, names }.to_bytes())
 }
 
@@ -249,7 +250,8 @@ fn decode_with<A: DeserializeOwned>(
     let decode = || {
         let sections = Sections::parse(bytes)?;
         let (state, unread) = read_state(sections.state, sections.dialect, sections.names.as_ref())?;
-        let (results, reminders) = (read_note(sections.results)?, read_note(sections.reminders)?);
+        let results = read_note(sections.results)?;
+        let reminders = read_note(sections.reminders)?;
         let kept = keep(&state, &sections, &unread);
         Ok((state, Notes { results, reminders, kept, tables: None }))
     };

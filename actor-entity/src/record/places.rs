@@ -21,7 +21,8 @@ pub(crate) enum Replaced<'a> {
 pub(crate) fn replaced<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(&'a [u8], Replaced<'a>)> {
     let (Ok(before), Ok(after)) = (Sections::parse(before), Sections::parse(after)) else { return Vec::new() };
     let record = |part: &Item<'_>| {
-        let (state, names) = (Value { bytes: part.bytes, depth: 0 }, before.names.clone());
+        let state = Value { bytes: part.bytes, depth: 0 };
+        let names = before.names.clone();
         Sections { dialect: before.dialect, state, results: None, reminders: None, names }.to_bytes()
     };
     let mut found = Vec::new();
@@ -54,7 +55,8 @@ fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, 
             // An element is known by its first field, or else by its position, unless some have gone.
             let anchors: HashMap<_, _> = old.parts.iter().filter_map(|old| Some((old.anchor()?, old))).collect();
             for (position, part) in new.parts.iter().enumerate() {
-                let (anchor, in_place) = (part.anchor(), old.parts.get(position));
+                let anchor = part.anchor();
+                let in_place = old.parts.get(position);
                 let origin = (in_place.filter(|old| anchor.is_some() && old.anchor() == anchor))
                     .or_else(|| anchors.get(&anchor?).copied())
                     .or(in_place.filter(|_| new.parts.len() >= old.parts.len()));

@@ -39,7 +39,8 @@ pub(super) struct Ignored {
 }
 
 pub(super) fn read<T: DeserializeOwned>(value: Value<'_>, dialect: Dialect) -> Result<(T, Unread), Fault> {
-    let (rest, length) = (value.bytes, value.bytes.len());
+    let rest = value.bytes;
+    let length = value.bytes.len();
     let mut reader = Reader { rest, length, dialect, level: 0, skipped: None, unread: Unread::default() };
     let read = with_stack_for(value.depth, || T::deserialize(&mut reader))?;
     Ok((read, reader.unread))

@@ -87,7 +87,10 @@ impl<'a> Sections<'a> {
             _ => (Dialect::Original, bytes),
         };
         let Head::Map(count) = Head::take(&mut rest)? else { return Err(damaged()) };
-        let (mut state, mut results, mut reminders, mut names) = (None, None, None, None);
+        let mut state = None;
+        let mut results = None;
+        let mut reminders = None;
+        let mut names = None;
         for _ in 0..count {
             let Head::Text(name) = Head::take(&mut rest)? else { return Err(damaged()) };
             let value = Value::take(&mut rest)?;

@@ -122,7 +122,9 @@ impl<'s> Writer<'s> {
     /// Begins a list or a map.
     #[inline]
     fn begin(&mut self, kind: Kind, owner: &'static str, length: Option<usize>) -> Compound<'_, 's> {
-        let (start, announced, identity) = (self.out.len(), length.unwrap_or(0), mix(kind as u64, self.name(owner)));
+        let start = self.out.len();
+        let announced = length.unwrap_or(0);
+        let identity = mix(kind as u64, self.name(owner));
         put_length(matches!(kind, Kind::Map | Kind::Struct), announced, &mut self.out);
         self.depth += 1;
         self.deepest = self.deepest.max(self.depth);

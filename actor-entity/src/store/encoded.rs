@@ -31,8 +31,10 @@ pub(crate) fn write_record(record: &Record, out: &mut Vec<u8>) {
 }
 
 pub(crate) fn read_record(bytes: &[u8]) -> Option<Record> {
-    let (version, state) = (bytes.first_chunk()?, bytes.get(HEAD_LENGTH..)?);
-    let (version, remind_at) = (u32::from_be_bytes(*version), remind_at_of(bytes));
+    let version = bytes.first_chunk()?;
+    let state = bytes.get(HEAD_LENGTH..)?;
+    let version = u32::from_be_bytes(*version);
+    let remind_at = remind_at_of(bytes);
     Some(Record { bytes: Bytes::copy_from_slice(state), version, remind_at })
 }
 

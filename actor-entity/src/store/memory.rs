@@ -255,7 +255,9 @@ impl Content {
 
     fn save(&mut self, Change { id, epoch, record }: Change, versions: &Versions) -> Saved {
         let Some(row) = self.rows.get_mut(&id) else { return Saved::Fenced };
-        let (before, stored, new) = (row.remind_at(), version(row.record.as_ref()), version(Some(&record)));
+        let before = row.remind_at();
+        let stored = version(row.record.as_ref());
+        let new = version(Some(&record));
         // A change may be sent again after its answer was lost.
         if versions.base(&id).is_some_and(|base| stored != base && stored != new) {
             return Saved::Fenced;

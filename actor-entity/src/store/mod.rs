@@ -215,7 +215,8 @@ pub(crate) fn check_edits(changes: &[(Change, Vec<Edit>)]) -> Result<(), StoreEr
             if let Edit::Put { key, .. } = edit
                 && key.len() > Edit::KEY_LENGTH_MAX
             {
-                let (length, limit) = (key.len(), Edit::KEY_LENGTH_MAX);
+                let length = key.len();
+                let limit = Edit::KEY_LENGTH_MAX;
                 let why = format!("an entry of {id} has a key of {length} bytes, and the limit is {limit}");
                 return Err(StoreError::new(why));
             }
@@ -415,7 +416,8 @@ pub(crate) fn actor_id(kind: &str, key: &str) -> ActorId {
     hash.update([0]);
     hash.update(key.as_bytes());
     let hash = hash.finalize();
-    let (mut node, mut instance) = ([0; 16], [0; 8]);
+    let mut node = [0; 16];
+    let mut instance = [0; 8];
     node.copy_from_slice(&hash[..16]);
     instance.copy_from_slice(&hash[16..24]);
     ActorId::of_entity(u128::from_be_bytes(node), u64::from_be_bytes(instance))

@@ -128,7 +128,8 @@ struct Verifier {
 
 impl Verifier {
     fn new(options: &TlsOptions, algorithms: WebPkiSupportedAlgorithms) -> Result<Self, StoreError> {
-        let (mut roots, mut named) = (RootCertStore::empty(), Vec::new());
+        let mut roots = RootCertStore::empty();
+        let mut named = Vec::new();
         match &options.roots {
             _ if options.verify == Verify::Nothing => {}
             Some(pem) => {

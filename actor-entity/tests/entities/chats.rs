@@ -121,7 +121,8 @@ pub(crate) async fn survives_a_restore<R: AsyncFnOnce()>(
     back_up: impl AsyncFnOnce() -> R,
 ) {
     let (node, room) = chat(store.clone()).await;
-    let (kept, other) = (say(&room, [1]).await, node.entity::<Chat>("b"));
+    let kept = say(&room, [1]).await;
+    let other = node.entity::<Chat>("b");
     say(&other, [1]).await;
     let restore = back_up().await;
     let lost = say(&room, [2]).await;
@@ -147,7 +148,8 @@ pub(crate) async fn survives_a_restore<R: AsyncFnOnce()>(
 
 /// Copies entities to an empty store, and from there to another one.
 pub(crate) async fn is_copied_to_and_from(store: impl StateStore + Clone) {
-    let (first, last) = (MemoryStore::new(), MemoryStore::new());
+    let first = MemoryStore::new();
+    let last = MemoryStore::new();
     let (node, room) = chat(first.clone()).await;
     let cursor = say(&room, 1..=3).await;
     room.change(vec![Step::Say(4), Step::Truncate(2)]).await.unwrap();

@@ -65,7 +65,8 @@ fn counters(node: &Node, count: usize) -> Vec<ActorRef<Counter>> {
 
 #[tokio::test(start_paused = true)]
 async fn members_share_the_entities_and_every_node_reaches_them() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let [a, b, c] = members(&network, &store).await;
     // A member that does not host the type, and a node outside of the cluster.
     let member = network.node_with(|builder| builder.join(["sim://node0"])).await;
@@ -85,7 +86,8 @@ async fn members_share_the_entities_and_every_node_reaches_them() {
 
 #[tokio::test(start_paused = true)]
 async fn references_to_entities_are_arguments_and_results_on_every_node() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let [a, b] = members(&network, &store).await;
     let client = network.node().await;
     let mut total = 0;
@@ -104,7 +106,8 @@ async fn references_to_entities_are_arguments_and_results_on_every_node() {
 
 #[tokio::test(start_paused = true)]
 async fn entities_move_when_members_join_and_leave_and_no_call_fails() {
-    let (network, store) = (Network::seeded(3), MemoryStore::new());
+    let network = Network::seeded(3);
+    let store = MemoryStore::new();
     network.latency(Duration::from_millis(1));
     let [a, b] = members(&network, &store).await;
     let calling = [&a, &b].map(|node| {
@@ -140,7 +143,8 @@ async fn entities_move_when_members_join_and_leave_and_no_call_fails() {
 
 #[tokio::test(start_paused = true)]
 async fn entities_of_a_crashed_member_are_served_by_others_within_seven_seconds() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let [a, b, c] = members(&network, &store).await;
     for counter in counters(&a, 20) {
         counter.add(1).await.unwrap();
@@ -155,7 +159,8 @@ async fn entities_of_a_crashed_member_are_served_by_others_within_seven_seconds(
 
 #[tokio::test(start_paused = true)]
 async fn a_waiting_call_runs_locally_when_its_entity_moves_to_the_callers_node() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let [a, b] = members(&network, &store).await;
     network.crash(&b);
     // The calls begin when the connection has ended, and before the member counts as lost.
@@ -167,7 +172,8 @@ async fn a_waiting_call_runs_locally_when_its_entity_moves_to_the_callers_node()
 
 #[tokio::test(start_paused = true)]
 async fn changes_from_the_other_side_of_a_partition_are_seen_when_it_has_ended() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let [a, b, c] = members(&network, &store).await;
     for counter in counters(&a, 20) {
         counter.add(1).await.unwrap();
@@ -193,7 +199,8 @@ async fn changes_from_the_other_side_of_a_partition_are_seen_when_it_has_ended()
 #[tokio::test(start_paused = true)]
 async fn calls_wait_while_the_only_host_of_a_type_is_started_again() {
     for seed in 0..6 {
-        let (network, store) = (Network::seeded(seed), MemoryStore::new());
+        let network = Network::seeded(seed);
+        let store = MemoryStore::new();
         network.latency(Duration::from_millis(1));
         let mut host = member(&network, &store).await;
         let others = [(); 2].map(|()| network.node_with(|builder| builder.join(["sim://node0"])));
@@ -281,7 +288,8 @@ async fn members_that_cannot_share_their_stores_are_refused() {
 /// The calls arrive on three nodes.
 #[tokio::test(start_paused = true)]
 async fn ten_thousand_callers_of_ten_inactive_entities_cause_one_activation_each() {
-    let (network, store) = (Network::seeded(1), Shaky::steady());
+    let network = Network::seeded(1);
+    let store = Shaky::steady();
     let nodes = members::<3>(&network, &store).await;
     let calls = (0..10_000).map(|number| {
         let counter: ActorRef<Counter> = nodes[number % 3].entity((number % 10).to_string());

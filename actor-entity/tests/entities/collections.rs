@@ -135,7 +135,8 @@ async fn any_steps_are_stored_as_they_were_made_with_and_without_entries() {
     for seed in 0..12_u64 {
         let whole = Tripwire::default();
         let store = if seed % 3 == 0 { whole.without_entries() } else { whole.clone() };
-        let (mut expected, mut random) = (Room::default(), seed);
+        let mut expected = Room::default();
+        let mut random = seed;
         let mut below = |limit: u64| {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (random >> 33) % limit
@@ -266,7 +267,8 @@ async fn a_cursor_outlives_a_restart_but_not_a_gap_or_a_delete() {
 async fn a_table_moves_between_entities_and_is_plain_outside_of_a_store() {
     let store = Tripwire::default();
     let (node, room) = lobby(&store).await;
-    let (other, network) = (node.entity::<Room>("other"), actor_testkit::Network::seeded(1));
+    let other = node.entity::<Room>("other");
+    let network = actor_testkit::Network::seeded(1);
     other.change(vec![insert("anna", 1), insert("ben", 2)]).await.unwrap();
     room.set_members(other.take_members().await.unwrap()).await.unwrap();
     room.say("hello".into()).await.unwrap();

@@ -87,7 +87,8 @@ async fn start() -> Node {
 #[tokio::test(start_paused = true)]
 async fn every_kind_of_value_and_the_reminders_reach_another_store_unchanged() {
     for plain in [true, false] {
-        let (from, to) = (start().await, start().await);
+        let from = start().await;
+        let to = start().await;
         let [original, copy] = [&from, &to].map(|node| node.entity::<Chest>("a"));
         original.fill(plain).await.unwrap();
         let json = from.export_entity::<Chest>("a").await.unwrap().unwrap();
@@ -106,7 +107,8 @@ async fn every_kind_of_value_and_the_reminders_reach_another_store_unchanged() {
 async fn open_posts_run_once_after_an_import_or_a_deletion_and_are_not_copied() {
     for deletes in [false, true] {
         let node = start().await;
-        let (chest, anna) = (node.entity::<Chest>("a"), node.entity::<Account>("anna"));
+        let chest = node.entity::<Chest>("a");
+        let anna = node.entity::<Account>("anna");
         chest.fill(false).await.unwrap();
         chest.pay(Duration::from_secs(60)).await.unwrap();
         let json = node.export_entity::<Chest>("a").await.unwrap().unwrap();

@@ -97,12 +97,13 @@ async fn error(lines: &mut Lines) -> String {
 #[tokio::test(start_paused = true)]
 async fn followers_get_each_line_once_through_resets_moves_and_crashes() {
     for seed in 0..4 {
-        let (network, store) = (Network::seeded(seed), ShakyStore::steady());
+        let network = Network::seeded(seed);
+        let store = ShakyStore::steady();
         let [first, second, third, reader] = members(&network, &store).await;
         network.jitter(Duration::from_millis(10));
         let two = write(&reader, 2).await;
-        let (mut all, mut later) =
-            (diary(&reader).follow(Cursor::START).await.unwrap(), diary(&reader).follow(two).await.unwrap());
+        let mut all = diary(&reader).follow(Cursor::START).await.unwrap();
+        let mut later = diary(&reader).follow(two).await.unwrap();
         let mut even = diary(&reader).even(usize::MAX, None).await.unwrap();
         write(&reader, 3).await;
         network.reset(&first, &reader);
@@ -123,12 +124,14 @@ async fn followers_get_each_line_once_through_resets_moves_and_crashes() {
 
 #[tokio::test(start_paused = true)]
 async fn followers_see_no_line_that_is_lost_and_keep_no_entity_loaded() {
-    let (network, store) = (Network::seeded(1), ShakyStore::steady());
+    let network = Network::seeded(1);
+    let store = ShakyStore::steady();
     let [host, other] = members(&network, &store).await;
     let readers = [&host, &other].map(async |node| diary(node).follow(Cursor::START).await.unwrap());
     let tasks = futures::future::join_all(readers).await.into_iter().map(|mut lines| {
         tokio::spawn(async move {
-            let (first, second) = (lines.next().await.unwrap().unwrap().1, lines.next().await.unwrap().unwrap().1);
+            let first = lines.next().await.unwrap().unwrap().1;
+            let second = lines.next().await.unwrap().unwrap().1;
             (first.number, first.about, second.number, second.about.unwrap().write(0, None).await.is_ok())
         })
     });
@@ -156,7 +159,8 @@ async fn followers_see_no_line_that_is_lost_and_keep_no_entity_loaded() {
 
 #[tokio::test(start_paused = true)]
 async fn a_gap_is_an_error_and_a_stream_that_its_method_ends_stays_ended() {
-    let (network, store) = (Network::seeded(2), ShakyStore::steady());
+    let network = Network::seeded(2);
+    let store = ShakyStore::steady();
     let [host, other] = members(&network, &store).await;
     let one = write(&other, 1).await;
     let mut slow = diary(&host).follow(one).await.unwrap();

@@ -18,7 +18,8 @@ fn anna(node: &Node) -> ActorRef<Journal> {
 async fn a_former_owner_does_not_confirm_a_setter_that_matches_its_own_copy() {
     for is_released in [false, true] {
         let store = MemoryStore::new();
-        let (former, later) = (alone(store.clone()).await, alone(store.clone()).await);
+        let former = alone(store.clone()).await;
+        let later = alone(store.clone()).await;
         anna(&former).set_flag(true).await.unwrap();
         anna(&later).set_flag(false).await.unwrap();
         if is_released {
@@ -40,7 +41,8 @@ async fn a_former_owner_reads_the_new_state_after_two_seconds() {
         if let Some(stale_max) = stale_max {
             entities = entities.stale_max(Duration::from_millis(stale_max));
         }
-        let (former, later) = (alone(entities).await, alone(store).await);
+        let former = alone(entities).await;
+        let later = alone(store).await;
         let anna_before = anna(&former);
         anna_before.set_flag(true).await.unwrap();
         // The method proves short, and so runs on its caller's task.

@@ -47,7 +47,8 @@ impl History {
         if last.version < highest {
             return Err(format!("version {highest} was confirmed, and the store has {last:?}"));
         }
-        let (mut flags, mut counts) = (BTreeMap::from([(last.version, last.flag)]), BTreeMap::new());
+        let mut flags = BTreeMap::from([(last.version, last.flag)]);
+        let mut counts = BTreeMap::new();
         for (call, seen) in answered() {
             let lag = if call.operation == Operation::Read { STALE_MAX } else { Duration::ZERO };
             let before = known[..known.partition_point(|(ended, _)| *ended + lag < call.begun)].last();
@@ -88,7 +89,8 @@ impl History {
             sorted.sort_by_key(|entry| entry / 10_000);
             sorted
         };
-        let (sent, arrived) = (by_sender(&self.messages), by_sender(entries));
+        let sent = by_sender(&self.messages);
+        let arrived = by_sender(entries);
         if sent == arrived { Ok(()) } else { Err(format!("{sent:?} were sent, and {arrived:?} have arrived")) }
     }
 

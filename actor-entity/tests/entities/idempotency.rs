@@ -24,7 +24,8 @@ fn check_refused<T: std::fmt::Debug>(result: Result<T, CallError>, cause: &str) 
 
 #[tokio::test(start_paused = true)]
 async fn a_key_has_one_effect_through_any_node_and_across_a_crash() {
-    let (network, store) = (Network::seeded(3), Tripwire::default());
+    let network = Network::seeded(3);
+    let store = Tripwire::default();
     let host = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
     let client = network.node().await;
     client.connect(host.address()).await.unwrap();
@@ -133,7 +134,8 @@ async fn every_key_is_kept_for_a_day_and_a_change_writes_only_its_own() {
 
 #[tokio::test(start_paused = true)]
 async fn a_change_writes_none_of_the_results_that_wait_for_other_callers() {
-    let (network, store) = (Network::seeded(1), Tripwire::default());
+    let network = Network::seeded(1);
+    let store = Tripwire::default();
     let host = network.node_with(|node| node.entities::<Basket>(store.clone())).await;
     let mut written = Vec::new();
     for _ in 0..12 {
@@ -171,7 +173,8 @@ async fn the_limit_on_keys_refuses_only_its_user_at_once_and_until_a_key_ends() 
     for store in [Tripwire::default(), Tripwire::default().without_entries()] {
         let network = Network::seeded(1);
         let baskets = Entities::<Basket>::new(store).keys_max(30);
-        let (host, client) = (network.node_with(|node| node.entities(baskets)).await, network.node().await);
+        let host = network.node_with(|node| node.entities(baskets)).await;
+        let client = network.node().await;
         client.connect(host.address()).await.unwrap();
         for key in 0..30 {
             wrap(&client, "ben", key, 0).await.unwrap();

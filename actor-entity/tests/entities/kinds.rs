@@ -85,7 +85,8 @@ struct Released {
 
 /// Takes a row over, as a node of version 0.1.0 does.
 async fn claim(store: &MemoryStore, kind: &str) -> (EntityId, Epoch, Option<Record>) {
-    let (id, mut replaces) = (EntityId::new(kind, "a"), None);
+    let id = EntityId::new(kind, "a");
+    let mut replaces = None;
     loop {
         match store.claim(NodeId::from_bits(1), vec![Claim { id: id.clone(), replaces }]).await.unwrap().remove(0) {
             Claimed::Won { epoch, record } => return (id, epoch, record),
@@ -174,7 +175,8 @@ async fn a_state_under_a_former_name_is_listed_and_does_not_come_back_after_its_
 
 #[tokio::test(start_paused = true)]
 async fn a_reminder_under_the_path_of_the_type_is_called_once() {
-    let (before, store) = (MemoryStore::new(), MemoryStore::new());
+    let before = MemoryStore::new();
+    let store = MemoryStore::new();
     let node = host::<Grown>(&before).await;
     node.entity::<Grown>("a").plan().await.unwrap();
     node.shutdown().await;

@@ -51,7 +51,8 @@ async fn run_after(pause: Duration, purses: impl Into<Entities<Purse>>, time: Du
 }
 
 async fn keys(node: &Node, kind: &str) -> Vec<String> {
-    let (mut stream, mut keys) = (node.stored_entities(kind).keys(""), Vec::new());
+    let mut stream = node.stored_entities(kind).keys("");
+    let mut keys = Vec::new();
     while let Some(key) = stream.next().await {
         keys.push(key.unwrap());
     }
@@ -71,7 +72,8 @@ fn nothing_is_left_in_the_files_of_what_has_ended() {
         let folder = tempfile::tempdir().unwrap();
         let store = FileStore::open(folder.path()).unwrap().compact_every(Duration::from_millis(1));
         // Without it, outdated data is most of the log, and cleaning removes what erasing has missed.
-        let (id, owner) = (EntityId::new("distributed-actor", "ballast"), NodeId::from_bits(7));
+        let id = EntityId::new("distributed-actor", "ballast");
+        let owner = NodeId::from_bits(7);
         let claimed = store.claim(owner, vec![Claim { id: id.clone(), replaces: None }]).await.unwrap();
         let Claimed::Won { epoch, .. } = claimed[0] else { panic!("it is held") };
         let record = Record { bytes: vec![0; 1 << 19].into(), version: 0, remind_at: None };
@@ -82,14 +84,17 @@ fn nothing_is_left_in_the_files_of_what_has_ended() {
 
 /// Lets purses live and end at random. `check` gets texts that only deleted purses have had, while no node runs.
 async fn live_and_end(seed: u64, kept: impl StateStore + Clone, check: impl AsyncFn(&[String])) {
-    let (store, mut random) = (Shaky::over(kept.clone()), Random(seed));
+    let store = Shaky::over(kept.clone());
+    let mut random = Random(seed);
     let hosted = |lifetime| Entities::<Purse>::new(store.clone()).expire_after(lifetime).idle(MINUTE / 6);
     let mut goodbyes = Vec::new();
     for round in 0..4 {
         let node = purses(hosted([HOUR, 365 * DAY][random.below(2)])).await;
         for step in 0..12 {
-            let (one, other) = (purse(&node, &random.below(5).to_string()), random.below(5).to_string());
-            let (count, text) = ([1, 40][random.below(2)], format!("secret {round} {step}"));
+            let one = purse(&node, &random.below(5).to_string());
+            let other = random.below(5).to_string();
+            let count = [1, 40][random.below(2)];
+            let text = format!("secret {round} {step}");
             match random.below(9) {
                 0 => one.pay(other, count).await.unwrap(),
                 1 => one.close(Some(other)).exactly_once().await.unwrap(),
@@ -98,7 +103,8 @@ async fn live_and_end(seed: u64, kept: impl StateStore + Clone, check: impl Asyn
                 4 => drop(one.note(text).exactly_once().await.unwrap()),
                 5 => _ = node.delete_entity::<Purse>(other).await.unwrap(),
                 6 | 7 => {
-                    let (goodbye, delay) = (format!("goodbye {round} {step}."), MINUTE * random.below(2) as u32);
+                    let goodbye = format!("goodbye {round} {step}.");
+                    let delay = MINUTE * random.below(2) as u32;
                     one.leave(other, goodbye.repeat(3 * count as usize), delay).await.unwrap();
                     goodbyes.push(goodbye);
                 }
@@ -256,7 +262,8 @@ async fn the_rows_of_a_large_store_are_not_checked_after_each_start() {
 
 #[tokio::test(start_paused = true)]
 async fn a_former_owner_repeats_no_post_after_the_row_of_its_receiver_has_gone() {
-    let (store, faults) = (Tripwire::default(), Faults::default());
+    let store = Tripwire::default();
+    let faults = Faults::default();
     let line = Shaky::over(store.clone());
     faults.in_deposit.store(true, std::sync::atomic::Ordering::Relaxed);
     // It reaches the store of receivers, and never that of the sender again.

@@ -83,7 +83,8 @@ async fn is_quiet<T, E>(live: &mut Live<T, E>) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn subscribers_get_the_value_now_and_after_each_change_with_one_evaluation_for_each_node() {
-    let (network, store) = (Network::seeded(1), ShakyStore::steady());
+    let network = Network::seeded(1);
+    let store = ShakyStore::steady();
     let [host, other, _third] = members(&network, &store).await;
     let client = network.node().await;
     client.connect(other.address()).await.unwrap();
@@ -119,7 +120,8 @@ async fn subscribers_get_the_value_now_and_after_each_change_with_one_evaluation
 
 #[tokio::test(start_paused = true)]
 async fn a_value_whose_save_fails_is_never_seen() {
-    let (network, store) = (Network::seeded(2), ShakyStore::steady());
+    let network = Network::seeded(2);
+    let store = ShakyStore::steady();
     let [host, other, _third] = members(&network, &store).await;
     let mut all = [tally(&host).count().live().await.unwrap(), tally(&other).count().live().await.unwrap()];
     store.set_line(StoreLine::Refused);
@@ -136,7 +138,8 @@ async fn a_value_whose_save_fails_is_never_seen() {
 
 #[tokio::test(start_paused = true)]
 async fn subscribers_do_not_keep_an_entity_loaded() {
-    let (network, store) = (Network::seeded(3), ShakyStore::steady());
+    let network = Network::seeded(3);
+    let store = ShakyStore::steady();
     let [host, other, _third] = members(&network, &store).await;
     tally(&host).add().await.unwrap();
     let mut all = [tally(&host).count().live().await.unwrap(), tally(&other).count().live().await.unwrap()];
@@ -157,7 +160,8 @@ async fn subscribers_do_not_keep_an_entity_loaded() {
 #[tokio::test(start_paused = true)]
 async fn subscribers_are_served_again_soon_after_a_crash_and_after_an_orderly_stop() {
     for (is_crash, limit) in [(true, Duration::from_secs(7)), (false, Duration::from_millis(500))] {
-        let (network, store) = (Network::seeded(4), ShakyStore::steady());
+        let network = Network::seeded(4);
+        let store = ShakyStore::steady();
         let [host, a, b] = members(&network, &store).await;
         let mut all = [tally(&a).count().live().await.unwrap(), tally(&b).count().live().await.unwrap()];
         let began = Instant::now();
@@ -178,13 +182,14 @@ async fn subscribers_are_served_again_soon_after_a_crash_and_after_an_orderly_st
 #[tokio::test(start_paused = true)]
 async fn values_never_go_back_and_end_at_the_newest_through_partitions_and_pauses() {
     for seed in 0..6 {
-        let (network, store) = (Network::seeded(seed), ShakyStore::steady());
+        let network = Network::seeded(seed);
+        let store = ShakyStore::steady();
         let nodes = members(&network, &store).await;
         network.jitter(Duration::from_millis(20));
         let mut readers = Vec::new();
         for node in &nodes {
-            let (mut counts, latest) =
-                (tally(node).count().live().await.unwrap(), tokio::sync::watch::Sender::new(None));
+            let mut counts = tally(node).count().live().await.unwrap();
+            let latest = tokio::sync::watch::Sender::new(None);
             readers.push(latest.subscribe());
             tokio::spawn(async move {
                 while let Some(Ok(count)) = counts.next().await {
@@ -221,7 +226,8 @@ async fn values_never_go_back_and_end_at_the_newest_through_partitions_and_pause
 
 #[tokio::test(start_paused = true)]
 async fn an_entity_knows_who_is_present_and_each_user_gets_a_value_of_its_own() {
-    let (network, store) = (Network::seeded(5), ShakyStore::steady());
+    let network = Network::seeded(5);
+    let store = ShakyStore::steady();
     let [host, a, b] = members(&network, &store).await;
     let enter = async |node, user| tally(node).seen_by().metadata("user", user).live().await.unwrap();
     let seen = |user: &str, all: &[&str]| {
@@ -246,10 +252,11 @@ async fn an_entity_knows_who_is_present_and_each_user_gets_a_value_of_its_own() 
 
 #[tokio::test(start_paused = true)]
 async fn errors_are_results_and_what_cannot_be_live_is_refused() {
-    let (network, store) = (Network::seeded(6), ShakyStore::steady());
+    let network = Network::seeded(6);
+    let store = ShakyStore::steady();
     let [host, other, _third] = members(&network, &store).await;
-    let (mut below, mut references) =
-        (tally(&other).below(1).live().await.unwrap(), tally(&other).next().live().await.unwrap());
+    let mut below = tally(&other).below(1).live().await.unwrap();
+    let mut references = tally(&other).next().live().await.unwrap();
     for expected in [Ok(0), Err(CallError::Actor("at the limit".into())), Ok(2)] {
         assert_eq!(below.next().await, Some(expected));
         assert_eq!(next(&mut references).await.add().await, Ok(1));
@@ -258,7 +265,8 @@ async fn errors_are_results_and_what_cannot_be_live_is_refused() {
     assert!(matches!(below.next().await, Some(Err(CallError::System(SystemError::Panicked { .. })))));
     assert_eq!(below.next().await, None);
 
-    let (ordinary, long) = (host.spawn(Tally::default()), other.entity::<Tally>("k".repeat(1025)));
+    let ordinary = host.spawn(Tally::default());
+    let long = other.entity::<Tally>("k".repeat(1025));
     for (refused, why) in [
         (tally(&host).add().live().await, "`&self`"),
         (ordinary.count().live().await, "only an entity"),
@@ -306,7 +314,8 @@ async fn a_refused_peer_does_not_learn_which_methods_an_entity_has() {
     let host = network.node_with(|node| node.admit(|_| Err("no")).entities::<Tally>(ShakyStore::steady())).await;
     let client = network.node().await;
     client.connect(host.address()).await.unwrap();
-    let (tally, later) = (client.entity::<Tally>("a"), client.entity::<LaterTally>("a"));
+    let tally = client.entity::<Tally>("a");
+    let later = client.entity::<LaterTally>("a");
     let refused = tally.count().live().await.unwrap_err();
     assert!(matches!(refused, SystemError::Unauthorized { .. }), "{refused:?}");
     assert_eq!(later.average().live().await.unwrap_err(), refused);

@@ -28,8 +28,10 @@ async fn homes(journals: &[ActorRef<Journal>]) -> Vec<distributed_actor::NodeId>
 
 #[tokio::test(start_paused = true)]
 async fn messages_follow_their_entities_in_order_when_members_join_and_leave() {
-    let (network, store) = (network(1), Shaky::steady());
-    let (stays, leaves) = (member(&network, store.clone()).await, member(&network, store.clone()).await);
+    let network = network(1);
+    let store = Shaky::steady();
+    let stays = member(&network, store.clone()).await;
+    let leaves = member(&network, store.clone()).await;
     let no_host = network.node_with(|builder| builder.join(["sim://node0"])).await;
     let client = network.node().await;
     all_see([&stays, &leaves, &no_host], 3).await;
@@ -80,7 +82,8 @@ async fn messages_and_calls_through_a_new_reference_keep_their_order() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_is_not_polled_holds_up_no_other() {
-    let (network, store) = (network(1), MemoryStore::new());
+    let network = network(1);
+    let store = MemoryStore::new();
     let _host = member(&network, store).await;
     let client = network.node().await;
     let journal = client.entity::<Journal>("a");
@@ -92,7 +95,8 @@ async fn a_call_that_is_not_polled_holds_up_no_other() {
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_has_just_started_reaches_the_entities_of_others() {
-    let (network, store) = (network(1), Shaky::steady());
+    let network = network(1);
+    let store = Shaky::steady();
     let first = member(&network, store.clone()).await;
     for journal in journals(&first, KEYS) {
         journal.append(0).await.unwrap();
@@ -111,11 +115,14 @@ async fn a_member_that_has_just_started_reaches_the_entities_of_others() {
 #[tokio::test(start_paused = true)]
 async fn long_methods_end_well_while_their_entities_move() {
     for (leaves, seconds) in [(false, 4), (false, 20), (true, 4), (true, 8)] {
-        let (network, store) = (network(2), Shaky::steady());
-        let (first, second) = (member(&network, store.clone()).await, member(&network, store.clone()).await);
+        let network = network(2);
+        let store = Shaky::steady();
+        let first = member(&network, store.clone()).await;
+        let second = member(&network, store.clone()).await;
         all_see([&first, &second], 2).await;
         let client = network.node().await;
-        let (slow, fast) = (journals(&client, KEYS), journals(&first, KEYS));
+        let slow = journals(&client, KEYS);
+        let fast = journals(&first, KEYS);
         let limit = Duration::from_secs(60);
         let (slow, fast, _third) = tokio::join!(
             join_all(slow.iter().map(|journal| journal.count_slowly(seconds).timeout(limit))),
@@ -158,7 +165,8 @@ async fn a_call_that_waits_for_its_condition_follows_its_entity() {
         }
     }
 
-    let (network, store) = (network(1), MemoryStore::new());
+    let network = network(1);
+    let store = MemoryStore::new();
     let start = || network.node_with(|builder| builder.join(["sim://node0"]).entities::<Door>(store.clone()));
     let first = start().await;
     let doors: Vec<ActorRef<Door>> = (0..KEYS).map(|key| first.entity(key.to_string())).collect();
@@ -175,8 +183,10 @@ async fn a_call_that_waits_for_its_condition_follows_its_entity() {
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_has_left_takes_no_entities_and_its_streams_end_with_an_error() {
-    let (network, store) = (network(1), MemoryStore::new());
-    let (stays, leaves) = (member(&network, store.clone()).await, member(&network, store).await);
+    let network = network(1);
+    let store = MemoryStore::new();
+    let stays = member(&network, store.clone()).await;
+    let leaves = member(&network, store).await;
     all_see([&stays, &leaves], 2).await;
     let journals = journals(&leaves, KEYS);
     let mut events = journals.iter().find(|journal| journal.is_local()).unwrap().events().await.unwrap();
@@ -187,7 +197,8 @@ async fn a_member_that_has_left_takes_no_entities_and_its_streams_end_with_an_er
 
 #[tokio::test(start_paused = true)]
 async fn a_node_that_shuts_down_delivers_its_messages() {
-    let (network, store) = (network(1), MemoryStore::new());
+    let network = network(1);
+    let store = MemoryStore::new();
     let host = member(&network, store.clone()).await;
     let client = network.node().await;
     (0..3).for_each(|entry| client.entity::<Journal>("a").append(entry).send().unwrap());
@@ -202,7 +213,8 @@ async fn a_node_that_shuts_down_delivers_its_messages() {
 #[tokio::test(start_paused = true)]
 async fn others_run_the_entities_of_a_member_while_it_has_no_store() {
     for line in [Line::Refused, Line::Silent] {
-        let (network, store) = (network(1), Shaky::steady());
+        let network = network(1);
+        let store = Shaky::steady();
         let lines = [store.other_line(), store.other_line(), store.other_line()];
         let mut nodes = Vec::new();
         for line in &lines {
@@ -235,8 +247,10 @@ async fn others_run_the_entities_of_a_member_while_it_has_no_store() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_fail_with_the_error_of_a_store_that_all_members_have_lost() {
-    let (network, store) = (network(1), Shaky::steady());
-    let (first, second) = (member(&network, store.clone()).await, member(&network, store.clone()).await);
+    let network = network(1);
+    let store = Shaky::steady();
+    let first = member(&network, store.clone()).await;
+    let second = member(&network, store.clone()).await;
     all_see([&first, &second], 2).await;
     let journals = journals(&first, KEYS);
     store.set_line(Line::Refused);
@@ -270,7 +284,8 @@ impl Uploads {
 
 #[tokio::test(start_paused = true)]
 async fn a_host_that_shuts_down_waits_for_a_message_behind_large_calls() {
-    let (network, store) = (network(1), MemoryStore::new());
+    let network = network(1);
+    let store = MemoryStore::new();
     let host = network.node_with(|builder| builder.entities::<Uploads>(store.clone())).await;
     let client = network.node().await;
     network.bandwidth(&client, &host, Some(1_000_000));

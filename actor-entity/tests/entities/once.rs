@@ -54,7 +54,8 @@ async fn a_call_gives_up_at_its_deadline() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_gives_up_reports_the_error_of_the_store() {
-    let (network, store) = (Network::seeded(1), Troubled::new());
+    let network = Network::seeded(1);
+    let store = Troubled::new();
     let accounts = actor_entity::Entities::new(store.clone()).store_timeout(Duration::from_secs(2));
     let server = network.node_with(|builder| builder.entities::<Account>(accounts)).await;
     let client = network.node().await;
@@ -116,7 +117,9 @@ impl Till {
 
 #[tokio::test(start_paused = true)]
 async fn a_method_whose_reply_fails_takes_effect_once() {
-    let (network, tills, accounts) = (Network::seeded(1), Troubled::new(), Troubled::new());
+    let network = Network::seeded(1);
+    let tills = Troubled::new();
+    let accounts = Troubled::new();
     let server = network.node_with(|b| b.entities::<Till>(tills.clone()).entities::<Account>(accounts.clone())).await;
     let client = network.node().await;
     accounts.set(Trouble::Fails);
@@ -151,7 +154,8 @@ async fn a_call_that_waits_does_not_make_others_store_more() {
     for key in ["ben", "anna"] {
         let store = Picky::default();
         let node = node(store.clone()).await;
-        let (other, anna) = (node.entity::<Account>(key), anna(&node));
+        let other = node.entity::<Account>(key);
+        let anna = anna(&node);
         let mut waiting = other.deposit(1).exactly_once();
         assert!(futures::poll!(&mut waiting).is_pending());
         for _ in 0..500 {
@@ -194,7 +198,8 @@ async fn results_that_callers_have_are_not_kept() {
 
 #[tokio::test(start_paused = true)]
 async fn the_reply_is_found_again_after_the_node_has_crashed() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let server = network.node_with(|builder| builder.entities::<Account>(store.clone())).await;
     let client = network.node().await;
     let anna = anna(&client);
@@ -254,7 +259,8 @@ mod versions {
 
 #[tokio::test(start_paused = true)]
 async fn a_result_that_was_stored_by_another_version_is_converted_for_a_caller_that_repeats_its_call() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let server = network.node_with(|builder| builder.entities::<versions::v1::Book>(store.clone())).await;
     let client = network.node().await;
     let [book, other]: [ActorRef<versions::v1::Book>; 2] = [client.entity("a"), client.entity("b")];

@@ -96,7 +96,8 @@ async fn an_idle_entity_is_unloaded_and_comes_back_with_the_next_call() {
 
 #[tokio::test(start_paused = true)]
 async fn an_entity_that_only_other_nodes_call_stays_loaded() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let entities = Entities::<Account>::new(store.clone()).idle(Duration::from_secs(10));
     let _host = network.node_with(|builder| builder.join(["sim://node0"]).entities(entities)).await;
     let client = network.node().await;

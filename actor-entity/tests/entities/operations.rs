@@ -69,7 +69,8 @@ async fn take(store: &impl StateStore, id: &EntityId) -> Epoch {
 
 #[tokio::test(start_paused = true)]
 async fn every_node_lists_the_keys_with_a_prefix_in_order() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let [a, b] = network.cluster(|node| node.entities::<Account>(store.clone())).await;
     let member = network.node_with(|node| node.join([a.address()])).await;
     let client = network.node_with(|node| node.limits(short_messages())).await;
@@ -110,7 +111,8 @@ async fn a_listing_ends_with_an_error_if_the_store_fails_or_cannot_list() {
 
 #[tokio::test(start_paused = true)]
 async fn the_next_call_on_any_node_sees_an_import_or_a_deletion() {
-    let (network, store) = (Network::seeded(2), MemoryStore::new());
+    let network = Network::seeded(2);
+    let store = MemoryStore::new();
     let [a, b, c] = network.cluster(|node| node.entities::<Account>(store.clone())).await;
     let nodes = [a, b, c, network.node().await];
     for (number, operator) in nodes.iter().cycle().take(12).enumerate() {
@@ -176,7 +178,8 @@ async fn operations_on_a_busy_entity_fail_no_call_and_lose_no_change() {
 
 #[tokio::test(start_paused = true)]
 async fn a_state_that_cannot_be_read_is_replaced_or_deleted_and_its_owner_is_fenced() {
-    let (store, id) = (MemoryStore::new(), EntityId::new("Account", "anna"));
+    let store = MemoryStore::new();
+    let id = EntityId::new("Account", "anna");
     let later = node(Entities::new(store.clone()).version(2)).await;
     anna(&later).deposit(3).await.unwrap();
     later.shutdown().await;
@@ -255,7 +258,8 @@ async fn a_state_that_is_longer_than_a_message_is_exported_and_imported_by_a_cli
     let host = network.node_with(|node| node.entities::<Room>(MemoryStore::new())).await;
     let client = network.node_with(|node| node.limits(short_messages())).await;
     let copies = (0..4).map(async |number| {
-        let (from, to) = (format!("from {number}"), format!("to {number}"));
+        let from = format!("from {number}");
+        let to = format!("to {number}");
         host.entity::<Room>(&from).say(from.clone(), "ä".repeat(10_000 + number)).await.unwrap();
         let json = client.export_entity::<Room>(&from).await.unwrap().unwrap();
         client.import_entity::<Room>(&to, &json).await.unwrap();
@@ -302,7 +306,8 @@ async fn each_operation_needs_its_own_permission() {
 
 #[tokio::test(start_paused = true)]
 async fn the_rows_of_unknown_keys_that_a_crashed_node_has_read_are_removed() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let accounts = || Entities::new(store.clone()).idle(Duration::from_secs(100_000));
     let [a, b] = network.cluster(|node| node.entities::<Account>(accounts())).await;
     anna(&a).deposit(1).await.unwrap();

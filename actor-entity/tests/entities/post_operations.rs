@@ -20,12 +20,14 @@ const SECOND: Duration = Duration::from_secs(1);
 #[tokio::test(start_paused = true)]
 async fn failing_posts_are_listed_and_retried_from_another_node() {
     for in_reply in [false, true] {
-        let (network, store, faults) = (Network::seeded(1), MemoryStore::new(), Faults::default());
+        let network = Network::seeded(1);
+        let store = MemoryStore::new();
+        let faults = Faults::default();
         let host = network.node_with(|node| node.provide(faults.clone()).entities::<Purse>(store.clone())).await;
         let operator = network.node().await;
         operator.connect(host.address()).await.unwrap();
-        let (stored, switch) =
-            (operator.stored_entities("Purse"), if in_reply { &faults.in_reply } else { &faults.in_deposit });
+        let stored = operator.stored_entities("Purse");
+        let switch = if in_reply { &faults.in_reply } else { &faults.in_deposit };
         switch.store(true, Ordering::Relaxed);
         purse(&host, "anna").pay("ben".into(), 2).await.unwrap();
         purse(&host, "anna").donate("carl".into(), 3600 * SECOND).await.unwrap();
@@ -59,7 +61,8 @@ async fn failing_posts_are_listed_and_retried_from_another_node() {
 #[tokio::test(start_paused = true)]
 async fn a_dropped_post_frees_its_pair_even_after_both_were_deleted() {
     for count in [1, 100] {
-        let (store, faults) = (Tripwire::default(), Faults::default());
+        let store = Tripwire::default();
+        let faults = Faults::default();
         let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
         faults.in_deposit.store(true, Ordering::Relaxed);
         purse(&node, "anna").pay("ben".into(), count).await.unwrap();
@@ -118,7 +121,8 @@ async fn an_export_takes_posts_at_every_step_to_another_store() {
         node.close();
         store.seen(|seen| seen.hides_due = true);
 
-        let (from, target) = (purses(store).await, MemoryStore::new());
+        let from = purses(store).await;
+        let target = MemoryStore::new();
         let to = purses(target.clone()).await;
         for key in ["ben", "anna"] {
             let json = from.export_entity::<Purse>(key).await.unwrap().unwrap();
@@ -133,7 +137,8 @@ async fn an_export_takes_posts_at_every_step_to_another_store() {
 #[tokio::test(start_paused = true)]
 async fn a_copy_of_a_store_has_its_long_queues_and_its_keys_with_entries_or_without() {
     for target in [Tripwire::default(), Tripwire::default().without_entries()] {
-        let (source, faults) = (MemoryStore::new(), Faults::default());
+        let source = MemoryStore::new();
+        let faults = Faults::default();
         let pay = async |node: &Node, key: u32| {
             purse(node, "anna").pay("ben".into(), 40).exactly_once().key(key).await.unwrap()
         };
@@ -158,7 +163,8 @@ async fn a_copy_of_a_store_has_its_long_queues_and_its_keys_with_entries_or_with
 
 #[tokio::test(start_paused = true)]
 async fn keys_that_were_copied_into_a_row_do_not_leave_it_due() {
-    let (source, target) = (MemoryStore::new(), Tripwire::default().without_entries());
+    let source = MemoryStore::new();
+    let target = Tripwire::default().without_entries();
     let node = purses(source.clone()).await;
     for key in 0..50 {
         purse(&node, "anna").add(1).exactly_once().key(key).await.unwrap();
@@ -172,7 +178,8 @@ async fn keys_that_were_copied_into_a_row_do_not_leave_it_due() {
 
 #[tokio::test(start_paused = true)]
 async fn the_export_of_a_deleted_sender_has_only_its_posts() {
-    let (from, target) = (orders(MemoryStore::new()).await, MemoryStore::new());
+    let from = orders(MemoryStore::new()).await;
+    let target = MemoryStore::new();
     order(&from, "1").ask("ben".into(), 0, vec![1, 2]).await.unwrap();
     from.delete_entity::<Order>("1").await.unwrap();
     let json = from.export_entity::<Order>("1").await.unwrap().unwrap();

@@ -61,7 +61,9 @@ async fn a_sender_whose_receiver_is_away_asks_the_store_once_a_minute() {
 #[tokio::test(start_paused = true)]
 async fn senders_that_are_down_hold_up_no_other_whatever_they_leave_behind() {
     for (count, length, has_entries) in [(1, 25_000, true), (1, 25_000, false), (1, 5 << 20, true), (1100, 0, true)] {
-        let (network, store, own) = (Network::seeded(1), Tripwire::default(), Tripwire::default());
+        let network = Network::seeded(1);
+        let store = Tripwire::default();
+        let own = Tripwire::default();
         let store = if has_entries { store } else { store.without_entries() };
         let receivers = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
         let senders = network.node_with(|node| node.entities::<Order>(own.clone())).await;
@@ -84,7 +86,9 @@ async fn senders_that_are_down_hold_up_no_other_whatever_they_leave_behind() {
 
 #[tokio::test(start_paused = true)]
 async fn posts_that_are_made_while_confirmations_are_in_flight_arrive() {
-    let (network, store, own) = (Network::seeded(1), MemoryStore::new(), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
+    let own = MemoryStore::new();
     let receivers = network.node_with(|node| node.entities::<Purse>(store.clone())).await;
     let senders = network.node_with(|node| node.entities::<Order>(own.clone())).await;
     senders.connect(receivers.address()).await.unwrap();
@@ -115,7 +119,8 @@ async fn posts_that_post_more_all_run_however_full_their_queues_are() {
         purse(&node, "anna").spread(other.into(), counts.clone()).await.unwrap();
         settled(&store).await;
         let calls = counts.iter().rev().fold(1, |below, count| 1 + i64::from(*count) * below);
-        let (anna, ben) = (read(&node, "anna").await, read(&node, "ben").await);
+        let anna = read(&node, "anna").await;
+        let ben = read(&node, "ben").await;
         assert_eq!(anna.cents + ben.cents, calls);
     }
 }
@@ -155,7 +160,9 @@ async fn a_post_without_a_result_is_reported_and_holds_up_no_reply_method() {
 #[tokio::test(start_paused = true)]
 async fn posts_and_results_arrive_whatever_the_length_of_a_message_is() {
     for (pad, lengths) in [(1000, vec![1000; 200]), (100_000, vec![1, 2]), (0, vec![1, 200_000, 20_000, 50_000, 2])] {
-        let (network, store, mut limits) = (Network::seeded(1), MemoryStore::new(), Limits::default());
+        let network = Network::seeded(1);
+        let store = MemoryStore::new();
+        let mut limits = Limits::default();
         limits.message_length_max = 64 * 1024;
         let receivers = network.node_with(|node| node.limits(limits).entities::<Purse>(store.clone())).await;
         let senders = network.node_with(|node| node.entities::<Order>(store.clone())).await;
@@ -170,7 +177,8 @@ async fn posts_and_results_arrive_whatever_the_length_of_a_message_is() {
 #[tokio::test(start_paused = true)]
 async fn a_long_queue_outlives_the_deletion_of_its_sender_without_its_reply_methods() {
     for by_operator in [false, true] {
-        let (store, faults) = (Tripwire::default(), Faults::default());
+        let store = Tripwire::default();
+        let faults = Faults::default();
         let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
         faults.in_deposit.store(true, Ordering::Relaxed);
         purse(&node, "anna").pay("ben".into(), 100).await.unwrap();
@@ -237,7 +245,9 @@ async fn the_state_and_the_other_posts_of_a_sender_whose_entries_are_missing_can
 
 #[tokio::test(start_paused = true)]
 async fn posts_and_keys_lie_in_the_row_while_a_member_of_the_former_release_is_near() {
-    let (network, store, faults) = (Network::seeded(1), Tripwire::default(), Faults::default());
+    let network = Network::seeded(1);
+    let store = Tripwire::default();
+    let faults = Faults::default();
     let member =
         |builder: NodeBuilder| builder.join(["sim://node0"]).provide(faults.clone()).entities::<Purse>(store.clone());
     let node = network.node_with(member).await;

@@ -17,15 +17,16 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn a_new_post_has_a_new_id_and_one_from_the_backup_keeps_its_own() {
-    let (store, teller) = (Restorable::default(), Teller::default());
+    let store = Restorable::default();
+    let teller = Teller::default();
     let node = shop(Node::builder(), &store).start().await.unwrap();
     order(&node, "1").place(1).await.unwrap();
     node.shutdown().await;
     let backup = store.backup();
     for cents in [10, 100] {
         store.restore(&backup);
-        let (node, before) =
-            (shop(Node::builder(), &store).start().await.unwrap(), teller.attempts.lock().unwrap().len());
+        let node = shop(Node::builder(), &store).start().await.unwrap();
+        let before = teller.attempts.lock().unwrap().len();
         node.register("bank", &node.spawn(teller.clone())).unwrap();
         order(&node, "1").place(cents).await.unwrap();
         until("both are charged", async || teller.attempts.lock().unwrap().len() == before + 2).await;
@@ -84,7 +85,8 @@ async fn new_posts_run_once_after_only_their_sender_was_restored() {
 #[tokio::test(start_paused = true)]
 async fn results_that_a_restored_sender_does_not_know_do_not_hold_it_up() {
     let store = Restorable::default();
-    let (backup, line) = (store.backup(), Shaky::over(store.clone()));
+    let backup = store.backup();
+    let line = Shaky::over(store.clone());
     let receivers =
         Node::builder().listen("mem://restored").entities::<Purse>(MemoryStore::new()).start().await.unwrap();
     let node = Node::builder().entities::<Order>(line.clone()).start().await.unwrap();

@@ -47,7 +47,9 @@ pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
 }
 
 async fn run(seed: u64) {
-    let (network, store, mut random) = (Network::seeded(seed), Shaky::new(seed), Random(seed));
+    let network = Network::seeded(seed);
+    let store = Shaky::new(seed);
+    let mut random = Random(seed);
     network.latency(Duration::from_millis(1));
     network.jitter(Duration::from_millis(3));
     // An entity that is unloaded forgets its confirmed marks.
@@ -68,7 +70,8 @@ async fn run(seed: u64) {
             pay(&nodes, &mut random);
         }
         sleep(Duration::from_millis(random.below(60) as u64)).await;
-        let (one, other) = (random.below(MEMBERS), random.below(MEMBERS));
+        let one = random.below(MEMBERS);
+        let other = random.below(MEMBERS);
         match random.below(5) {
             0 => network.partition(&nodes[one], &nodes[(one + 1) % MEMBERS]),
             1 => (0..MEMBERS).filter(|each| *each != one).for_each(|each| network.partition(&nodes[one], &nodes[each])),
@@ -109,15 +112,18 @@ async fn run(seed: u64) {
 
 /// Orders have a store of their own. Either that alone is restored, under running nodes, or both are while no node runs.
 async fn run_for_years(seed: u64) {
-    let (network, faults, mut random) = (Network::seeded(seed), Faults::default(), Random(seed));
+    let network = Network::seeded(seed);
+    let faults = Faults::default();
+    let mut random = Random(seed);
     network.latency(Duration::from_millis(1));
     network.jitter(Duration::from_millis(3));
     let own = if random.below(2) == 0 { Restorable::default() } else { Restorable::without_versions() };
-    let (store, is_whole, idle) =
-        (Restorable::default(), seed.is_multiple_of(2), Duration::from_millis([500, 60_000][random.below(2)]));
+    let store = Restorable::default();
+    let is_whole = seed.is_multiple_of(2);
+    let idle = Duration::from_millis([500, 60_000][random.below(2)]);
     let member = |is_former: bool| {
-        let (purses, orders) =
-            (Entities::<Purse>::new(store.clone()).idle(idle), Entities::<Order>::new(own.clone()).idle(idle));
+        let purses = Entities::<Purse>::new(store.clone()).idle(idle);
+        let orders = Entities::<Order>::new(own.clone()).idle(idle);
         let faults = faults.clone();
         move |builder: NodeBuilder| {
             let builder =
@@ -125,23 +131,26 @@ async fn run_for_years(seed: u64) {
             if is_former { as_former(builder) } else { builder }
         }
     };
-    let (mut nodes, upgrades) = (Vec::new(), random.below(2) == 0);
+    let mut nodes = Vec::new();
+    let upgrades = random.below(2) == 0;
     for _ in 0..MEMBERS {
         nodes.push(network.node_with(member(upgrades)).await);
     }
     all_see(&nodes).await;
     // Each text with the round in which it was posted, and whether its caller knows that.
-    let (mut texts, mut backups) = (Vec::new(), None);
+    let mut texts = Vec::new();
+    let mut backups = None;
     for round in 0..3 {
         // While deposits fail, queues grow beyond a row, or up to their limit.
         faults.in_deposit.store(random.below(2) == 0, Ordering::Relaxed);
-        let (from, to) = (random.below(PURSES).to_string(), random.below(PURSES).to_string());
+        let from = random.below(PURSES).to_string();
+        let to = random.below(PURSES).to_string();
         let count = if seed % 8 == 3 && round == 0 { 1000 } else { 1 + random.below(40) as u64 };
         let _ = purse(&nodes[0], &from).pay(to, count).timeout(Duration::from_secs(1)).await;
         for number in 0..6 {
             pay(&nodes, &mut random);
-            let (sender, text) =
-                (order(&nodes[random.below(MEMBERS)], &random.below(2).to_string()), format!("{round} {number}"));
+            let sender = order(&nodes[random.below(MEMBERS)], &random.below(2).to_string());
+            let text = format!("{round} {number}");
             let is_known = sender.tell("board".into(), text.clone()).timeout(Duration::from_secs(5)).await.is_ok();
             texts.push((text, round, is_known));
             sleep(Duration::from_millis(random.below(4) as u64)).await;
@@ -192,7 +201,8 @@ async fn run_for_years(seed: u64) {
 /// Starts a payment from any node, whose caller may never learn what became of it.
 fn pay(nodes: &[Node], random: &mut Random) {
     let from = purse(&nodes[random.below(MEMBERS)], &random.below(PURSES).to_string());
-    let (to, count) = (random.below(PURSES).to_string(), 1 + random.below(3) as u64);
+    let to = random.below(PURSES).to_string();
+    let count = 1 + random.below(3) as u64;
     tokio::spawn(async move { from.pay(to, count).timeout(Duration::from_secs(1)).await });
 }
 
@@ -205,7 +215,8 @@ async fn check(seed: u64, node: &Node) {
         assert_eq!(sender.faults, [""; 0], "seed {seed}");
         assert_eq!(sender.answered, sender.sent, "seed {seed}, purse {from}");
         for (to, receiver) in purses.iter().enumerate() {
-            let (sent, received) = (sender.sent.get(&to.to_string()), receiver.received.get(&from.to_string()));
+            let sent = sender.sent.get(&to.to_string());
+            let received = receiver.received.get(&from.to_string());
             assert_eq!(received, sent, "seed {seed}, from {from} to {to}");
         }
     }

@@ -26,7 +26,8 @@ pub(crate) async fn settled(store: &impl StateStore) {
 
 /// Checks that each payment from one purse to another has arrived and was answered, once and in order.
 pub(crate) async fn check_paid(node: &Node, from: &str, to: &str, count: u64) {
-    let (sender, receiver) = (read(node, from).await, read(node, to).await);
+    let sender = read(node, from).await;
+    let receiver = read(node, to).await;
     let counts = [sender.sent.get(to), receiver.received.get(from), sender.answered.get(to)];
     assert_eq!(counts.map(|count| count.copied().unwrap_or(0)), [count; 3]);
     assert_eq!([sender.faults, receiver.faults].concat(), [""; 0]);
@@ -34,7 +35,8 @@ pub(crate) async fn check_paid(node: &Node, from: &str, to: &str, count: u64) {
 
 #[tokio::test(start_paused = true)]
 async fn an_order_is_charged_by_a_service_and_gets_its_result() {
-    let (store, teller) = (MemoryStore::new(), Teller::default());
+    let store = MemoryStore::new();
+    let teller = Teller::default();
     let node = shop(Node::builder(), &store).start().await.unwrap();
     node.register("bank", &node.spawn(teller.clone())).unwrap();
     for _ in 0..2 {
@@ -53,7 +55,8 @@ async fn an_order_is_charged_by_a_service_and_gets_its_result() {
 
 #[tokio::test(start_paused = true)]
 async fn a_service_sees_the_same_id_in_each_attempt_and_may_be_registered_late() {
-    let (store, teller) = (MemoryStore::new(), Teller::default());
+    let store = MemoryStore::new();
+    let teller = Teller::default();
     let node = shop(Node::builder(), &store).start().await.unwrap();
     node.register("bank", &node.spawn(teller.clone())).unwrap();
     node.entity::<Order>("1").place(5).await.unwrap();
@@ -132,7 +135,8 @@ async fn an_idle_post_takes_effect_with_the_second_write_and_a_steady_pair_share
 #[tokio::test(start_paused = true)]
 async fn a_frozen_sender_has_no_effect_after_its_mark_was_forgotten_or_the_receiver_was_deleted() {
     for (deletes, clock_ahead) in [(false, Duration::ZERO), (true, Duration::ZERO), (false, DAY)] {
-        let (network, store) = (Network::seeded(1), Shaky::steady());
+        let network = Network::seeded(1);
+        let store = Shaky::steady();
         let receivers = network.node_with(|node| node.entities(store.entities::<Purse>().idle(SECOND))).await;
         let frozen_line = store.other_line();
         let orders = frozen_line.entities::<Order>().clock_ahead(clock_ahead);
@@ -185,7 +189,8 @@ async fn many_senders_leave_the_row_of_their_receiver_small_and_none_starves() {
 async fn entities_that_post_to_each_other_and_to_themselves_do_not_deadlock() {
     let store = Tripwire::default();
     let node = purses(store.clone()).await;
-    let (anna, ben) = (purse(&node, "anna"), purse(&node, "ben"));
+    let anna = purse(&node, "anna");
+    let ben = purse(&node, "ben");
     let paid = join_all([anna.pay("ben".into(), 300), ben.pay("anna".into(), 300), anna.pay("anna".into(), 300)]).await;
     assert!(paid.iter().all(Result::is_ok));
     settled(&store).await;
@@ -221,7 +226,8 @@ async fn a_receiver_that_is_down_for_three_hours_holds_up_no_other() {
 #[tokio::test(start_paused = true)]
 async fn a_method_that_keeps_panicking_is_tried_again_with_pauses_and_nothing_is_lost() {
     for in_reply in [false, true] {
-        let (store, faults) = (Tripwire::default(), Faults::default());
+        let store = Tripwire::default();
+        let faults = Faults::default();
         let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
         let switch = if in_reply { &faults.in_reply } else { &faults.in_deposit };
         switch.store(true, Ordering::Relaxed);
@@ -238,7 +244,8 @@ async fn a_method_that_keeps_panicking_is_tried_again_with_pauses_and_nothing_is
 
 #[tokio::test(start_paused = true)]
 async fn a_method_beyond_the_limits_fails_and_changes_nothing() {
-    let (store, faults) = (Tripwire::default(), Faults::default());
+    let store = Tripwire::default();
+    let faults = Faults::default();
     let node = Node::builder().provide(faults.clone()).entities::<Purse>(store.clone()).start().await.unwrap();
     let anna = purse(&node, "anna");
     let is_overloaded = |result: Result<(), CallError>, part: &str| {
@@ -320,7 +327,9 @@ async fn a_delayed_post_holds_up_no_other_and_outlives_all_nodes() {
 
 #[tokio::test(start_paused = true)]
 async fn the_hook_of_the_receiver_sees_the_posted_method() {
-    let (network, store, faults) = (Network::seeded(2), MemoryStore::new(), Faults::default());
+    let network = Network::seeded(2);
+    let store = MemoryStore::new();
+    let faults = Faults::default();
     faults.in_deposit.store(true, Ordering::Relaxed);
     let refuses = faults.in_deposit.clone();
     let receivers = network
@@ -341,7 +350,8 @@ async fn the_hook_of_the_receiver_sees_the_posted_method() {
 
 #[tokio::test(start_paused = true)]
 async fn another_member_sends_the_first_post_of_a_type_soon_after_its_sender_has_crashed() {
-    let (network, store) = (Network::seeded(4), MemoryStore::new());
+    let network = Network::seeded(4);
+    let store = MemoryStore::new();
     let nodes: [Node; 2] = network.cluster(|node| shop(node, &store)).await;
     sleep(3 * SECOND).await;
     let key = (0..).map(|key| key.to_string()).find(|key| nodes[0].entity::<Order>(key).is_local()).unwrap();

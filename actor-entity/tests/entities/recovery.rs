@@ -133,7 +133,8 @@ async fn an_export_has_the_intact_lines_and_entries_and_names_the_others() {
 
 #[tokio::test(start_paused = true)]
 async fn a_downgrade_rewrites_the_rows_of_a_crashed_node_and_reports_what_is_left() {
-    let (tripwire, memory) = (Tripwire::default(), MemoryStore::new());
+    let tripwire = Tripwire::default();
+    let memory = MemoryStore::new();
     // The first has no inventory.
     for store in [Shaky::over(tripwire.clone()), Shaky::over(memory)] {
         let node = failing(&store).await;

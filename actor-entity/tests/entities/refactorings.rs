@@ -31,7 +31,8 @@ async fn rated() -> Tripwire {
 
 /// Returns a store with the same lines in a list and in maps.
 async fn plain() -> Tripwire {
-    let (store, line) = (Tripwire::default(), |number| json!({ "number": number, "is_rated": true, "stars": number }));
+    let store = Tripwire::default();
+    let line = |number| json!({ "number": number, "is_rated": true, "stars": number });
     let rows = json!({ "$map": ([1, 2, 3, 4].map(|number| json!([number, line(number)]))) });
     let threads = json!({ "$map": [[0, [line(2), line(4)]], [1, [line(1), line(3)]]] });
     let state = json!({ "lines": ([1, 2, 3, 4].map(line)), "rows": rows, "threads": threads });
@@ -85,7 +86,8 @@ async fn an_older_program_keeps_newer_fields_when_it_builds_a_collection_again_o
     // As in a map or a list, it is unclear where the field belongs.
     for steps in [&[Move(2, 9)][..], &[Move(2, 9), Clone], &[FilterLog(2), Say(5)]] {
         for store in [rated().await, plain().await] {
-            let (before, error) = (stars(&store).await, older(store.clone(), &[steps]).await.unwrap_err());
+            let before = stars(&store).await;
+            let error = older(store.clone(), &[steps]).await.unwrap_err();
             assert!(error.contains("has `stars`, which this program does not know"), "{steps:?}: {error}");
             assert_eq!(stars(&store).await, before);
         }
@@ -117,7 +119,9 @@ async fn a_removed_field_and_a_migration_reach_the_rows_and_lines_that_no_method
 async fn a_cursor_outlives_unloads_if_its_log_lies_in_a_table_or_was_a_list() {
     for store in [rated().await, plain().await, plain().await.without_entries()] {
         let (node, room) = chat(Entities::new(store).idle(Duration::from_secs(1))).await;
-        let (of_log, of_thread, other) = (end(&room, None).await, end(&room, Some(0)).await, end(&room, Some(1)).await);
+        let of_log = end(&room, None).await;
+        let of_thread = end(&room, Some(0)).await;
+        let other = end(&room, Some(1)).await;
         for (steps, later) in [(vec![], vec![]), (vec![Step::Say(6)], vec![6]), (vec![Step::Truncate(1)], vec![6])] {
             sleep(Duration::from_secs(3)).await;
             if !steps.is_empty() {
@@ -235,7 +239,8 @@ impl Moved {
 
 #[tokio::test(start_paused = true)]
 async fn states_under_a_name_that_no_member_hosts_are_reported() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let (node, room) = chat(store.clone()).await;
     say(&room, [1]).await;
     node.shutdown().await;

@@ -115,7 +115,8 @@ async fn all_work(node: &Node, accounts: Accounts, count: usize, length: usize) 
 async fn a_client_that_knows_one_member_reaches_the_entities_of_the_others() {
     let store = MemoryStore::new();
     let member = |address| Node::builder().listen(address).join(["mem://known"]).entities::<Account>(store.clone());
-    let (known, other) = (member("mem://known").start().await.unwrap(), member("mem://other").start().await.unwrap());
+    let known = member("mem://known").start().await.unwrap();
+    let other = member("mem://other").start().await.unwrap();
     known.cluster().wait_until(|view| view.alive() == 2, Duration::from_secs(30)).await.unwrap();
     let client = Node::builder().start().await.unwrap();
     client.connect(known.address()).await.unwrap();
@@ -127,7 +128,8 @@ async fn a_client_that_knows_one_member_reaches_the_entities_of_the_others() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reference_in_a_state_works_after_an_unload_and_on_another_node() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let first = host(&network, &store).await;
     let book = first.entity::<Book>("book");
     book.keep(vec![first.entity(key(0, 1)), first.entity(key(1, 1))]).await.unwrap();
@@ -144,9 +146,11 @@ async fn a_reference_in_a_state_works_after_an_unload_and_on_another_node() {
 
 #[tokio::test(start_paused = true)]
 async fn a_reference_to_an_ordinary_actor_in_a_state_works_while_the_actor_lives() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let first = host(&network, &store).await;
-    let (book, actor) = (first.entity::<Book>("book"), first.spawn(Account { cents: 7 }));
+    let book = first.entity::<Book>("book");
+    let actor = first.spawn(Account { cents: 7 });
     book.keep(vec![actor.clone()]).await.unwrap();
     sleep(Duration::from_secs(30)).await;
     assert_eq!(book.kept().await.unwrap()[0].balance().await, Ok(7));
@@ -189,8 +193,9 @@ async fn all_references_of_a_large_reply_or_stream_work() {
 async fn all_references_among_large_arguments_work_behind_a_third_node() {
     let network = Network::seeded(1);
     let host = host(&network, &MemoryStore::new()).await;
-    let (sender, between, reader) =
-        (client(&network, &host).await, network.node().await, client(&network, &host).await);
+    let sender = client(&network, &host).await;
+    let between = network.node().await;
+    let reader = client(&network, &host).await;
     let book = between.spawn(Book::default());
     let of = |range: std::ops::Range<usize>| range.map(|number| sender.entity(key(number, 1))).collect::<Accounts>();
     // The first call also makes the connection.
@@ -226,7 +231,8 @@ async fn threads_that_refer_to_one_key_at_once_all_get_a_working_reference() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stored_name_that_does_not_fit_its_reference_is_ignored() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let first = host(&network, &store).await;
     first.entity::<Book>("book").keep(vec![first.entity("anna")]).await.unwrap();
     first.shutdown().await;
@@ -249,7 +255,8 @@ async fn a_stored_name_that_does_not_fit_its_reference_is_ignored() {
 
 #[tokio::test(start_paused = true)]
 async fn references_in_a_message_work_after_it_has_followed_its_entity() {
-    let (network, store) = (Network::seeded(9), MemoryStore::new());
+    let network = Network::seeded(9);
+    let store = MemoryStore::new();
     network.latency(Duration::from_millis(20));
     let member = || {
         let hosts = |builder: NodeBuilder| builder.entities::<Book>(store.clone()).entities::<Account>(store.clone());

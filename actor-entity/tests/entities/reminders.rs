@@ -185,7 +185,8 @@ async fn plan_for_all(store: &Picky, count: usize, at: SystemTime) {
 #[tokio::test(start_paused = true)]
 async fn each_due_row_is_read_once_however_many_members_and_types_there_are() {
     const COUNT: usize = 1200;
-    let (network, store) = (Network::seeded(1), Picky::default());
+    let network = Network::seeded(1);
+    let store = Picky::default();
     plan_for_all(&store, COUNT, SystemTime::now() + SECOND * 30).await;
     let mut nodes = Vec::new();
     for _ in 0..4 {
@@ -200,7 +201,8 @@ async fn each_due_row_is_read_once_however_many_members_and_types_there_are() {
 #[tokio::test(start_paused = true)]
 async fn reminders_are_called_whichever_member_cannot_read_them() {
     for blind in 0..2 {
-        let (network, store) = (Network::seeded(1), Picky::default());
+        let network = Network::seeded(1);
+        let store = Picky::default();
         plan_for_all(&store, 20, SystemTime::now() + SECOND * 20).await;
         let mut nodes = Vec::new();
         for member in 0..2 {
@@ -218,7 +220,8 @@ async fn reminders_take_effect_once_whatever_happens_to_the_members() {
     const ENTITIES: u32 = 10;
     const REMINDERS: u32 = 25;
     for seed in crate::post_simulation::seeds(4) {
-        let (network, store) = (Network::seeded(seed), Shaky::new(seed));
+        let network = Network::seeded(seed);
+        let store = Shaky::new(seed);
         network.latency(Duration::from_millis(1));
         let mut nodes = Vec::new();
         for _ in 0..3 {

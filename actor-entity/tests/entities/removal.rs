@@ -5,9 +5,13 @@ use distributed_actor::NodeId;
 
 /// Has more rows than a page of any store.
 pub(crate) async fn lists_and_removes_rows(store: &dyn StateStore) {
-    let (owner, ids) = (NodeId::from_bits(1), (0..4200).map(|key| EntityId::new("many", &format!("{key:04}"))));
+    let owner = NodeId::from_bits(1);
+    let ids = (0..4200).map(|key| EntityId::new("many", &format!("{key:04}")));
     let claims: Vec<_> = ids.map(|id| Claim { id, replaces: None }).collect();
-    let (mut changes, mut held, mut vacant, mut kept) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut changes = Vec::new();
+    let mut held = Vec::new();
+    let mut vacant = Vec::new();
+    let mut kept = Vec::new();
     for (number, claimed) in store.claim(owner, claims.clone()).await.unwrap().into_iter().enumerate() {
         let (id, Claimed::Won { epoch, .. }) = (claims[number].id.clone(), claimed) else { panic!("it is held") };
         let state = Record { bytes: "state".into(), version: 1, remind_at: None };

@@ -37,7 +37,8 @@ async fn reads_return_the_restored_state_after_two_seconds() {
     let store = Restorable::default();
     let (_node, room) = chat(store.clone()).await;
     say(&room, [1]).await;
-    let (backup, lost) = (store.backup(), say(&room, [2]).await);
+    let backup = store.backup();
+    let lost = say(&room, [2]).await;
     store.restore(&backup);
     sleep(Duration::from_secs(2)).await;
     assert_eq!(after(&room, None, lost).await, Err(CursorError::OtherLog));
@@ -48,7 +49,9 @@ async fn reads_return_the_restored_state_after_two_seconds() {
 #[tokio::test(start_paused = true)]
 async fn a_node_notices_that_a_restored_store_has_given_its_epoch_to_another_one() {
     let store = Restorable::without_versions();
-    let (backup, former, later) = (store.backup(), alone(store.clone()).await, alone(store.clone()).await);
+    let backup = store.backup();
+    let former = alone(store.clone()).await;
+    let later = alone(store.clone()).await;
     former.entity::<Journal>("anna").set_flag(true).await.unwrap();
     store.restore(&backup);
     later.entity::<Journal>("anna").append(1).await.unwrap();
@@ -59,7 +62,8 @@ async fn a_node_notices_that_a_restored_store_has_given_its_epoch_to_another_one
 #[tokio::test(start_paused = true)]
 async fn only_a_store_without_versions_is_claimed_again_and_its_rows_are_released_all_the_same() {
     for (store, claims) in [(Restorable::default(), 1), (Restorable::without_versions(), 4)] {
-        let (store, id) = (Shaky::over(store), EntityId::new("Chat", "a"));
+        let store = Shaky::over(store);
+        let id = EntityId::new("Chat", "a");
         let (node, room) = chat(store.clone()).await;
         for number in 0..3 {
             say(&room, [number]).await;
@@ -135,7 +139,8 @@ async fn simulate(seed: u64) {
         (random >> 33) as usize % limit
     };
     let content = if seed % 4 == 3 { Restorable::without_versions() } else { Restorable::default() };
-    let (network, store) = (Network::seeded(seed), Shaky::over(content.clone()));
+    let network = Network::seeded(seed);
+    let store = Shaky::over(content.clone());
     let member = |is_newer: bool| {
         let store = store.clone();
         move |builder: NodeBuilder| match builder.join(["sim://node0", "sim://node1"]) {
@@ -149,10 +154,12 @@ async fn simulate(seed: u64) {
     }
     all_see(&nodes, MEMBERS).await;
     // Each confirmed line with its chat and its cursor, and those of them that no restore has lost.
-    let (mut confirmed, mut kept) = (Vec::new(), Vec::new());
+    let mut confirmed = Vec::new();
+    let mut kept = Vec::new();
     let mut backup = (content.backup(), kept.clone());
     for number in 0..80 {
-        let (key, one) = (below(CHATS), below(MEMBERS));
+        let key = below(CHATS);
+        let one = below(MEMBERS);
         let steps = match below(16) {
             0..2 => vec![Step::FilterTable(5)],
             2 => vec![Step::Clone],

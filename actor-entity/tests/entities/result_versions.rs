@@ -64,7 +64,8 @@ version!(v2, u64, String, { Closed, Empty }, { note });
 async fn a_repeated_key_gets_its_result_in_the_types_of_the_next_version() {
     // The results lie in a plain record, in a ledger, and in entries.
     for (keys, expires, is_remote) in [(0, false, false), (0, false, true), (0, true, false), (40, false, true)] {
-        let (network, store) = (Network::seeded(1), Tripwire::default());
+        let network = Network::seeded(1);
+        let store = Tripwire::default();
         let tills = Entities::<v1::Till>::new(store.clone());
         let tills = if expires { tills.expire_after(Duration::from_secs(3600)) } else { tills };
         let old = Node::builder().entities(tills).start().await.unwrap();

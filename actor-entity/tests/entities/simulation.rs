@@ -37,8 +37,10 @@ async fn no_acknowledged_change_is_lost_whatever_happens_to_the_network() {
     for seed in seeds(true) {
         let mut run = Run::start(seed, Shaky::new(seed), false).await;
         for round in 0..3 {
-            let (one, other) = (1 + run.random.below(MEMBERS - 1), run.random.below(MEMBERS));
-            let (network, time) = (&run.network, Duration::from_secs(3 + 4 * round));
+            let one = 1 + run.random.below(MEMBERS - 1);
+            let other = run.random.below(MEMBERS);
+            let network = &run.network;
+            let time = Duration::from_secs(3 + 4 * round);
             match (seed + round) % 5 {
                 0 => network.partition(&run.members[one].node, &run.members[other].node),
                 1 => {
@@ -119,7 +121,8 @@ impl Run {
         all_see(nodes.iter().map(|(node, _)| node), MEMBERS).await;
         let mut callers = Callers { histories: Arc::default(), is_faultless, seed, started: 0 };
         let members = nodes.into_iter().map(|(node, store)| Member { caller: callers.start(&node), node, store });
-        let (members, client) = (members.collect(), network.node().await);
+        let members = members.collect();
+        let client = network.node().await;
         let caller = callers.start(&client);
         sleep(Duration::from_millis(500)).await;
         Self { seed, random: Random(seed), network, store, members, client: (client, caller), callers }
@@ -157,7 +160,8 @@ impl Run {
         join_all(callers.map(Caller::stop)).await;
         all_see(self.members.iter().map(|member| &member.node), MEMBERS).await;
         sleep(Duration::from_secs(1)).await;
-        let (seed, limit) = (self.seed, Duration::from_secs(60));
+        let seed = self.seed;
+        let limit = Duration::from_secs(60);
         for (key, journal) in journals(&self.members[0].node, KEYS).iter().enumerate() {
             // Only a change shows the latest state for certain. Messages may still arrive, so the entries are read later.
             let mut last = journal.count().exactly_once().timeout(limit).await.unwrap();
@@ -213,7 +217,8 @@ impl Callers {
     async fn call(self, key: usize, journal: ActorRef<Journal>, stops: Arc<AtomicBool>) {
         let caller = self.started;
         let mut random = Random((self.seed << 16) + u64::from(caller) * 100 + key as u64);
-        let (mut entries, mut flag) = (caller * 10_000.., false);
+        let mut entries = caller * 10_000..;
+        let mut flag = false;
         let changes = key < FIRST_QUIET_KEY || caller == 0;
         let limit = Duration::from_secs(if self.is_faultless { 30 } else { 1 });
         while !stops.load(Ordering::Relaxed) {

@@ -45,7 +45,8 @@ async fn an_entity_is_new_until_a_method_has_changed_it() {
 
 #[test]
 fn a_method_runs_in_a_unit_test_that_checks_its_posts() {
-    let (ctx, mut order) = (TestContext::new("anna/17").provide(Settings { patience: PATIENCE }), Order::default());
+    let ctx = TestContext::new("anna/17").provide(Settings { patience: PATIENCE });
+    let mut order = Order::default();
     order.place(&ctx, 500);
     assert_eq!(order.stage, Stage::Charging);
     let [charge, expire] = &ctx.posts()[..] else { panic!("{:?}", ctx.posts()) };

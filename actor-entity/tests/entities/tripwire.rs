@@ -62,7 +62,8 @@ impl Tripwire {
 
     /// Takes a row from its owner. Returns the change that writes it again, if it has a record, and its entries.
     pub(crate) async fn steal(&self, kind: &str, key: &str) -> (Option<Change>, EntryPage) {
-        let (id, mut replaces) = (EntityId::new(kind, key), None);
+        let id = EntityId::new(kind, key);
+        let mut replaces = None;
         loop {
             let claim = Claim { id: id.clone(), replaces };
             match self.store.claim(NodeId::from_bits(7), vec![claim]).await.unwrap().remove(0) {
@@ -90,7 +91,8 @@ impl Tripwire {
         let results = self.store.entries().unwrap().save_with(changes.clone()).await?;
         self.seen(|seen| {
             for ((change, edits), _) in changes.into_iter().zip(&results).filter(|(_, it)| **it == Saved::Written) {
-                let (key, length) = (change.id.key().to_owned(), change.record.bytes.len());
+                let key = change.id.key().to_owned();
+                let length = change.record.bytes.len();
                 seen.bytes += length + edits.iter().map(Edit::length).sum::<usize>();
                 seen.longest.entry(key.clone()).and_modify(|longest| *longest = length.max(*longest)).or_insert(length);
                 seen.records.insert(key, change.record);
@@ -151,7 +153,8 @@ pub(crate) fn contains(bytes: &[u8], text: &str) -> bool {
 
 /// Waits until a condition holds, for at most ten minutes of virtual time.
 pub(crate) async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let (begun, mut pause) = (tokio::time::Instant::now(), Duration::from_millis(10));
+    let begun = tokio::time::Instant::now();
+    let mut pause = Duration::from_millis(10);
     while !holds().await {
         assert!(begun.elapsed() < Duration::from_secs(600), "it never happens that {what}");
         sleep(pause).await;

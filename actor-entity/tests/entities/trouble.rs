@@ -56,7 +56,8 @@ impl StateStore for Troubled {
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         self.saves.fetch_add(changes.len() as u64, Ordering::Relaxed);
-        let (store, trouble) = (self.store.clone(), *self.trouble.lock().unwrap());
+        let store = self.store.clone();
+        let trouble = *self.trouble.lock().unwrap();
         // Like a request that was sent, this goes on if its sender gives up.
         let saving = tokio::spawn(async move {
             match trouble {

@@ -211,7 +211,8 @@ fn fields_that_are_written_and_never_read_are_not_unknown() {
 
 #[test]
 fn whatever_happens_to_a_list_each_element_keeps_its_own_unknown_field() {
-    let (mut saved, mut refused) = (0, 0);
+    let mut saved = 0;
+    let mut refused = 0;
     for seed in 0..200_u64 {
         let mut state = seed;
         let mut below = |limit: usize| {
@@ -222,7 +223,8 @@ fn whatever_happens_to_a_list_each_element_keeps_its_own_unknown_field() {
         let (mut shop, mut records) = Records::read::<Shop>(&bytes).unwrap();
         for step in 0..3 {
             for change in 0..=below(2) as u32 {
-                let (at, other) = (below(shop.open.len()), below(shop.open.len()));
+                let at = below(shop.open.len());
+                let other = below(shop.open.len());
                 match below(4) {
                     0 => shop.open[at].count += 1,
                     1 => shop.open.swap(at, other),

@@ -22,7 +22,8 @@ struct Secured {
 
 impl Secured {
     fn start() -> Self {
-        let (ca, folder) = (DevelopmentCa::new().unwrap(), tempfile::tempdir().unwrap());
+        let ca = DevelopmentCa::new().unwrap();
+        let folder = tempfile::tempdir().unwrap();
         ca.write_to(&folder).unwrap();
         for name in ["server", "root", "bank"] {
             ca.issue(name).unwrap().write_to(&folder).unwrap();
@@ -75,9 +76,11 @@ mod over_tls {
     #[tokio::test]
     #[ignore = "needs an etcd server: see .ci/servers"]
     async fn both_sides_need_a_trusted_certificate() {
-        let (secured, stranger) = (shared(), DevelopmentCa::new().unwrap());
+        let secured = shared();
+        let stranger = DevelopmentCa::new().unwrap();
         secured.servers.store_with(&secured.options()).await;
-        let (own, foreign) = (secured.ca.issue("own").unwrap(), stranger.issue("foreign").unwrap());
+        let own = secured.ca.issue("own").unwrap();
+        let foreign = stranger.issue("foreign").unwrap();
         for (options, expected) in [
             (secured.options().root_certificates(stranger.pem()), "invalid peer certificate"),
             (EtcdOptions::new().client_certificate(own.pem(), own.key_pem()), "certificate"),
@@ -102,7 +105,8 @@ async fn a_server_must_have_the_name_of_its_host() {
     fs::write(folder.path().join("key"), own.signing_key.serialize_pem()).unwrap();
     let at = folder.path().display();
     let mut servers = Servers::start_with(1, "https", &format!("--cert-file {at}/pem --key-file {at}/key"));
-    let (by_number, options) = (servers.addresses.clone(), EtcdOptions::new().root_certificates(own.cert.pem()));
+    let by_number = servers.addresses.clone();
+    let options = EtcdOptions::new().root_certificates(own.cert.pem());
     servers.addresses[0] = by_number[0].replace("127.0.0.1", "localhost");
     assert_eq!(swap(&servers.store_with(&options).await, "a", record(1)).await, Ok(None));
     let error = EtcdStore::connect_with(by_number, options).await.unwrap_err().to_string();

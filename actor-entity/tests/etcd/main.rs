@@ -65,7 +65,8 @@ async fn no_change_is_lost_when_one_of_three_servers_is_killed() {
     let is_over = Arc::new(AtomicBool::new(false));
     let calling: Vec<_> = (0..KEYS)
         .map(|key| {
-            let (counter, is_over) = (nodes[key as usize % 2].entity::<Counter>(key.to_string()), is_over.clone());
+            let counter = nodes[key as usize % 2].entity::<Counter>(key.to_string());
+            let is_over = is_over.clone();
             tokio::spawn(async move {
                 let mut count = 0;
                 while !is_over.load(Ordering::Relaxed) {

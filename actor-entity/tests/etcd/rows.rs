@@ -11,7 +11,8 @@ pub(crate) fn record(length: usize) -> Record {
 
 /// Takes an entity over and saves a state. Returns the former one.
 pub(crate) async fn swap(store: &EtcdStore, key: &str, new: Record) -> Result<Option<Record>, StoreError> {
-    let (id, mut replaces) = (EntityId::new("row", key), None);
+    let id = EntityId::new("row", key);
+    let mut replaces = None;
     loop {
         match store.claim(NodeId::from_bits(5), vec![Claim { id: id.clone(), replaces }]).await?.remove(0) {
             Claimed::Won { epoch, record } => {
@@ -56,7 +57,8 @@ async fn rows_are_listed_and_vacant_ones_leave_no_key() {
 async fn a_time_that_moves_with_each_change_has_one_mark_and_a_deleted_entity_none() {
     let servers = Servers::shared();
     let keys = || servers.control("get --prefix marks/ --keys-only").windows(6).filter(|it| it == b"marks/").count();
-    let (id, mut replaces) = (EntityId::new("row", "anna"), None);
+    let id = EntityId::new("row", "anna");
+    let mut replaces = None;
     // The second owner finds the mark of the first.
     for round in 0..2 {
         let store = servers.store().await.prefix("marks/");
@@ -81,7 +83,8 @@ async fn a_time_that_moves_with_each_change_has_one_mark_and_a_deleted_entity_no
 #[ignore = "needs an etcd server: see .ci/servers"]
 async fn thousands_of_keys_are_listed_without_the_deleted_ones() {
     let count = std::env::var("ETCD_ROWS").map_or(5000, |count| count.parse().unwrap());
-    let (store, key) = (Servers::shared().store().await, |number: usize| format!("{number:07}"));
+    let store = Servers::shared().store().await;
+    let key = |number: usize| format!("{number:07}");
     let is_deleted = |number: usize| number % 1000 == 500;
     for numbers in (0..count).collect::<Vec<_>>().chunks(2400) {
         let claims = numbers.iter().map(|number| Claim { id: EntityId::new("row", &key(*number)), replaces: None });

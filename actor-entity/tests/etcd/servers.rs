@@ -90,7 +90,8 @@ impl Servers {
     }
 
     pub(crate) async fn store_with(&self, options: &EtcdOptions) -> EtcdStore {
-        let (number, mut error) = (self.stores.fetch_add(1, Ordering::Relaxed), String::new());
+        let number = self.stores.fetch_add(1, Ordering::Relaxed);
+        let mut error = String::new();
         for _ in 0..600 {
             match EtcdStore::connect_with(&self.addresses, options.clone()).await {
                 Ok(store) if self.addresses.len() == 1 => return store.prefix(&format!("test{number}/")),

@@ -95,7 +95,8 @@ async fn a_role_that_may_create_nothing_keeps_working_and_gets_the_additions_fro
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn a_node_of_the_first_release_never_repeats_the_epoch_of_a_removed_row() {
     let address = Server::shared().database().await;
-    let (store, administrator) = (PostgresStore::connect(&address).await.unwrap(), client(&address).await);
+    let store = PostgresStore::connect(&address).await.unwrap();
+    let administrator = client(&address).await;
     let role = "CREATE ROLE earlier LOGIN; GRANT SELECT, INSERT, UPDATE ON distributed_actor_entities TO earlier";
     ask(&administrator, role).await;
     let old = client(&format!("{address} user=earlier")).await;
@@ -120,7 +121,8 @@ async fn a_node_of_the_first_release_never_repeats_the_epoch_of_a_removed_row() 
 async fn a_claim_during_a_removal_begins_above_it_and_a_frozen_claim_holds_up_no_release() {
     let address = Server::shared().database().await;
     let store = PostgresStore::connect(&address).await.unwrap();
-    let (other, observer) = (client(&address).await, client(&address).await);
+    let other = client(&address).await;
+    let observer = client(&address).await;
     let waiting =
         "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
     ask(&other, "BEGIN; UPDATE distributed_actor_removed SET epoch = 50").await;
@@ -144,8 +146,10 @@ async fn a_claim_during_a_removal_begins_above_it_and_a_frozen_claim_holds_up_no
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn no_epoch_is_won_twice_while_nodes_of_both_releases_claim_and_remove_one_row() {
     let address = Server::shared().database().await;
-    let (store, old) = (PostgresStore::connect(&address).await.unwrap(), client(&address).await);
-    let (store, old) = (&store, &old);
+    let store = PostgresStore::connect(&address).await.unwrap();
+    let old = client(&address).await;
+    let store = &store;
+    let old = &old;
     let claimers = (0..4).map(|number| async move {
         let mut won = Vec::new();
         for _ in 0..100 {
@@ -185,7 +189,8 @@ async fn the_additions_are_in_the_schema_of_the_entities() {
 #[tokio::test]
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn a_dump_of_the_schema_alone_and_emptied_tables_take_new_keys() {
-    let (original, copy) = (Server::shared().database().await, Server::shared().database().await);
+    let original = Server::shared().database().await;
+    let copy = Server::shared().database().await;
     PostgresStore::connect(&original).await.unwrap();
     let script = r#"pg_dump --schema-only "$1" | psql --quiet --set ON_ERROR_STOP=1 "$2" > /dev/null"#;
     assert!(std::process::Command::new("sh").args(["-c", script, "sh", &original, &copy]).status().unwrap().success());

@@ -51,7 +51,8 @@ async fn a_server_that_is_not_there_is_named() {
 
 /// Returns a URL, and the same address as words.
 fn addresses(server: &Server, database: &str, user: &str, host: &str, parameters: &str) -> [String; 2] {
-    let (port, parameters) = (server.port, parameters.replace('~', &server.folder));
+    let port = server.port;
+    let parameters = parameters.replace('~', &server.folder);
     [
         format!("postgres://{user}:se%2Fcr%40t%20w'ord@{host}:{port}/{database}?hostaddr=127.0.0.1&{parameters}"),
         format!(
@@ -141,9 +142,12 @@ async fn the_roots_of_the_system_are_used() {
 #[tokio::test]
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn the_last_value_of_a_parameter_counts_as_it_does_for_psql() {
-    let (server, empty) = (Server::shared(), tempfile::tempdir().unwrap());
-    let (database, port) = (server.create_database().await, server.port);
-    let (right, wrong) = (&*server.folder, empty.path().to_str().unwrap());
+    let server = Server::shared();
+    let empty = tempfile::tempdir().unwrap();
+    let database = server.create_database().await;
+    let port = server.port;
+    let right = &*server.folder;
+    let wrong = empty.path().to_str().unwrap();
     let [in_url, wrong_in_url] = [right, wrong].map(|host| host.replace('/', "%2F"));
     let words = format!("user=postgres dbname={database}");
     let cases = [

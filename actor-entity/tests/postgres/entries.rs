@@ -41,7 +41,8 @@ async fn insert(node: &Node, key: u32) -> usize {
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn removing_entries_from_a_partitioned_table_spares_those_of_other_entities() {
     let address = Server::shared().database().await;
-    let (store, administrator) = (PostgresStore::connect(&address).await.unwrap(), client(&address).await);
+    let store = PostgresStore::connect(&address).await.unwrap();
+    let administrator = client(&address).await;
     let partitioned = "ALTER TABLE distributed_actor_entries RENAME TO former;
         CREATE TABLE distributed_actor_entries (LIKE former INCLUDING ALL) PARTITION BY HASH (key);
         CREATE TABLE even PARTITION OF distributed_actor_entries FOR VALUES WITH (MODULUS 2, REMAINDER 0);
@@ -71,7 +72,9 @@ async fn a_running_node_loads_the_tables_that_a_node_has_written_after_the_addit
         GRANT SELECT, INSERT, UPDATE ON distributed_actor_entities TO register";
     ask(&administrator, &format!("{FIRST_TABLE}; {role}")).await;
     let address = format!("{address} user=register");
-    let (first, running, operator) = (node(&address).await, node(&address).await, node(&address).await);
+    let first = node(&address).await;
+    let running = node(&address).await;
+    let operator = node(&address).await;
     assert_eq!(insert(&first, 1).await, 1);
     first.shutdown().await;
 
@@ -92,7 +95,8 @@ async fn a_running_node_loads_the_tables_that_a_node_has_written_after_the_addit
 async fn a_large_import_is_written_in_parts_and_takes_effect_whole_or_not_at_all() {
     let count = std::env::var("IMPORTED_ROWS").map_or(25_000, |count| count.parse().unwrap());
     let address = Server::shared().database().await;
-    let (node, administrator) = (node(&address).await, client(&address).await);
+    let node = node(&address).await;
+    let administrator = client(&address).await;
     let rows: Vec<_> = (0..count).map(|key| format!("[{key},{key}]")).collect();
     let json = format!(r#"{{"version": 1, "state": {{"rows": {{"$table": [{}]}}}}}}"#, rows.join(","));
     assert_eq!(insert(&node, 0).await, 1);

@@ -63,7 +63,8 @@ async fn a_change_whose_wait_for_the_standby_is_cancelled_is_not_confirmed() {
     let store = PostgresStore::connect(&format!("{address} options=-cclient_min_messages=error")).await.unwrap();
     let counters = Entities::new(store).store_timeout(Duration::from_secs(100));
     let node = Node::builder().entities::<Counter>(counters).start().await.unwrap();
-    let (counter, administrator) = (node.entity::<Counter>("a"), client(&address).await);
+    let counter = node.entity::<Counter>("a");
+    let administrator = client(&address).await;
     assert_eq!(counter.add(1).await, Ok(1));
     let set_standbys = async |names: &str| {
         ask(&administrator, &format!("ALTER SYSTEM SET synchronous_standby_names = '{names}'")).await;
@@ -74,7 +75,8 @@ async fn a_change_whose_wait_for_the_standby_is_cancelled_is_not_confirmed() {
     // Changes succeed until the server has read its setting.
     let mut cancelled = 0;
     let error = loop {
-        let (mut adding, before) = (Box::pin(counter.add(1).timeout(Duration::from_secs(100))), cancelled);
+        let mut adding = Box::pin(counter.add(1).timeout(Duration::from_secs(100)));
+        let before = cancelled;
         let added = loop {
             match tokio::time::timeout(Duration::from_millis(20), &mut adding).await {
                 Ok(added) => break added,
@@ -97,9 +99,10 @@ async fn one_address_that_turns_back_to_a_former_primary_is_refused() {
     let primary = Server::start();
     let database = primary.create_database().await;
     PostgresStore::connect(&primary.address(&database)).await.unwrap();
-    let (standby, proxy) = (primary.standby(), Proxy::start(primary.port).await);
-    let (of_primary, of_standby) =
-        (client(&primary.address(&database)).await, client(&standby.address(&database)).await);
+    let standby = primary.standby();
+    let proxy = Proxy::start(primary.port).await;
+    let of_primary = client(&primary.address(&database)).await;
+    let of_standby = client(&standby.address(&database)).await;
     assert_eq!(ask(&of_standby, "SELECT pg_promote()").await, "t");
     let (pooled, _pgbouncer) = pgbouncer_at(proxy.port, &database).await;
     let others = "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()";

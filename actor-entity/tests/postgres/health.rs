@@ -12,7 +12,8 @@ use crate::{
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 fn a_node_without_calls_is_not_ready_while_its_database_is_down() {
     in_own_process(|| {
-        let (log, server) = (CapturedLog::start(), Server::start());
+        let log = CapturedLog::start();
+        let server = Server::start();
         tokio::runtime::Runtime::new().unwrap().block_on(async {
             let name = server.create_database().await;
             let node = member(&server.address(&name), None).await;

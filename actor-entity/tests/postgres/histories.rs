@@ -95,7 +95,8 @@ async fn one_sequence_of_states_explains_what_frozen_and_killed_members_have_see
         members.push(Member::start(&database, "tcp://127.0.0.1:0", &[members[0].address.clone()]));
     }
     let client = Node::builder().start().await.unwrap();
-    let (histories, is_over) = (<[Mutex<History>; KEYS]>::default(), AtomicBool::new(false));
+    let histories = <[Mutex<History>; KEYS]>::default();
+    let is_over = AtomicBool::new(false);
     let addresses = (0..).zip(members.iter().map(|member| member.address.as_str()));
     let pairs = addresses.flat_map(|member| (0..KEYS).map(move |key| (member, key)));
     let watching = join_all(pairs.map(|(member, key)| watch(&client, member, key, &histories[key], &is_over)));
@@ -109,8 +110,8 @@ async fn one_sequence_of_states_explains_what_frozen_and_killed_members_have_see
     };
     tokio::join!(watching, faults);
     for (key, history) in histories.into_iter().enumerate() {
-        let (journal, history): (ActorRef<Journal>, _) =
-            (client.entity(key.to_string()), history.into_inner().unwrap());
+        let journal: ActorRef<Journal> = client.entity(key.to_string());
+        let history = history.into_inner().unwrap();
         let mut last = journal.count().exactly_once().timeout(6 * TAKEOVER_TIME).await.unwrap();
         last.version -= 1;
         let entries = journal.entries().exactly_once().timeout(6 * TAKEOVER_TIME).await.unwrap();

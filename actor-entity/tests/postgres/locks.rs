@@ -16,7 +16,8 @@ use crate::{
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn a_machine_that_dies_while_it_loads_entities_keeps_none_of_them_locked() {
     let server = Server::shared();
-    let (database, proxy) = (server.create_database().await, Proxy::start(server.port).await);
+    let database = server.create_database().await;
+    let proxy = Proxy::start(server.port).await;
     let store = PostgresStore::connect(&server.address(&database)).await.unwrap();
     let address = format!("{}?user=either&password=se%2Fcr%40t%20w'ord", proxy.address(&database));
     let dying = PostgresStore::connect(&address).await.unwrap();
@@ -59,8 +60,8 @@ fn lock_below(key: usize) -> String {
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn locked_rows_wait_by_themselves_while_other_entities_go_on() {
     let address = Server::shared().database().await;
-    let (administrator, (_node, counters)) =
-        (client(&address).await, counters(&address, Duration::from_secs(100)).await);
+    let administrator = client(&address).await;
+    let (_node, counters) = counters(&address, Duration::from_secs(100)).await;
     assert_eq!(add(&counters, 1).await, vec![Ok(1); 50]);
     let (locked, free) = counters.split_at(20);
     ask(&administrator, &lock_below(20)).await;
@@ -80,7 +81,8 @@ async fn locked_rows_wait_by_themselves_while_other_entities_go_on() {
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn rows_that_stay_locked_fail_alone_and_their_node_stays_ready() {
     let address = Server::shared().database().await;
-    let (administrator, (first, all)) = (client(&address).await, counters(&address, Duration::from_secs(3)).await);
+    let administrator = client(&address).await;
+    let (first, all) = counters(&address, Duration::from_secs(3)).await;
     assert_eq!(add(&all, 1).await, vec![Ok(1); 50]);
     ask(&administrator, &lock_below(1)).await;
     let results = add(&all, 1).await;
@@ -104,7 +106,8 @@ async fn rows_that_stay_locked_fail_alone_and_their_node_stays_ready() {
 async fn a_method_that_changes_nothing_waits_for_its_locked_row_by_itself() {
     let address = Server::shared().database().await;
     // If it held up the others, that would be for longer than their calls may take.
-    let (administrator, (_node, all)) = (client(&address).await, counters(&address, Duration::from_secs(1000)).await);
+    let administrator = client(&address).await;
+    let (_node, all) = counters(&address, Duration::from_secs(1000)).await;
     assert_eq!(add(&all, 1).await, vec![Ok(1); 50]);
     ask(&administrator, &lock_below(1)).await;
     let (unchanged, ()) = tokio::join!(add(&all[..1], 0), async {
@@ -121,7 +124,8 @@ async fn a_method_that_changes_nothing_waits_for_its_locked_row_by_itself() {
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn an_insert_that_is_not_committed_holds_up_only_its_own_key() {
     let address = Server::shared().database().await;
-    let (administrator, (_node, all)) = (client(&address).await, counters(&address, Duration::from_secs(100)).await);
+    let administrator = client(&address).await;
+    let (_node, all) = counters(&address, Duration::from_secs(100)).await;
     ask(&administrator, "BEGIN; INSERT INTO distributed_actor_entities (kind, key, epoch) VALUES ('Counter', '7', 1)")
         .await;
     let observer = client(&address).await;

@@ -92,9 +92,11 @@ async fn no_acknowledged_change_is_lost_when_the_server_is_killed_or_silent() {
     let is_over = Arc::new(AtomicBool::new(false));
     let calling: Vec<_> = (0..KEYS * 3)
         .map(|n| {
-            let (counter, is_over) = (nodes[n % 3].entity::<Counter>((n / 3).to_string()), is_over.clone());
+            let counter = nodes[n % 3].entity::<Counter>((n / 3).to_string());
+            let is_over = is_over.clone();
             tokio::spawn(async move {
-                let (mut acknowledged, mut unknown) = (0, 0);
+                let mut acknowledged = 0;
+                let mut unknown = 0;
                 while !is_over.load(Ordering::Relaxed) {
                     match counter.add(1).timeout(Duration::from_secs(3)).await {
                         Ok(_) => acknowledged += 1,
@@ -117,7 +119,8 @@ async fn no_acknowledged_change_is_lost_when_the_server_is_killed_or_silent() {
     }
     sleep(Duration::from_secs(1)).await;
     is_over.store(true, Ordering::Relaxed);
-    let (mut at_least, mut at_most) = ([0; KEYS], [0; KEYS]);
+    let mut at_least = [0; KEYS];
+    let mut at_most = [0; KEYS];
     for (n, caller) in calling.into_iter().enumerate() {
         let (acknowledged, unknown) = caller.await.unwrap();
         at_least[n / 3] += acknowledged;
@@ -126,7 +129,8 @@ async fn no_acknowledged_change_is_lost_when_the_server_is_killed_or_silent() {
     for key in 0..KEYS {
         let counter: ActorRef<Counter> = nodes[0].entity(key.to_string());
         let count = counter.add(0).exactly_once().await.unwrap();
-        let (at_least, at_most) = (at_least[key], at_most[key]);
+        let at_least = at_least[key];
+        let at_most = at_most[key];
         assert!(
             (at_least..=at_most).contains(&count),
             "{count} changes of {key}: {at_least} to {at_most} were expected"

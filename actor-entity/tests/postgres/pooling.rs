@@ -54,7 +54,8 @@ async fn queries_that_are_given_up_are_cancelled_and_hold_no_connections() {
     let database = server.create_database().await;
     let (proxied, _pgbouncer) = pgbouncer(server, &database).await;
     let encrypted = format!("postgres://only_tls:se%2Fcr%40t%20w'ord@127.0.0.1:{}/{database}", server.port);
-    let (locker, observer) = (client(&server.address(&database)).await, client(&server.address("postgres")).await);
+    let locker = client(&server.address(&database)).await;
+    let observer = client(&server.address("postgres")).await;
     let waiting =
         format!("SELECT count(*) FROM pg_stat_activity WHERE datname = '{database}' AND wait_event_type = 'Lock'");
     for address in [

@@ -119,7 +119,9 @@ async fn work(client: Node, teller: usize, expected: Arc<Mutex<Vec<i64>>>, is_ov
     };
     let mut transfers = 0;
     while !is_over.load(Ordering::Relaxed) {
-        let (from, to, cents) = (any(ACCOUNTS), any(ACCOUNTS), 1 + any(500) as u64);
+        let from = any(ACCOUNTS);
+        let to = any(ACCOUNTS);
+        let cents = 1 + any(500) as u64;
         let account = |key: usize| client.entity::<Account>(key.to_string());
         match account(from).withdraw(cents).exactly_once().timeout(PATIENCE).await {
             Ok(_) => {}
@@ -155,7 +157,8 @@ async fn a_bank_balances_to_the_cent_while_its_processes_are_killed_and_frozen()
         let account: ActorRef<Account> = client.entity(key.to_string());
         account.deposit(CENTS).exactly_once().timeout(PATIENCE).await.unwrap();
     }
-    let (expected, is_over) = (Arc::new(Mutex::new(vec![CENTS as i64; ACCOUNTS])), Arc::new(AtomicBool::new(false)));
+    let expected = Arc::new(Mutex::new(vec![CENTS as i64; ACCOUNTS]));
+    let is_over = Arc::new(AtomicBool::new(false));
     let tellers: Vec<_> = (0..TELLERS)
         .map(|teller| tokio::spawn(work(client.clone(), teller, expected.clone(), is_over.clone())))
         .collect();

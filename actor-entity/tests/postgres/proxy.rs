@@ -23,7 +23,8 @@ pub(crate) struct Proxy {
 impl Proxy {
     pub(crate) async fn start(target: u16) -> Arc<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let (port, room) = (listener.local_addr().unwrap().port(), usize::MAX.into());
+        let port = listener.local_addr().unwrap().port();
+        let room = usize::MAX.into();
         let proxy = Arc::new(Self { port, target: target.into(), room, went_dead: Notify::new() });
         let shared = proxy.clone();
         tokio::spawn(async move {
@@ -42,7 +43,8 @@ impl Proxy {
         let socket = TcpSocket::new_v4()?;
         socket.set_recv_buffer_size(1 << 16)?;
         let mut server = socket.connect(([127, 0, 0, 1], self.target.load(Ordering::Relaxed)).into()).await?;
-        let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (client.split(), server.split());
+        let (mut from_client, mut to_client) = client.split();
+        let (mut from_server, mut to_server) = server.split();
         let answers = async {
             let mut buffer = vec![0; 1 << 16];
             while let length @ 1.. = from_server.read(&mut buffer).await? {

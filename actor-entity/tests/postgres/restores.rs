@@ -14,13 +14,16 @@ use crate::{
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn a_promoted_standby_that_lacks_a_change_takes_none_that_builds_on_it() {
     let primary = Server::start();
-    let (database, proxy) = (primary.create_database().await, Proxy::start(primary.port).await);
+    let database = primary.create_database().await;
+    let proxy = Proxy::start(primary.port).await;
     let store = PostgresStore::connect(&proxy.address(&database)).await.unwrap();
-    let (of_primary, mut standby) = (client(&primary.address(&database)).await, None);
+    let of_primary = client(&primary.address(&database)).await;
+    let mut standby = None;
     let back_up = async || {
         let standby = standby.insert(primary.standby());
         assert_eq!(ask(&client(&standby.address(&database)).await, "SELECT pg_promote()").await, "t");
-        let (port, store) = (standby.port, store.clone());
+        let port = standby.port;
+        let store = store.clone();
         async move || {
             proxy.target.store(port, Ordering::Relaxed);
             let others = "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()";

@@ -52,7 +52,8 @@ fn be_a_member() {
     let variable = |name| std::env::var(name).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
-        let (store, contacts) = (PostgresStore::connect(&database).await.unwrap(), variable("BANK_CONTACTS"));
+        let store = PostgresStore::connect(&database).await.unwrap();
+        let contacts = variable("BANK_CONTACTS");
         let builder = Node::builder().listen(&*variable("BANK_ADDRESS")).join(contacts.split_terminator(','));
         let node = example::open(builder, Arc::new(store)).await.unwrap();
         let (door, mut is_open) = tokio::sync::watch::channel(false);
@@ -171,7 +172,8 @@ impl Shop {
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn money_and_stock_balance_and_every_order_ends_while_all_processes_are_killed_and_frozen() {
     let rounds = std::env::var("SHOP_ROUNDS").map_or(4, |text| text.parse().unwrap());
-    let (server, client) = (Server::start(), Node::builder().start().await.unwrap());
+    let server = Server::start();
+    let client = Node::builder().start().await.unwrap();
     let mut shop = Shop { database: server.database().await, client, members: Vec::new(), confirmed: Vec::new() };
     for _ in 0..MEMBERS {
         let member = shop.start("tcp://127.0.0.1:0");
@@ -201,7 +203,8 @@ async fn money_and_stock_balance_and_every_order_ends_while_all_processes_are_ki
             shop.members.rotate_left(1);
         }
     }
-    let (doors, end) = (join_all(shop.members.iter().map(|member| shop.door(member))).await, Instant::now() + PATIENCE);
+    let doors = join_all(shop.members.iter().map(|member| shop.door(member))).await;
+    let end = Instant::now() + PATIENCE;
     for door in &doors {
         door.set(false).await.unwrap();
     }

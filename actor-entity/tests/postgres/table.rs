@@ -45,7 +45,8 @@ async fn a_table_of_the_first_release_works_unchanged() {
 async fn a_role_that_may_create_nothing_uses_the_table_of_the_guide() {
     let guide = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/stores.md")).unwrap();
     let sql = guide.split("```sql").nth(1).unwrap().split("```").next().unwrap();
-    let (address, other) = (Server::shared().database().await, Server::shared().database().await);
+    let address = Server::shared().database().await;
+    let other = Server::shared().database().await;
     let administrator = client(&address).await;
     ask(&administrator, "CREATE ROLE bank LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC").await;
     let address = format!("{address} user=bank");
@@ -61,7 +62,8 @@ async fn a_role_that_may_create_nothing_uses_the_table_of_the_guide() {
 #[tokio::test]
 #[ignore = "needs a PostgreSQL server: see .ci/servers"]
 async fn a_key_with_a_zero_byte_does_not_fail_the_changes_of_others() {
-    let (store, id) = (Server::shared().store().await, EntityId::new("room", "1"));
+    let store = Server::shared().store().await;
+    let id = EntityId::new("room", "1");
     let claimed = store.claim(NodeId::from_bits(1), vec![Claim { id: id.clone(), replaces: None }]).await.unwrap();
     assert_eq!(claimed, [Claimed::Won { epoch: Epoch::MIN, record: None }]);
     let record = Record { bytes: "".into(), version: 1, remind_at: None };

@@ -399,7 +399,8 @@ mod tests {
     fn a_byte_string_is_chained_from_two_kibibytes_on_and_copied_below() {
         for (length, pieces) in [(CHAIN_FROM - 1, 1), (CHAIN_FROM, 2)] {
             let bytes = Bytes::from(vec![7; length]);
-            let (mut given, mut shown) = (EncodeBuffer::new(), EncodeBuffer::new());
+            let mut given = EncodeBuffer::new();
+            let mut shown = EncodeBuffer::new();
             given.put_u8(1);
             shown.put_u8(1);
             shown.put_bytes_of(&bytes);

@@ -50,7 +50,8 @@ pub(super) struct Place<'a, 'de> {
 
 impl<'de> Place<'_, 'de> {
     fn list<V: Visitor<'de>>(self, want: Want, length: usize, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(want, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(want, type_of!(V::Value));
         parts.length = length;
         let value = match source.open(self.at, parts) {
             Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
@@ -66,7 +67,8 @@ impl<'de> Place<'_, 'de> {
         members: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(want, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(want, type_of!(V::Value));
         (parts.visitor, parts.name, parts.members) = (type_name::<V>(), name, members);
         let value = match source.open(self.at, parts) {
             Ok(Token::Map) => visitor.visit_map(Fields { source, parts }),
@@ -115,7 +117,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Bytes, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Bytes, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
             Ok(Token::Bytes(bytes)) => return visitor.visit_borrowed_bytes(bytes),
             Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
@@ -150,7 +153,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Option, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Option, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
             Ok(Token::Some) => visitor.visit_some(Place { source, at: parts.inner.at }),
             Ok(_) => return visitor.visit_none(),
@@ -160,7 +164,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Newtype, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Newtype, type_of!(V::Value));
         parts.name = name;
         let value = match source.open(self.at, parts) {
             Ok(Token::Some) => visitor.visit_newtype_struct(Place { source, at: parts.inner.at }),
@@ -188,7 +193,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Map, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Map, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
             Ok(Token::Map) => visitor.visit_map(Elements { source, parts }),
             other => return Err(unexpected(other, &visitor)),
@@ -211,7 +217,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
         members: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Enum, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Enum, type_of!(V::Value));
         (parts.name, parts.members) = (name, members);
         if let Err(fault) = source.open(self.at, parts) {
             return Err(fault);

@@ -87,7 +87,8 @@ impl Substitutes {
     #[cold]
     pub(super) fn apply(message: &mut EncodeBuffer, reads: Reads, is_too_long: bool) {
         let all = message.substitutes.0.take().map(Arc::unwrap_or_clone).unwrap_or_default();
-        let (before, mut copied) = (std::mem::take(message).into_bytes(), 0);
+        let before = std::mem::take(message).into_bytes();
+        let mut copied = 0;
         for (range, encodings) in all {
             message.put_bytes(before.slice(copied..range.start));
             encodings.put(reads, is_too_long, message);

@@ -23,7 +23,8 @@ impl<'de> Untyped<'_, 'de> {
     /// Reads any value. It is a function of its own, so that a text or a number needs no room for parts.
     #[inline(never)]
     fn whole<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (reader, parts) = (self.0, &mut Parts::new(Want::Any, type_of!(V::Value)));
+        let reader = self.0;
+        let parts = &mut Parts::new(Want::Any, type_of!(V::Value));
         let value = match reader.open(NOWHERE, parts) {
             Ok(Token::Some) => visitor.visit_some(Untyped(reader)),
             Ok(Token::List) => visitor.visit_seq(UntypedParts { reader, parts }),

@@ -168,7 +168,8 @@ mod tests {
                 trace: None,
             };
             let parent = (bits & 4 != 0).then(calls);
-            let (chain, mut read) = (encode_chain(parent.clone(), &written), RareFields::default());
+            let chain = encode_chain(parent.clone(), &written);
+            let mut read = RareFields::default();
             assert_eq!(decode_chain(&chain, &mut read).unwrap(), parent.unwrap_or_default());
             assert_eq!((has_credential(&chain), chain.is_empty()), (bits >= 8, bits == 0));
             assert_eq!(read, written);

@@ -162,8 +162,11 @@ impl<S: ActorSystem> Courier<S> {
     ///
     /// A lane that `has_rested` shares its task with others, and sends only a confirmation on it.
     async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, has_rested: bool) -> Option<()> {
-        let (to, sender) = (&way.receiver, activation.id.actor_id().node().to_bits());
-        let (receiver, mut turn, mut busy) = (self.receiver(to), None, None);
+        let to = &way.receiver;
+        let sender = activation.id.actor_id().node().to_bits();
+        let receiver = self.receiver(to);
+        let mut turn = None;
+        let mut busy = None;
         let mut may_confirm = has_rested;
         loop {
             self.pause(activation, way).await?;
@@ -196,7 +199,8 @@ impl<S: ActorSystem> Courier<S> {
                 may_confirm = has_rested;
                 continue;
             }
-            let (first, done) = (delivery.posts.first().map(|post| post.number), delivery.done);
+            let first = delivery.posts.first().map(|post| post.number);
+            let done = delivery.done;
             let mut receipt = self.deliver(to, delivery).await.unwrap_or_else(|error| Receipt {
                 refusal: Some(Refusal::of(&error)),
                 stamp: *lock(&receiver.stamp),
@@ -263,7 +267,8 @@ impl<S: ActorSystem> Courier<S> {
         while let Some(ends_at) = next {
             sleep_until(ends_at).await;
             let ended: Vec<_> = {
-                let (now, mut resting) = (Instant::now(), lock(&self.resting));
+                let now = Instant::now();
+                let mut resting = lock(&self.resting);
                 let count = resting.partition_point(|rest| rest.ends_at <= now);
                 next = resting.get(count).map(|rest| rest.ends_at);
                 resting.drain(..count).collect()
@@ -325,9 +330,13 @@ impl<S: ActorSystem> Courier<S> {
                 true => None,
                 false => Some(self.enter(way).filter(|_| !activation.is_lost())?),
             };
-            let (actor, mut calls) = (activation.actor()?, Vec::new());
+            let actor = activation.actor()?;
+            let mut calls = Vec::new();
             for answered in replies.iter().take_while(|answered| lost(answered).is_none()) {
-                let (me, activation, to, number) = (self.clone(), activation.clone(), way.receiver.clone(), answered.0);
+                let me = self.clone();
+                let activation = activation.clone();
+                let to = way.receiver.clone();
+                let number = answered.0;
                 let is_next = move || me.begins_reply(activation, &to, number);
                 calls.push((self.call_reply)(&actor, answered, Box::new(is_next)));
                 if calls.last().is_some_and(Result::is_err) {

@@ -82,7 +82,8 @@ impl Failures {
 
     /// Reports a post that has run without a result, so that its reply method never runs.
     pub(crate) fn has_lost(&self, way: &Way, id: &str, method: &str, why: &str) {
-        let (sender, receiver) = (way.sender.clone(), way.receiver.to_string());
+        let sender = way.sender.clone();
+        let receiver = way.receiver.to_string();
         tracing::error!(id, method = %OneLine(method), error = %OneLine(why), "a post of {} to {} has no result, so its reply method does not run", OneLine(&sender), OneLine(&receiver));
         let error = format!("the reply method does not run, and is not tried again: {why}").into();
         let mut lost = actor_wire::lock(&self.lost);
@@ -98,16 +99,19 @@ impl Failures {
     }
 
     pub(crate) fn failed(&self, way: &Way, method: &str, error: &str, is_passing: bool) {
-        let (now, mut by_way) = (Instant::now(), self.lock());
+        let now = Instant::now();
+        let mut by_way = self.lock();
         if by_way.len() == by_way.capacity() {
             by_way.retain(|_, failure| failure.is_recent(now));
         }
         let failure = by_way.entry(way.clone()).or_insert_with(|| {
-            let (sender, receiver) = (way.sender.clone(), way.receiver.to_string());
+            let sender = way.sender.clone();
+            let receiver = way.receiver.to_string();
             let report = FailingPost { sender, receiver, method: "".into(), attempts: 0, error: "".into() };
             Failure { report, is_reported: false, pauses: PAUSES, again_at: now }
         });
-        let (pause, attempts) = (failure.pauses.take(), failure.report.attempts.saturating_add(1));
+        let pause = failure.pauses.take();
+        let attempts = failure.report.attempts.saturating_add(1);
         failure.again_at = now + if is_passing { pause.min(PASSING_PAUSE_MAX) } else { pause };
         (failure.report.method, failure.report.attempts, failure.report.error) =
             (method.into(), attempts, error.into());
@@ -115,15 +119,19 @@ impl Failures {
         let is_reported = failure.is_reported;
         drop(by_way);
         if is_reported && let Some(line) = self.lines.admit(method) {
-            let (sender, receiver, error) = (OneLine(&way.sender), OneLine(&way.receiver), OneLine(error));
-            let (method, skipped) = (OneLine(method), line.skipped);
+            let sender = OneLine(&way.sender);
+            let receiver = OneLine(&way.receiver);
+            let error = OneLine(error);
+            let method = OneLine(method);
+            let skipped = line.skipped;
             tracing::warn!(%method, attempts, %error, skipped, "a post of {sender} to {receiver} has failed, and will be tried again");
         }
     }
 
     /// Returns the posts that have failed most often.
     pub(crate) fn report(&self) -> Vec<FailingPost> {
-        let (now, mut by_way) = (Instant::now(), self.lock());
+        let now = Instant::now();
+        let mut by_way = self.lock();
         by_way.retain(|_, failure| failure.is_recent(now));
         let mut reports: Vec<_> = by_way.values().filter(|it| it.is_reported).map(|it| &it.report).collect();
         let lost = actor_wire::lock(&self.lost);

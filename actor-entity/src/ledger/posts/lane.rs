@@ -95,7 +95,8 @@ impl Lane {
     }
 
     pub(super) fn next_step(&mut self, has_rested: bool) -> Step {
-        let (has_posts, owes_confirmation) = (!self.posts.is_empty(), self.done.is_some());
+        let has_posts = !self.posts.is_empty();
+        let owes_confirmation = self.done.is_some();
         if has_posts || (owes_confirmation && has_rested) {
             return Step::Send { has_posts, owes_confirmation };
         }
@@ -122,13 +123,15 @@ impl Lane {
 
     /// Returns the number that a new post has to exceed.
     pub(super) fn last(&self) -> PostNumber {
-        let (post, reply) = (self.posts.back().map(|(it, _)| *it), self.replies.back().map(|(it, ..)| *it));
+        let post = self.posts.back().map(|(it, _)| *it);
+        let reply = self.replies.back().map(|(it, ..)| *it);
         post.max(reply).max(self.done).unwrap_or_default()
     }
 
     /// Returns what to send next, with at most `count` posts.
     pub(crate) fn delivery(&self, sender: u128, count: usize, signatures: &Signatures) -> Delivery {
-        let (mut bytes, epoch) = (0, self.posts.front().map(|(number, _)| number.0));
+        let mut bytes = 0;
+        let epoch = self.posts.front().map(|(number, _)| number.0);
         // After a restore, the receiver may skip the posts of one epoch and run those of the next. That must not look
         // as if all had run.
         let of_epoch = self.posts.iter().take(count).take_while(|(number, _)| Some(number.0) == epoch);
@@ -190,7 +193,8 @@ impl Lane {
 
     /// Removes all calls of reply methods. Returns how many posts end with that, and the bytes of the calls.
     pub(super) fn forget_replies(&mut self, journal: &mut Journal) -> (usize, usize) {
-        let (count, mut bytes) = (self.replies.len(), 0);
+        let count = self.replies.len();
+        let mut bytes = 0;
         for (number, own, _) in std::mem::take(&mut self.replies) {
             journal.remove(Part::Reply, &self.key(number));
             bytes += own.bytes.len();

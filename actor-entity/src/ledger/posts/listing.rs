@@ -49,12 +49,14 @@ pub enum PostStage {
 
 /// Returns the open posts of an entity, those of each receiver in order.
 pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> Vec<OpenPost> {
-    let (mut posts, mut seen) = (Vec::new(), HashSet::new());
+    let mut posts = Vec::new();
+    let mut seen = HashSet::new();
     let mut add = |(id, to, method): (String, &PostAddress, String), stage, due_at: Option<u64>| {
         let way = || Way { sender: sender.clone(), receiver: to.clone(), is_reply: stage == PostStage::Replying };
         let is_first = due_at.is_none() && seen.insert((to.clone(), stage == PostStage::Replying));
         let (attempts, error) = is_first.then(|| failures.latest(&way())).flatten().unzip();
-        let (attempts, error) = (attempts.unwrap_or(0), error.map(String::from));
+        let attempts = attempts.unwrap_or(0);
+        let error = error.map(String::from);
         // A confirmation that does not fail is over in a moment.
         if stage != PostStage::Confirming || error.is_some() {
             posts.push(OpenPost { id, receiver: to.to_string(), method, stage, due_at, attempts, error });
@@ -76,8 +78,10 @@ pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> V
 
 /// Removes the posts with these ids. Returns the id and the receiver of each that was there.
 pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> Vec<(String, PostAddress)> {
-    let (ids, mut removed) = (ids.iter().collect::<HashSet<_>>(), Vec::new());
-    let (mut numbered, mut delayed) = (Vec::new(), Vec::new());
+    let ids = ids.iter().collect::<HashSet<_>>();
+    let mut removed = Vec::new();
+    let mut numbered = Vec::new();
+    let mut delayed = Vec::new();
     for (id, (to, place, ..)) in with_ids(sender, ledger).filter(|(id, _)| ids.contains(id)) {
         match place {
             Place::Lane(number) | Place::Replies(number, _) => numbered.push((to.clone(), number)),
@@ -109,7 +113,8 @@ pub(crate) fn next_method(ledger: &Ledger, (_, _, call, reply): Open<'_>) -> Str
 
 /// A delayed post has no number yet, so its id stands for its content. Equal ones are counted.
 fn with_ids<'a>(sender: &EntityId, ledger: &'a Ledger) -> impl Iterator<Item = (String, Open<'a>)> {
-    let (sender, mut counts) = (sender.actor_id().node().to_bits(), HashMap::<_, usize>::new());
+    let sender = sender.actor_id().node().to_bits();
+    let mut counts = HashMap::<_, usize>::new();
     ledger.outbox.all().map(move |post @ (to, place, call, reply)| match place {
         Place::Lane(number) | Place::Replies(number, _) => (post_id(sender, number), post),
         Place::Delayed(at, _) => {

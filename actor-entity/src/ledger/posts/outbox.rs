@@ -200,7 +200,8 @@ impl Outbox {
         let Some(lane) = lanes.get_mut(to) else { return false };
         let mut has_changed = matches!(receipt.refusal, Some(Refusal::Stale));
         if let Some(ran) = receipt.ran {
-            let (is_known, count) = (lane.has_post(ran), lane.posts.len());
+            let is_known = lane.has_post(ran);
+            let count = lane.posts.len();
             while let Some(number) = lane.posts.front().map(|(number, _)| *number).filter(|number| *number <= ran) {
                 if !is_known && numbers.is_newer(number, ran) {
                     lane.renumber(ran, numbers, journal);
@@ -286,7 +287,8 @@ impl Outbox {
         }
         let numbers: Vec<_> = self.lanes.get(own)?.posts.iter().map(|(number, _)| *number).collect();
         numbers.iter().for_each(|number| self.remove(own, *number));
-        let (lane, last) = (self.lanes.get_mut(own)?, *numbers.last()?);
+        let lane = self.lanes.get_mut(own)?;
+        let last = *numbers.last()?;
         (lane.done, lane.revision) = (Some(last), revision);
         lane.put_head(own, &mut self.journal);
         Some(last)

@@ -33,7 +33,8 @@ pub(crate) async fn receive<S: ActorSystem>(
     run: Run<'_>,
 ) -> Result<Receipt, SystemError> {
     let ended = || SystemError::ActorStopped { outcome: Outcome::Unknown };
-    let (sender, mut activation) = (delivery.sender, active(entity).await?);
+    let sender = delivery.sender;
+    let mut activation = active(entity).await?;
     let confirmed =
         delivery.done.and_then(|done| activation.change_ledger(|open, epoch| open.confirm(sender, done, epoch))?);
     // The store may have been restored to a time before that post, and only a write shows that.
@@ -107,7 +108,9 @@ fn begin<S: ActorSystem>(
 }
 
 fn marks(delivery: &Delivery) -> impl Iterator<Item = PostMark> {
-    let (sender, stamp, mut previous) = (delivery.sender, delivery.stamp, None);
+    let sender = delivery.sender;
+    let stamp = delivery.stamp;
+    let mut previous = None;
     delivery.posts.iter().map(move |post| PostMark {
         sender,
         number: post.number,

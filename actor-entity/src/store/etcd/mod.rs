@@ -146,7 +146,8 @@ impl EtcdStore {
 
     /// Runs rows in as many transactions as they need. Each has its own result, with the revision of its transaction.
     async fn run(&self, rows: Vec<RequestOp>) -> Result<Vec<(u64, ResponseOp)>, StoreError> {
-        let (mut batches, count) = (Vec::<(usize, Vec<RequestOp>)>::new(), rows.len());
+        let mut batches = Vec::<(usize, Vec<RequestOp>)>::new();
+        let count = rows.len();
         for row in rows {
             let row_length = row.encoded_len();
             match batches.last_mut() {
@@ -157,7 +158,8 @@ impl EtcdStore {
                 _ => batches.push((row_length, vec![row])),
             }
         }
-        let (mut answers, mut others) = (Vec::new(), Vec::new());
+        let mut answers = Vec::new();
+        let mut others = Vec::new();
         for (number, (length, batch)) in batches.into_iter().enumerate() {
             let transaction = self.transaction(batch);
             if length > LENGTH_MAX {
@@ -203,7 +205,8 @@ impl EtcdStore {
 
     /// Returns the first entities with a record, of any kind, whose encoded ids are not before `from`.
     async fn states_from(&self, from: &[u8], limit: usize) -> Result<Vec<EntityId>, StoreError> {
-        let (mut key, range_end) = (self.key(STATE, from), self.key(STATE + 1, &[]));
+        let mut key = self.key(STATE, from);
+        let range_end = self.key(STATE + 1, &[]);
         loop {
             let request = RangeRequest { key, range_end: range_end.clone(), limit: limit as u64, keys_only: true };
             let page = self.servers.ask(&request).await?;
@@ -251,14 +254,16 @@ impl EtcdStore {
         limit: usize,
     ) -> Result<DuePage, StoreError> {
         let key = after.map_or(self.key(DUE, &[]), |(time, id)| [self.mark(time, &key_of(&id)), vec![0]].concat());
-        let (range_end, limit) = (self.mark(now.saturating_add(1), &[]), limit.clamp(1, MARKS_MAX) as u64);
+        let range_end = self.mark(now.saturating_add(1), &[]);
+        let limit = limit.clamp(1, MARKS_MAX) as u64;
         let page = self.servers.ask(&RangeRequest { key, range_end, limit, keys_only: false }).await?;
         let mut marks: Vec<_> =
             page.kvs.into_iter().filter_map(|mark| Some((self.read_mark(&mark.key)?, mark))).collect();
         let next = marks.last().filter(|_| page.more).map(|(position, _)| position.clone());
         marks.retain(|((_, id), _)| kind.is_none_or(|kind| id.kind() == kind));
         let states = marks.iter().map(|((_, id), _)| RequestOp::get(self.key(STATE, &key_of(id)))).collect();
-        let (mut ids, mut outdated) = (Vec::new(), Vec::new());
+        let mut ids = Vec::new();
+        let mut outdated = Vec::new();
         for (((time, id), mark), (_, state)) in marks.into_iter().zip(self.run(states).await?) {
             // A state that cannot be read stays due, and its entity reports that.
             let is_due = |state: KeyValue| read_record(&state.value).is_none_or(|state| state.remind_at == Some(time));
@@ -312,13 +317,15 @@ impl StateStore for EtcdStore {
             let rows = changes.iter().map(|Change { id, epoch, record }| {
                 let base = versions.base(id);
                 let former = lock(&self.marks).get(id).map(|(_, at)| *at).filter(|at| Some(*at) != record.remind_at);
-                let (id, mut value) = (key_of(id), Vec::new());
+                let id = key_of(id);
+                let mut value = Vec::new();
                 write_record(record, &mut value);
                 let mut writes = vec![RequestOp::put(self.key(STATE, &id), value)];
                 writes.extend(record.remind_at.map(|at| RequestOp::put(self.mark(at, &id), Vec::new())));
                 writes.extend(former.map(|at| RequestOp::delete(self.mark(at, &id))));
                 if let Some(base) = base {
-                    let (state, written_in) = (self.key(STATE, &id), base.get() - 1);
+                    let state = self.key(STATE, &id);
+                    let written_in = base.get() - 1;
                     writes =
                         vec![RequestOp::if_written_in(state.clone(), written_in, writes, vec![RequestOp::get(state)])];
                 }
@@ -351,7 +358,8 @@ impl StateStore for EtcdStore {
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
-            let (mut ids, mut after) = (Vec::new(), None);
+            let mut ids = Vec::new();
+            let mut after = None;
             loop {
                 let page = self.due_page(None, now, after, limit).await?;
                 ids.extend(page.ids);
@@ -376,7 +384,8 @@ impl StateStore for EtcdStore {
 
     fn keys(&self, mut range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
-            let (mut ids, mut has_more) = (Vec::new(), true);
+            let mut ids = Vec::new();
+            let mut has_more = true;
             while has_more && ids.len() < limit {
                 let page = self.list(STATE, &range, (limit - ids.len()).clamp(LISTED_MAX, KEYS_MAX)).await?;
                 has_more = page.more;
@@ -420,7 +429,8 @@ impl StateStore for EtcdStore {
 impl Inventory for EtcdStore {
     fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
         Box::pin(async move {
-            let (mut kinds, mut from) = (Vec::new(), Vec::new());
+            let mut kinds = Vec::new();
+            let mut from = Vec::new();
             while let Some(first) = self.states_from(&from, 1).await?.pop() {
                 // In a key, a zero byte follows the kind.
                 from = [first.kind().as_bytes(), &[1]].concat();

@@ -87,7 +87,8 @@ impl EtcdOptions {
         &mut self,
         urls: impl IntoIterator<Item = S>,
     ) -> Result<Vec<EtcdEndpoint>, StoreError> {
-        let (mut endpoints, mut settings) = (Vec::new(), Settings::new());
+        let mut endpoints = Vec::new();
+        let mut settings = Settings::new();
         for url in urls {
             endpoints.push(read_url(url.as_ref(), &mut settings).map_err(|why| {
                 let url = without_secrets(url.as_ref());

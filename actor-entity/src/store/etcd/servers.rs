@@ -172,7 +172,8 @@ impl Servers {
 
     /// Connects to the first server that can be reached.
     async fn connect(&self) -> Result<(usize, EtcdConnection), Failed> {
-        let (first, mut attempts) = (self.preferred.load(Ordering::Relaxed), 0);
+        let first = self.preferred.load(Ordering::Relaxed);
+        let mut attempts = 0;
         loop {
             let server = (first + attempts) % self.endpoints.len();
             attempts += 1;
@@ -188,7 +189,8 @@ impl Servers {
     }
 
     async fn connect_to(&self, server: usize) -> Result<EtcdConnection, Failure> {
-        let (endpoint, options) = (&self.endpoints[server], self.options.tls.clone());
+        let endpoint = &self.endpoints[server];
+        let options = self.options.tls.clone();
         let tls = if endpoint.is_encrypted { Some(spawn_blocking(move || options.config()).await??) } else { None };
         let connection = timeout(CONNECT_TIME_MAX, EtcdConnection::open(endpoint, tls)).await;
         connection.unwrap_or_else(|_| Err(Failure::Broken("it does not accept the connection".into())))

@@ -45,7 +45,8 @@ impl Drop for Compactor {
 }
 
 fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
-    let (mut period, mut pause) = (PERIOD, FIRST_PAUSE);
+    let mut period = PERIOD;
+    let mut pause = FIRST_PAUSE;
     loop {
         match orders.recv_timeout(pause) {
             Ok(Some(new)) => (period, pause) = (new, pause.min(new)),

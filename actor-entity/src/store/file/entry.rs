@@ -103,7 +103,8 @@ impl<'a> LogEntry<'a> {
             6 => Action::Erase,
             _ => return None,
         };
-        let (id_length, state_length) = (fields.u32()?, fields.u32()?);
+        let id_length = fields.u32()?;
+        let state_length = fields.u32()?;
         Some((action, fields.bytes(id_length)?, state_length))
     }
 

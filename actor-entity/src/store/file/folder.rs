@@ -74,7 +74,8 @@ impl Folder {
             Some(VERSION) => {}
             None if exists(&log)? => return Err(damaged(&version, "is missing, as in a backup that has not finished")),
             Some(format_1::VERSION) if exists(&log)? => {
-                let (data, log) = (data.display(), log.display());
+                let data = data.display();
+                let log = log.display();
                 return Err(io::Error::other(format!(
                     "it has two stores, of format 1 in {data} and of format 2 in {log}; restore one backup into an empty folder"
                 )));
@@ -118,8 +119,10 @@ impl Folder {
     /// Finds a backup that was copied over the files of a store. Their later changes would be read as its continuation.
     fn check_restore(&self, table: &mut Table) -> io::Result<()> {
         const ADVICE: &str = "restore a backup into an empty folder";
-        let (path, head) = (self.data().join(BACKUP_MARK), self.log().join(HEAD));
-        let (mark, (confirmed, later_frames)) = (optional(fs::read(&path), &path)?, table.log().opened);
+        let path = self.data().join(BACKUP_MARK);
+        let head = self.log().join(HEAD);
+        let mark = optional(fs::read(&path), &path)?;
+        let (confirmed, later_frames) = table.log().opened;
         let is_backup = mark.is_some() && mark == optional(fs::read(&head), &head)?;
         if is_backup && later_frames > 0 {
             return Err(io::Error::other(format!("a backup was copied over the files of a store; {ADVICE}")));
@@ -156,7 +159,8 @@ impl Folder {
         let result = Self::lock(path).and_then(|folder| {
             sync_folder(path)?;
             write(&folder.log())?;
-            let (data, mark) = (folder.data(), folder.data().join(BACKUP_MARK));
+            let data = folder.data();
+            let mark = folder.data().join(BACKUP_MARK);
             let head = fs::read(folder.log().join(HEAD))?;
             fs::create_dir(&data).map_err(at(&data))?;
             File::create(&mark)
@@ -180,7 +184,8 @@ impl Folder {
     fn create(&self, new_log: &Path, rows: Option<format_1::Rows>) -> io::Result<()> {
         optional(fs::remove_dir_all(new_log), new_log)?;
         let write = || {
-            let (mut log, mut frame) = (Log::create(new_log)?, Vec::new());
+            let mut log = Log::create(new_log)?;
+            let mut frame = Vec::new();
             let mut flush = |frame: &mut Vec<u8>| match std::mem::take(frame) {
                 frame if frame.is_empty() => Ok(()),
                 frame => log.append(&[frame], |_, _| {}),
@@ -203,7 +208,8 @@ impl Folder {
     }
 
     fn write_version(&self) -> io::Result<()> {
-        let (data, new) = (self.data(), self.data().join("version.new"));
+        let data = self.data();
+        let new = self.data().join("version.new");
         fs::create_dir_all(&data).map_err(at(&data))?;
         sync_folder(&self.path)?;
         let write = |mut file: File| file.write_all(VERSION).and_then(|()| file.sync_all());

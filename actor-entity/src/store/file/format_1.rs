@@ -73,7 +73,8 @@ impl Rows {
             })?;
         }
         // No checksum covers the sequence numbers in a journal, so their order has to vouch for them.
-        let (mut lowest, mut expected) = (0, unflushed);
+        let mut lowest = 0;
+        let mut expected = unflushed;
         for path in &journals {
             if Some(path) == journals.last() {
                 lowest = expected;
@@ -140,7 +141,8 @@ pub(super) fn remove(data: &Path) -> io::Result<()> {
 
 /// Returns the segments that the file `levels` lists. Others are left from a merge.
 fn list_segments(partition: &Path) -> io::Result<Vec<PathBuf>> {
-    let (path, segments) = (partition.join("levels"), partition.join("segments"));
+    let path = partition.join("levels");
+    let segments = partition.join("segments");
     let levels = fs::read(&path);
     // The partition is created after the version. If it was lost instead, the journals show a gap.
     if levels.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
@@ -153,7 +155,8 @@ fn list_segments(partition: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn decode_levels(levels: &[u8]) -> Option<Vec<u64>> {
-    let (mut fields, mut numbers) = (Fields(levels.strip_prefix(TREE_MAGIC)?), Vec::new());
+    let mut fields = Fields(levels.strip_prefix(TREE_MAGIC)?);
+    let mut numbers = Vec::new();
     for _ in 0..fields.u8()? {
         for _ in 0..fields.u32()? {
             numbers.push(fields.u64()?);
@@ -195,15 +198,22 @@ fn read_segment(path: &Path, mut visit: impl FnMut(RowVersion<'_>) -> io::Result
 /// Returns the blocks of rows, and the number of rows.
 fn split_segment<'a>(segment: &'a [u8], path: &Path) -> Option<(&'a [u8], u64)> {
     let mut trailer = Fields(segment.get(segment.len().checked_sub(TRAILER_LENGTH)?..)?.strip_suffix(TREE_MAGIC)?);
-    let (summary_start, blocks_length) = (usize::try_from(trailer.u64()?).ok()?, trailer.u64()?);
+    let summary_start = usize::try_from(trailer.u64()?).ok()?;
+    let blocks_length = trailer.u64()?;
     let mut summary = Fields(segment.get(summary_start..)?.strip_prefix(TREE_MAGIC)?);
-    let (number, _created_at, count) = (summary.u64()?, summary.bytes(16)?, summary.u64()?);
+    let number = summary.u64()?;
+    let _created_at = summary.bytes(16)?;
+    let count = summary.u64()?;
     path.ends_with(number.to_string()).then_some((Fields(segment).bytes(blocks_length)?, count))
 }
 
 fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {
-    let (magic, compression, checksum) = (fields.bytes(TREE_MAGIC.len())?, fields.array()?, fields.u64()?);
-    let (_previous, length, _plain_length) = (fields.u64()?, fields.u32()?, fields.u32()?);
+    let magic = fields.bytes(TREE_MAGIC.len())?;
+    let compression = fields.array()?;
+    let checksum = fields.u64()?;
+    let _previous = fields.u64()?;
+    let length = fields.u32()?;
+    let _plain_length = fields.u32()?;
     let block = fields.bytes(length).filter(|block| magic == TREE_MAGIC && xxh3_64(block) == checksum)?;
     match compression {
         [0, 0] => Some(block.into()),
@@ -258,8 +268,11 @@ fn decode_batch<'a>(fields: &mut Fields<'a>) -> Option<Result<(u64, Vec<RowVersi
     if fields.u8()? != START {
         return Some(Err(()));
     }
-    let (count, sequence, _compression) = (fields.u32()?, fields.u64()?, fields.bytes(2)?);
-    let (content, mut items) = (fields.0, Vec::new());
+    let count = fields.u32()?;
+    let sequence = fields.u64()?;
+    let _compression = fields.bytes(2)?;
+    let content = fields.0;
+    let mut items = Vec::new();
     for _ in 0..count {
         if fields.u8()? != ITEM {
             return Some(Err(()));

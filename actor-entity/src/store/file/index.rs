@@ -241,7 +241,8 @@ impl KindIndex {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {
             Action::Replace => {
-                let (content, remind_at) = (entry.content(), entry.remind_at().unwrap_or(NEVER));
+                let content = entry.content();
+                let remind_at = entry.remind_at().unwrap_or(NEVER);
                 let new = Slot { holder: entry.holder, place: place(), content, has_remains: false, remind_at };
                 let (index, old) = self.rows.insert_full(key, new);
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
@@ -258,7 +259,8 @@ impl KindIndex {
                 (0, false)
             }
             Action::Remove => {
-                let (old, entries) = (self.rows.swap_remove(&key), self.entries.remove(&key).unwrap_or_default());
+                let old = self.rows.swap_remove(&key);
+                let entries = self.entries.remove(&key).unwrap_or_default();
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
                 // The key of an entity that was only read is not worth erasing.
                 let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);

@@ -72,7 +72,8 @@ impl Log {
             visit(position, frame)
         };
         let later = numbered_files(folder, SUFFIX)?.into_iter().map(|(start, _)| start);
-        let (mut sealed, mut start) = (VecDeque::new(), confirmed.start);
+        let mut sealed = VecDeque::new();
+        let mut start = confirmed.start;
         for next in later.filter(|start| *start > confirmed.start) {
             read_frames(folder, start..next, false, &mut visit)?;
             sealed.push_back(std::mem::replace(&mut start, next));
@@ -107,7 +108,8 @@ impl Log {
         frame_head.copy_from_slice(&encode_frame_head(self.last.end, content));
 
         let writer = self.take_writer((self.length() / 16).clamp(SEGMENT_LENGTHS.start, SEGMENT_LENGTHS.end))?;
-        let (path, offset) = (segment_path(&self.folder, self.last.start), self.last.end - self.last.start);
+        let path = segment_path(&self.folder, self.last.start);
+        let offset = self.last.end - self.last.start;
         if let Err(error) = write_at(&writer, &frame, offset).and_then(|()| writer.sync_data()) {
             // Gives the room back. If this fails too, `take_writer` tries again.
             let _ = writer.set_len(offset);
@@ -133,7 +135,8 @@ impl Log {
             hash_map::Entry::Occupied(open) => open.into_mut(),
             hash_map::Entry::Vacant(closed) => closed.insert(File::open(path()).map_err(required(&path()))?),
         };
-        let (mut bytes, offset) = (vec![0; length as usize], position - start);
+        let mut bytes = vec![0; length as usize];
+        let offset = position - start;
         read_at(file, &mut bytes, offset).map_err(|error| required(&path())(error))?;
         if crc32fast::hash(&bytes) != checksum {
             return Err(damaged(&path(), format_args!("does not match its checksum at byte {offset}")));
@@ -163,8 +166,9 @@ impl Log {
         positions: Range<u64>,
         mut edit: impl FnMut(u64, &mut [u8]) -> Option<bool>,
     ) -> io::Result<()> {
-        let (mut segment, mut bytes, mut has_changed) =
-            (Segment::open(&self.folder, positions.start)?, Vec::new(), false);
+        let mut segment = Segment::open(&self.folder, positions.start)?;
+        let mut bytes = Vec::new();
+        let mut has_changed = false;
         while segment.position < positions.end {
             let position = segment.position;
             segment.next_required()?;
@@ -181,7 +185,8 @@ impl Log {
         }
         self.readers.remove(&positions.start);
         self.writer.take_if(|_| positions.start == self.last.start);
-        let (new, path) = (self.folder.with_file_name(REWRITTEN), segment_path(&self.folder, positions.start));
+        let new = self.folder.with_file_name(REWRITTEN);
+        let path = segment_path(&self.folder, positions.start);
         let write = |mut file: File| file.write_all(&bytes).and_then(|()| file.sync_all());
         if let Err(error) = File::create(&new).and_then(write).and_then(|()| fs::rename(&new, &path)) {
             let _ = fs::remove_file(&new);
@@ -229,7 +234,8 @@ impl Log {
     /// Returns the file to append to, which is a new segment if the last one has `segment_length`. After a failure, the
     /// next call starts from the disk.
     fn take_writer(&mut self, segment_length: u64) -> io::Result<File> {
-        let (path, length) = (segment_path(&self.folder, self.last.start), self.last.end - self.last.start);
+        let path = segment_path(&self.folder, self.last.start);
+        let length = self.last.end - self.last.start;
         // A file that was deleted or cut would still take writes.
         if fs::metadata(&path).map_err(required(&path))?.len() < length {
             return Err(damaged(&path, "is too short"));

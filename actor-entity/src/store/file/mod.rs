@@ -102,7 +102,8 @@ impl FileStore {
         let path = folder.as_ref();
         let files = Folder::lock(path).and_then(|folder| {
             let table = folder.open()?;
-            let (damage, table) = (table.damage.clone(), Arc::new(Mutex::new(table)));
+            let damage = table.damage.clone();
+            let table = Arc::new(Mutex::new(table));
             Ok(Files {
                 compactor: Compactor::start(table.clone())?,
                 table,
@@ -134,7 +135,8 @@ impl FileStore {
     /// # Errors
     /// If `from` is open, is no store or is one of version 0.1.0, or if `to` is not empty or cannot be written.
     pub fn salvage(from: impl AsRef<Path>, to: impl AsRef<Path>) -> Result<Salvaged, StoreError> {
-        let (from, to) = (from.as_ref(), to.as_ref());
+        let from = from.as_ref();
+        let to = to.as_ref();
         salvage::salvage(from, to).map_err(|why| {
             StoreError::new(format_args!("cannot salvage {} to {}: {why}", from.display(), to.display()))
         })

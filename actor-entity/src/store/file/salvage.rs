@@ -81,7 +81,8 @@ pub(super) fn salvage(from: &Path, to: &Path) -> io::Result<Salvaged> {
     }
     let folder = Folder::lock(from)?;
     folder.check_format()?;
-    let (files, mut report) = (Files::list(&folder.log())?, Salvaged::default());
+    let files = Files::list(&folder.log())?;
+    let mut report = Salvaged::default();
     let mut survey = Survey::default();
     if files.confirmed.is_none() {
         report
@@ -148,7 +149,8 @@ impl Survey {
             Some(_) => Some(epoch.unwrap_or(Epoch::MIN).saturating_add(EPOCH_LEAP)),
             None => epoch,
         };
-        let (mut frame, mut doubtful) = (LogEntry::floor(leap(self.highest)), BTreeSet::new());
+        let mut frame = LogEntry::floor(leap(self.highest));
+        let mut doubtful = BTreeSet::new();
         files.read(|_, _, piece| {
             let (Piece::Frame(start, content) | Piece::Mended(start, content)) = piece else { return Ok(()) };
             LogEntry::each(start, content, |entry, position, _| {
@@ -220,7 +222,8 @@ impl Files {
                     break;
                 }
                 let whole = (offset + 1..bytes.len()).find(|at| frame_at(position(*at), &bytes[*at..]).is_some());
-                let (gap, end) = (&bytes[offset..whole.unwrap_or(bytes.len())], whole.map_or(required, position));
+                let gap = &bytes[offset..whole.unwrap_or(bytes.len())];
+                let end = whole.map_or(required, position);
                 if let Some(content) = mend(position(offset), gap) {
                     visit(path, *start, Piece::Mended(content_start, &content))?;
                 } else {
@@ -253,7 +256,8 @@ fn mend(position: u64, frame: &[u8]) -> Option<Vec<u8>> {
     let mut content = content.to_vec();
     if difference.count_ones() != 1 {
         // A flipped bit changes a CRC by a value that depends only on its distance from the end.
-        let (difference, mut change) = (u32::try_from(difference).ok()?, 1_u32);
+        let difference = u32::try_from(difference).ok()?;
+        let mut change = 1_u32;
         let bit = (0..content.len() * 8).rev().find(|_| {
             change = change >> 1 ^ if change & 1 == 1 { POLYNOMIAL } else { 0 };
             change == difference

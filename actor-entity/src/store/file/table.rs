@@ -157,7 +157,8 @@ impl Table {
         let results = self.run(Request::Holds, held.into_iter(), |_, id, slot, epoch| {
             let mut row = holder(slot).row();
             let removes = row.epoch == Some(epoch) && slot.is_some_and(|slot| slot.content.is_vacant());
-            let (is_released, action) = (row.release(epoch), if removes { Action::Remove } else { Action::Hand });
+            let is_released = row.release(epoch);
+            let action = if removes { Action::Remove } else { Action::Hand };
             let entry = LogEntry { action, id, holder: Holder::of(&row), state: &[] };
             Ok(((), (is_released || removes).then(|| entry.encode())))
         });
@@ -232,7 +233,8 @@ impl Table {
     ) -> io::Result<Vec<T>> {
         let requests: Vec<_> = requests.map(|(id, request)| (key_of(&id), request)).collect();
         let slots = self.index.find(requests.iter().map(|(id, _)| &**id));
-        let (mut results, mut entries) = (Vec::with_capacity(requests.len()), Vec::with_capacity(requests.len()));
+        let mut results = Vec::with_capacity(requests.len());
+        let mut entries = Vec::with_capacity(requests.len());
         for ((id, request), slot) in requests.into_iter().zip(slots) {
             let (result, entry) = decide(&mut self.log, &id, slot, request)?;
             results.push(result);
@@ -302,7 +304,9 @@ impl Table {
 
     /// Cleans the log on a full disk, if that frees enough. Returns `true` if the log has become shorter.
     fn make_room(&mut self) -> bool {
-        let (begun, end, before) = (Instant::now(), self.log.end(), self.log.length());
+        let begun = Instant::now();
+        let end = self.log.end();
+        let before = self.log.length();
         while self.log.length() - self.index.live_length() >= (self.log.length() / OUTDATED_SHARE).max(RESERVE_STEP / 8)
             && !self.log.has_snapshot()
             && begun.elapsed() < ROOM_TIME_MAX
@@ -319,7 +323,8 @@ impl Table {
     fn write(&mut self, mut entries: &[Vec<u8>]) -> io::Result<u64> {
         let mut written = 0;
         while !entries.is_empty() {
-            let (mut count, mut length) = (0, 0);
+            let mut count = 0;
+            let mut length = 0;
             while count < entries.len() && length < FRAME_LENGTH {
                 (length, count) = (length + entries[count].len(), count + 1);
             }
@@ -369,7 +374,8 @@ impl Table {
 
     /// Returns the entries that are still needed of a segment.
     fn scan_live(&self, segment: &Range<u64>) -> io::Result<Vec<Vec<u8>>> {
-        let (mut live, mut has_removals) = (Vec::new(), false);
+        let mut live = Vec::new();
+        let mut has_removals = false;
         self.log.scan(segment.clone(), |position, frame| {
             let mut rows = Vec::new();
             LogEntry::each(position, frame, |entry, position, bytes| match entry.action {

@@ -48,8 +48,12 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(8);
 
 impl Address {
     pub(super) fn parse(address: &str) -> Result<Self, StoreError> {
-        let (mut names, mut ips, mut ports) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut ssl, mut password, mut others) = (Ssl::default(), None, String::new());
+        let mut names = Vec::new();
+        let mut ips = Vec::new();
+        let mut ports = Vec::new();
+        let mut ssl = Ssl::default();
+        let mut password = None;
+        let mut others = String::new();
         let mut parameters = parameters_of(address)?;
         // If a password has `@` and `/`, a part of it is taken for the host.
         let may_show_hosts = !parameters.iter().any(|(name, value)| name == "dbname" && value.contains(&b'@'));
@@ -128,7 +132,8 @@ fn hosts(names: &[String], ips: &[IpAddr], ports: &[u16], may_show: bool) -> Res
         return Err(bad("`port` must be one number, or one for each host"));
     }
     let host = |number: usize| {
-        let (ip, port) = (ips.get(number).copied(), ports.get(number).or(ports.first()).copied().unwrap_or(PORT));
+        let ip = ips.get(number).copied();
+        let port = ports.get(number).or(ports.first()).copied().unwrap_or(PORT);
         let name = names.get(number).filter(|name| !name.is_empty()).cloned().or(ip.map(|ip| ip.to_string()));
         let name = name.ok_or_else(|| bad("`host` is missing"))?;
         let label = if may_show { format!("{name} port {port}") } else { format!("host {}", number + 1) };

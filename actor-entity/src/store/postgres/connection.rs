@@ -102,7 +102,8 @@ impl Connection {
     /// Cancels the running query, and waits until the connection is closed.
     pub(super) async fn cancel(self) {
         let Self { client, mut task, _is_needed, endpoint, .. } = self;
-        let (token, mut client) = (client.cancel_token(), Some(client));
+        let token = client.cancel_token();
+        let mut client = Some(client);
         let cancelling = async {
             loop {
                 if let Err(error) = endpoint.cancel(&token).await {

@@ -86,7 +86,8 @@ impl Dialer {
     }
 
     async fn try_host(self: Arc<Self>, number: usize) -> Result<(Connection, Latest), StoreError> {
-        let (host, limit) = (&self.address.hosts[number], self.address.connect_timeout);
+        let host = &self.address.hosts[number];
+        let limit = self.address.connect_timeout;
         let connecting = async {
             let ips = ips_of(host).await?;
             first_of(ips.len(), |turn| Box::pin(self.clone().try_ip(number, ips[turn]))).await
@@ -128,7 +129,8 @@ impl Dialer {
             let tls = (mode != SslMode::Disable).then(|| self.address.tls.clone());
             open(config, Endpoint { name: host.name.clone(), ip, port: host.port, tls })
         };
-        let (plain, encryption) = (open_with(NoTls), self.address.encryption);
+        let plain = open_with(NoTls);
+        let encryption = self.address.encryption;
         let mode = match encryption {
             Encryption::Never => SslMode::Disable,
             Encryption::Allowed | Encryption::Preferred => SslMode::Prefer,
@@ -184,7 +186,8 @@ async fn first_of<T: Send + 'static>(
     count: usize,
     attempt: impl Fn(usize) -> BoxFuture<'static, Result<T, StoreError>>,
 ) -> Result<T, StoreError> {
-    let (mut running, mut errors) = (JoinSet::new(), vec![None; count]);
+    let mut running = JoinSet::new();
+    let mut errors = vec![None; count];
     let begin = |running: &mut JoinSet<_>, turn: usize, pause: Option<Duration>| {
         let attempt = attempt(turn);
         running.spawn(async move {

@@ -20,7 +20,8 @@ type Columns<'a, Key> = (Vec<i64>, Vec<Key>, Vec<&'a [u8]>);
 
 impl<'a> EditColumns<'a> {
     pub(super) fn add(&mut self, number: i64, edits: &'a [Edit]) {
-        let (mut put, mut ranges) = (BTreeMap::<&[u8], &[u8]>::new(), Vec::new());
+        let mut put = BTreeMap::<&[u8], &[u8]>::new();
+        let mut ranges = Vec::new();
         for edit in edits {
             if let Some((from, to)) = edit.removed() {
                 remove_range(&mut put, from, to);

@@ -210,9 +210,11 @@ impl PostgresStore {
     async fn take(&self, owner: NodeId, claims: &[(usize, Claim)]) -> Result<Vec<(i64, i64)>, StoreError> {
         let ids: Vec<_> = claims.iter().map(|(_, claim)| &claim.id).collect();
         let replaces: Vec<_> = claims.iter().map(|(_, claim)| claim.replaces.map_or(0, number_of)).collect();
-        let (owner, removes_rows) = (owner.to_bits().to_be_bytes().to_vec(), self.schema.removes_rows());
+        let owner = owner.to_bits().to_be_bytes().to_vec();
+        let removes_rows = self.schema.removes_rows();
         let values = [(&replaces as _, Type::INT8_ARRAY), (&owner as _, Type::BYTEA)];
-        let (statement, wait) = (if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM }, wait());
+        let statement = if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM };
+        let wait = wait();
         let mut won = self.write(statement, wait, &ids, &values).await;
         if removes_rows && matches!(won, Err(Failure::Null(_))) {
             self.pool.query(ADD_FLOOR, &[]).await.map_err(|error| no_floor(&error))?;
@@ -250,11 +252,13 @@ impl PostgresStore {
         let values =
             [(&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY), (&epochs as _, Type::INT8_ARRAY)];
         for row in &self.pool.query(LOAD, &values).await? {
-            let ((position, id, won), epoch) = (unread[position_of(column(row, 0)?, unread.len())?], epoch_of(row)?);
+            let (position, id, won) = unread[position_of(column(row, 0)?, unread.len())?];
+            let epoch = epoch_of(row)?;
             results[position] = if number_of(epoch) == won {
                 Some(Claimed::Won { epoch, record: record_of(row)? })
             } else {
-                let (owner, version) = (owner_of(row, 1)?, version_in(column(row, 6)?));
+                let owner = owner_of(row, 1)?;
+                let version = version_in(column(row, 6)?);
                 owner.inspect(|_| Versions::current().found(id, version)).map(|owner| Claimed::Held { epoch, owner })
             };
         }
@@ -280,7 +284,8 @@ impl PostgresStore {
 impl StateStore for PostgresStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         Box::pin(async move {
-            let (mut results, versions) = (vec![None; claims.len()], Versions::current());
+            let mut results = vec![None; claims.len()];
+            let versions = Versions::current();
             let mut claims: Vec<_> = claims.into_iter().enumerate().collect();
             claims.sort_unstable_by(|(_, left), (_, right)| left.id.cmp(&right.id));
             while !claims.is_empty() {
@@ -329,7 +334,8 @@ impl StateStore for PostgresStore {
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
-            let (now, limit) = (time_of(now), i64::try_from(limit).unwrap_or(i64::MAX));
+            let now = time_of(now);
+            let limit = i64::try_from(limit).unwrap_or(i64::MAX);
             let due = self.pool.query(DUE, &[(&now, Type::INT8), (&limit, Type::INT8)]).await?;
             due.iter().map(id_of).collect()
         })
@@ -344,7 +350,8 @@ impl StateStore for PostgresStore {
     ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
         Box::pin(async move {
             let (time, key) = after.as_ref().map_or((-1, ""), |(time, id)| (time_of(*time), id.key()));
-            let (now, rows_max) = (time_of(now), i64::try_from(limit).unwrap_or(i64::MAX));
+            let now = time_of(now);
+            let rows_max = i64::try_from(limit).unwrap_or(i64::MAX);
             let values = [
                 (&kind as _, Type::TEXT),
                 (&now as _, Type::INT8),
@@ -368,7 +375,8 @@ impl StateStore for PostgresStore {
             }
             // No key lies between a text and the same text with a zero byte.
             let after = range.after.as_deref().and_then(|after| after.split('\0').next());
-            let (behind, limit) = (behind_prefix(&range.prefix), i64::try_from(limit).unwrap_or(i64::MAX));
+            let behind = behind_prefix(&range.prefix);
+            let limit = i64::try_from(limit).unwrap_or(i64::MAX);
             let values = [
                 (&range.kind as _, Type::TEXT),
                 (&range.prefix as _, Type::TEXT),
@@ -449,7 +457,8 @@ impl EntryStore for PostgresStore {
             let bases: Vec<_> = ids.iter().map(|id| Some(versions.base(id)?.get().to_be_bytes().to_vec())).collect();
             let mut edits = EditColumns::default();
             changes.iter().zip(1..).for_each(|((_, (_, of_change)), number)| edits.add(number, of_change));
-            let (EditColumns { removed, put }, firsts) = (&edits, edits.removed.1.iter().map(|first| &**first));
+            let EditColumns { removed, put } = &edits;
+            let firsts = edits.removed.1.iter().map(|first| &**first);
             let firsts: Vec<&[u8]> = firsts.collect();
             let values = [
                 (&epochs as _, Type::INT8_ARRAY),
@@ -484,7 +493,9 @@ impl EntryStore for PostgresStore {
         after: Option<Bytes>,
     ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
         Box::pin(async move {
-            let (kind, key, epoch) = (id.kind(), id.key(), number_of(epoch));
+            let kind = id.kind();
+            let key = id.key();
+            let epoch = number_of(epoch);
             let first = after.map(|after| successor(&after)).unwrap_or_default();
             let values = [
                 (&kind as _, Type::TEXT),
@@ -494,7 +505,8 @@ impl EntryStore for PostgresStore {
                 (&(PAGE_COUNT_MAX as i64) as _, Type::INT8),
                 (&(PAGE_LENGTH as i64) as _, Type::INT8),
             ];
-            let (rows, mut page) = (self.pool.query(READ, &values).await?, Vec::new());
+            let rows = self.pool.query(READ, &values).await?;
+            let mut page = Vec::new();
             for row in &rows {
                 if let Some(key) = column::<Option<Vec<u8>>>(row, 0)? {
                     page.push((key.into(), column::<Vec<u8>>(row, 1)?.into()));

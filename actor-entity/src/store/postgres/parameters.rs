@@ -76,7 +76,8 @@ fn of_url(url: &str) -> Result<Parameters, StoreError> {
     };
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (hosts, database) = rest.split_once('/').unwrap_or((rest, ""));
-    let (mut names, mut ports) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut ports = Vec::new();
     for host in hosts.split(',') {
         let (host, port) = match host.strip_prefix('[').map(|host| host.split_once(']')) {
             Some(Some((host, port))) if port.is_empty() || port.starts_with(':') => (host, port.get(1..).unwrap_or("")),
@@ -100,7 +101,8 @@ fn of_url(url: &str) -> Result<Parameters, StoreError> {
 }
 
 fn of_words(words: &str) -> Result<Parameters, StoreError> {
-    let (mut parameters, mut rest) = (Parameters::new(), words.chars().peekable());
+    let mut parameters = Parameters::new();
+    let mut rest = words.chars().peekable();
     let skip_spaces = |rest: &mut Peekable<Chars<'_>>| while rest.next_if(|c| c.is_whitespace()).is_some() {};
     loop {
         skip_spaces(&mut rest);
@@ -118,7 +120,8 @@ fn of_words(words: &str) -> Result<Parameters, StoreError> {
 
 /// Reads a word, or a text in single quotes. Returns `None` if the second quote is missing.
 fn value_of(rest: &mut Peekable<Chars<'_>>) -> Option<String> {
-    let (is_quoted, mut value) = (rest.next_if_eq(&'\'').is_some(), String::new());
+    let is_quoted = rest.next_if_eq(&'\'').is_some();
+    let mut value = String::new();
     loop {
         match rest.next() {
             Some('\\') => value.extend(rest.next()),

@@ -95,8 +95,8 @@ impl Pool {
             {
                 self.dialer.has_moved(connection, Some(timeline));
             }
-            let (has_skipped_standby, is_current) =
-                (connection.has_skipped_standby(), self.dialer.is_current(connection));
+            let has_skipped_standby = connection.has_skipped_standby();
+            let is_current = self.dialer.is_current(connection);
             running.end(is_current && result.as_ref().err().is_none_or(is_about_statement), failures);
             match result {
                 Err(error) if was_rolled_back(&error) => sleep(pauses.take()).await,

@@ -17,14 +17,16 @@ async fn a_backup_has_all_entities_as_they_were_at_one_moment() {
     const KEYS: usize = 4;
     let folder = tempfile::tempdir().unwrap();
     let store = FileStore::open(folder.path().join("store")).unwrap();
-    let (confirmed, mut epochs) = (Arc::new(AtomicUsize::new(0)), Vec::new());
+    let confirmed = Arc::new(AtomicUsize::new(0));
+    let mut epochs = Vec::new();
     for key in 0..KEYS {
         epochs.push(take(&store, key).await.unwrap().0);
     }
     let (progress, mut has_progressed) = tokio::sync::watch::channel(());
     // Change `n` goes to key `n % KEYS`. The states are large, so that segments come and go.
     let writing = tokio::spawn({
-        let (store, confirmed) = (store.clone(), confirmed.clone());
+        let store = store.clone();
+        let confirmed = confirmed.clone();
         async move {
             for number in 0.. {
                 let mut record = state(number, 300_000);
@@ -39,9 +41,11 @@ async fn a_backup_has_all_entities_as_they_were_at_one_moment() {
     });
     for round in 1..=5 {
         has_progressed.wait_for(|()| confirmed.load(Ordering::Relaxed) >= round * 2 * KEYS).await.unwrap();
-        let (before, target) = (confirmed.load(Ordering::Relaxed), folder.path().join(format!("backups/{round}")));
+        let before = confirmed.load(Ordering::Relaxed);
+        let target = folder.path().join(format!("backups/{round}"));
         store.backup(&target).await.unwrap();
-        let (backup, mut numbers) = (FileStore::open(&target).unwrap(), Vec::new());
+        let backup = FileStore::open(&target).unwrap();
+        let mut numbers = Vec::new();
         for key in 0..KEYS {
             let record = get(&backup, key).await.unwrap();
             assert!(record.bytes == state(record.version as usize, 300_000).bytes);
@@ -57,7 +61,8 @@ async fn a_backup_has_all_entities_as_they_were_at_one_moment() {
 #[tokio::test]
 async fn a_backup_overwrites_nothing_and_copies_no_damage() {
     let folder = tempfile::tempdir().unwrap();
-    let (own, target) = (folder.path().join("store"), folder.path().join("backup"));
+    let own = folder.path().join("store");
+    let target = folder.path().join("backup");
     let store = FileStore::open(&own).unwrap();
     set(&store, "a", state(1, 1000)).await;
     for used in [&*own, folder.path()] {
@@ -80,7 +85,8 @@ async fn a_backup_is_at_no_moment_a_folder_that_opens_as_a_new_store() {
     for round in 0..10 {
         let target = folder.path().join(round.to_string());
         let running = tokio::spawn({
-            let (store, target) = (store.clone(), target.clone());
+            let store = store.clone();
+            let target = target.clone();
             async move { store.backup(target).await.unwrap() }
         });
         while !running.is_finished() {

@@ -63,8 +63,10 @@ async fn a_torn_write_that_was_never_confirmed_is_no_damage() {
     let store = FileStore::open(folder.path()).unwrap();
     set(&store, "a", state(1, 10)).await;
     let (epoch, _) = take(&store, "a").await.unwrap();
-    let (head, segment) = (folder.path().join("entity-log/head"), segments(folder.path()).remove(0));
-    let (old_head, confirmed) = (fs::read(&head).unwrap(), fs::read(&segment).unwrap().len());
+    let head = folder.path().join("entity-log/head");
+    let segment = segments(folder.path()).remove(0);
+    let old_head = fs::read(&head).unwrap();
+    let confirmed = fs::read(&segment).unwrap().len();
     save(&store, "a", epoch, state(2, 300)).await.unwrap();
     drop(store);
     let whole = fs::read(&segment).unwrap();

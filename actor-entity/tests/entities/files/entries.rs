@@ -34,8 +34,10 @@ pub(super) fn contains(folder: &Path, text: &str) -> bool {
 async fn entries_and_epochs_are_those_of_a_memory_store_through_cleaning_backups_and_reopening() {
     let folder = tempfile::tempdir().unwrap();
     let mut path = folder.path().join("first");
-    let (mut store, model) = (FileStore::open(&path).unwrap(), MemoryStore::new());
-    let (mut epochs, mut seed) = ([None; 4], 11_u64);
+    let mut store = FileStore::open(&path).unwrap();
+    let model = MemoryStore::new();
+    let mut epochs = [None; 4];
+    let mut seed = 11_u64;
     let mut random = |end: usize| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (seed >> 33) as usize % end
@@ -56,7 +58,8 @@ async fn entries_and_epochs_are_those_of_a_memory_store_through_cleaning_backups
         });
         let edits = edits.collect();
         let record = if random(8) == 0 { Record::deleted(b"", None) } else { state(step, 10) };
-        let (changes, releases) = (vec![(Change { id: id(key), epoch, record }, edits)], random(2) == 0);
+        let changes = vec![(Change { id: id(key), epoch, record }, edits)];
+        let releases = random(2) == 0;
         assert_eq!(store.save_with(changes.clone()).await, model.save_with(changes).await);
         if releases {
             store.release(vec![(id(key), epoch)]).await.unwrap();
@@ -117,8 +120,10 @@ async fn a_torn_change_keeps_neither_its_state_nor_any_of_its_edits() {
     let store = FileStore::open(folder.path()).unwrap();
     let (epoch, _) = take(&store, "a").await.unwrap();
     edit(&store, "a", epoch, vec![put("old", &state(1, 10))]).await.unwrap();
-    let (head, segment) = (folder.path().join("entity-log/head"), segments(folder.path()).remove(0));
-    let (old_head, confirmed) = (fs::read(&head).unwrap(), fs::read(&segment).unwrap().len());
+    let head = folder.path().join("entity-log/head");
+    let segment = segments(folder.path()).remove(0);
+    let old_head = fs::read(&head).unwrap();
+    let confirmed = fs::read(&segment).unwrap().len();
     // More than a frame takes otherwise.
     let edits = vec![put("1", &state(2, 3 << 20)), put("2", &state(3, 3 << 20)), Edit::remove("old".into())];
     edit(&store, "a", epoch, edits).await.unwrap();
@@ -141,7 +146,8 @@ async fn a_damaged_entry_is_reported_and_not_compacted_away() {
     edit(&store, "hit", epoch, vec![put("a", &state(1, 1000))]).await.unwrap();
     set(&store, "spared", state(2, 10)).await;
     let segment = segments(folder.path()).remove(0);
-    let (whole, damaged) = (fs::read(&segment).unwrap(), flipped(&files(folder.path())[&segment], 500));
+    let whole = fs::read(&segment).unwrap();
+    let damaged = flipped(&files(folder.path())[&segment], 500);
     fs::write(&segment, &damaged).unwrap();
     for error in [store.read(id("hit"), epoch, None).await.unwrap_err(), store.compact().await.unwrap_err()] {
         assert!(error.to_string().contains("damaged"), "{error}");

@@ -23,7 +23,8 @@ use crate::{
 
 /// Waits in real time, in which the store erases. Virtual time stands still meanwhile.
 async fn until_erased(folder: &Path, texts: &[&str]) {
-    let (folder, mut left) = (folder.to_owned(), Vec::from_iter(texts.iter().map(|text| text.to_string())));
+    let folder = folder.to_owned();
+    let mut left = Vec::from_iter(texts.iter().map(|text| text.to_string()));
     let waiting = spawn_blocking(move || {
         let end = Instant::now() + Duration::from_secs(60);
         while !left.is_empty() && Instant::now() < end {
@@ -81,7 +82,8 @@ async fn an_expired_state_leaves_the_files_although_a_call_replaces_it_at_once()
     purse(&node, "anna").end_after(Duration::from_secs(20)).await.unwrap();
     node.shutdown().await;
     let node = purses(store.clone()).await;
-    let (anna, ben) = (purse(&node, "anna"), purse(&node, "ben"));
+    let anna = purse(&node, "anna");
+    let ben = purse(&node, "ben");
     ben.add(1).await.unwrap();
     tokio::time::advance(Duration::from_secs(21)).await;
     // While the store is busy with other changes, the expiry and the new state meet in one commit.
@@ -111,7 +113,8 @@ async fn erasing_one_line_rewrites_only_the_files_that_have_it() {
         edit(&store, "log", epoch, edits).await.unwrap();
     }
     edit(&store, "log", epoch, vec![Edit::remove("secret".into())]).await.unwrap();
-    let (before, store) = (files(folder.path()), store.compact_every(Duration::from_millis(1)));
+    let before = files(folder.path());
+    let store = store.compact_every(Duration::from_millis(1));
     until_erased(folder.path(), &["<102>", "<106>"]).await;
     drop(store);
     let after = files(folder.path());

@@ -126,9 +126,11 @@ async fn a_folder_with_both_formats_is_refused() {
 #[tokio::test]
 async fn damage_in_format_1_is_reported_and_left_as_it_is() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, data) = (folder.path(), folder.path().join("data"));
+    let path = folder.path();
+    let data = folder.path().join("data");
     restore("two-segments", path);
-    let (journal, levels) = (data.join("journals/2"), data.join("partitions/entities/levels"));
+    let journal = data.join("journals/2");
+    let levels = data.join("partitions/entities/levels");
     let segments: Vec<_> = files(&data.join("partitions/entities/segments")).into_keys().collect();
     assert_eq!(segments.len(), 2);
     for file in [&journal, &levels, &data.join("version")].into_iter().chain(&segments) {

@@ -27,7 +27,8 @@ pub(super) fn state(seed: usize, length: usize) -> Record {
 
 /// Takes an entity over, and returns its epoch and state.
 pub(super) async fn take(store: &FileStore, key: impl ToString) -> Result<(Epoch, Option<Record>), StoreError> {
-    let (id, mut replaces) = (id(key), None);
+    let id = id(key);
+    let mut replaces = None;
     loop {
         match store.claim(OWNER, vec![Claim { id: id.clone(), replaces }]).await?.remove(0) {
             Claimed::Won { epoch, record } => return Ok((epoch, record)),
@@ -105,7 +106,8 @@ pub(super) fn flipped(content: &[u8], offset: usize) -> Vec<u8> {
 #[tokio::test]
 async fn it_answers_like_a_memory_store_through_cleaning_and_reopening() {
     let folder = tempfile::tempdir().unwrap();
-    let (mut store, model) = (FileStore::open(folder.path()).unwrap(), MemoryStore::new());
+    let mut store = FileStore::open(folder.path()).unwrap();
+    let model = MemoryStore::new();
     // Around the length that the index keeps inline, and with the zeros that pad it.
     let keys = ["", "a", "a\0", "b", &"k".repeat(22), &"k".repeat(23), &"k".repeat(24), &"ä".repeat(40)];
     let ids: Vec<_> = ["A", "B"].iter().flat_map(|kind| keys.map(|key| EntityId::new(kind, key))).collect();
@@ -122,7 +124,8 @@ async fn it_answers_like_a_memory_store_through_cleaning_and_reopening() {
         match random(4) {
             0 => {
                 let claim = |n: &usize| Claim { id: ids[*n].clone(), replaces: (random(3) > 0).then(|| epochs[*n]) };
-                let (owner, claims) = (NodeId::from_bits(step + 1), chosen.iter().map(claim).collect::<Vec<_>>());
+                let owner = NodeId::from_bits(step + 1);
+                let claims = chosen.iter().map(claim).collect::<Vec<_>>();
                 let results = store.claim(owner, claims.clone()).await.unwrap();
                 assert!(results == model.claim(owner, claims).await.unwrap(), "step {step}");
                 for (n, Claimed::Won { epoch, .. } | Claimed::Held { epoch, .. }) in chosen.into_iter().zip(results) {
@@ -144,7 +147,8 @@ async fn it_answers_like_a_memory_store_through_cleaning_and_reopening() {
                 assert_eq!(store.save(changes.clone()).await, model.save(changes).await, "step {step}");
             }
         }
-        let (now, limit) = (random(6) as u64, random(12));
+        let now = random(6) as u64;
+        let limit = random(12);
         assert_eq!(store.due(now, limit).await, model.due(now, limit).await, "step {step}");
         let after = (random(2) == 0).then(|| (random(5) as u64, ids[random(keys.len())].clone()));
         let page = store.due_of_kind("A", now, after.clone(), limit / 4 + 1).await.unwrap();

@@ -19,7 +19,8 @@ fn find(content: &[u8], text: &str) -> usize {
 }
 
 fn salvage(folder: &Path) -> (Salvaged, FileStore, tempfile::TempDir) {
-    let (before, target) = (files(folder), tempfile::tempdir().unwrap());
+    let before = files(folder);
+    let target = tempfile::tempdir().unwrap();
     let salvaged = FileStore::salvage(folder, target.path()).unwrap();
     assert!(files(folder) == before, "the damaged store was changed");
     (salvaged, FileStore::open(target.path()).unwrap(), target)
@@ -29,7 +30,8 @@ fn salvage(folder: &Path) -> (Salvaged, FileStore, tempfile::TempDir) {
 async fn damage_in_outdated_data_is_reported_and_stops_neither_a_backup_nor_a_compaction() {
     for backs_up in [true, false] {
         let folder = tempfile::tempdir().unwrap();
-        let (own, backup) = (folder.path().join("store"), folder.path().join("backup"));
+        let own = folder.path().join("store");
+        let backup = folder.path().join("backup");
         let store = FileStore::open(&own).unwrap();
         let node = node(store.clone()).await;
         let (epoch, _) = take(&store, "table").await.unwrap();

@@ -54,7 +54,8 @@ async fn after_a_restart_on_a_full_disk_entities_are_read_and_deleting_them_make
     const LENGTH: usize = 10_000;
     let disk = Disk::new();
     let folder = disk.path.join("store");
-    let (store, mut count) = (FileStore::open(&folder).unwrap(), 0);
+    let store = FileStore::open(&folder).unwrap();
+    let mut count = 0;
     let first = node(store.clone()).await;
     for key in 0..200 {
         first.entity::<Account>(key.to_string()).deposit(key).await.unwrap();

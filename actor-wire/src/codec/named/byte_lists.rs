@@ -20,7 +20,9 @@ impl Released {
         if !value.has_byte_list {
             return None;
         }
-        let (mut reader, mut bytes, mut has_grown) = (Reader::new(&value.bytes), Vec::new(), false);
+        let mut reader = Reader::new(&value.bytes);
+        let mut bytes = Vec::new();
+        let mut has_grown = false;
         while let before @ [_, ..] = reader.rest() {
             let token = if take_end(&mut reader) { Token::Unit } else { Token::read(&mut reader).ok()? };
             match token {

@@ -56,7 +56,8 @@ fn read(
     context: &DecodeContext,
     log: Option<&mut Log>,
 ) -> Result<usize, CodecError> {
-    let (kept, size) = (Kept::default(), slot.ty().size);
+    let kept = Kept::default();
+    let size = slot.ty().size;
     let mut source = NamedReader::new(input, context, length, size, &kept)?;
     let start = source.reader;
     source.log = log;

@@ -21,7 +21,8 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
     }
     let mut path = String::new();
     for _ in 0..PATH_MAX {
-        let (ours, theirs) = (parts(sent), parts(arrived));
+        let ours = parts(sent);
+        let theirs = parts(arrived);
         let Some(lost) = only_in(&ours, &theirs).next().or_else(|| only_in(&theirs, &ours).next()) else { break };
         path.push_str(&lost.step);
         let at_step = |parts: &[Child<'a>]| parts.iter().find(|part| part.step == lost.step).map(|part| part.value);
@@ -43,7 +44,8 @@ pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) ->
     let kind = |value| Token::read(&mut Reader::new(value)).ok();
     let mut open = vec![(sent, arrived)];
     while let Some((sent, arrived)) = open.pop() {
-        let (ours, theirs) = (parts(sent), parts(arrived));
+        let ours = parts(sent);
+        let theirs = parts(arrived);
         let is_map = kind(sent) == Some(Token::Map);
         let has_parts = kind(sent) == kind(arrived) && (is_map || !ours.is_empty() && ours.len() == theirs.len());
         if !has_parts || log.untyped.binary_search_by(|left| sent.len().cmp(left)).is_ok() {
@@ -52,7 +54,8 @@ pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) ->
             }
             continue;
         }
-        let (lost, gained) = (only_in(&ours, &theirs), only_in(&theirs, &ours));
+        let lost = only_in(&ours, &theirs);
+        let gained = only_in(&theirs, &ours);
         if !is_map {
             open.extend(lost.zip(gained).map(|(sent, arrived)| (sent.value, arrived.value)));
             continue;
@@ -89,7 +92,8 @@ fn only_in<'p, 'a>(these: &'p [Child<'a>], others: &[Child<'a>]) -> impl Iterato
 }
 
 fn parts(value: &[u8]) -> Vec<Child<'_>> {
-    let (mut reader, mut parts) = (Reader::new(value), Vec::new());
+    let mut reader = Reader::new(value);
+    let mut parts = Vec::new();
     let Ok(kind @ (Token::List | Token::Tuple | Token::Map)) = Token::read(&mut reader) else { return parts };
     while reader.left() > 0 && !take_end(&mut reader) {
         let mut key = reader;
@@ -115,7 +119,8 @@ fn digest(reader: &mut Reader<'_>) -> u64 {
         Ok(Token::Text(text)) => unordered(text.as_bytes()),
         Ok(Token::Bytes(bytes) | Token::ByteList(bytes)) => unordered(bytes),
         Ok(kind @ (Token::List | Token::Tuple | Token::Map)) => {
-            let (mut sum, mut position) = (0_u64, 0_u64);
+            let mut sum = 0_u64;
+            let mut position = 0_u64;
             while reader.left() > 0 && !take_end(reader) {
                 let place = if kind == Token::Map { digest(reader) } else { position };
                 sum = sum.wrapping_add(pair(place, digest(reader)));

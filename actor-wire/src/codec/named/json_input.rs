@@ -94,7 +94,8 @@ impl<'de> JsonInput<'de> {
         let mut rest = reader.rest();
         let value = Piece::take_value(&mut rest).ok_or(Fault::CutOff)?;
         *reader = Reader::new(rest);
-        let (text, mut tokens) = ((self.forms.text)(value).map_err(Fault::custom)?, Vec::new());
+        let text = (self.forms.text)(value).map_err(Fault::custom)?;
+        let mut tokens = Vec::new();
         for piece in [Piece::Object, Piece::Text(RAW_VALUE), Piece::Text(&text), Piece::End] {
             piece.put(&mut tokens);
         }

@@ -28,7 +28,8 @@ pub(in crate::codec) fn pack(marked: &[u8]) -> Option<Vec<u8>> {
     let (dialect, tokens) = marked.strip_prefix(&MARK)?.split_first()?;
     let mut packer = Packer { out: [&MARK[..], &[PACKED, *dialect]].concat(), ..Packer::default() };
     put_length(tokens.len(), &mut packer.out);
-    let (mut reader, mut count) = (Reader::new(tokens), 0_usize);
+    let mut reader = Reader::new(tokens);
+    let mut count = 0_usize;
     while let before @ [first, ..] = reader.rest() {
         let token = if take_end(&mut reader) { None } else { Some(Token::read(&mut reader).ok()?) };
         let data = before.get(1..before.len().saturating_sub(reader.left()))?;
@@ -119,10 +120,13 @@ pub(super) fn packed(input: &[u8]) -> Option<Reader<'_>> {
 
 /// Takes a packed value, and returns it from its mark on. Its memory is charged to `budget`.
 pub(super) fn unpack(input: &mut Reader<'_>, budget: &mut Budget<'_>) -> Result<Vec<u8>, Fault> {
-    let (dialect, length) = (input.byte()?, input.count()?);
+    let dialect = input.byte()?;
+    let length = input.count()?;
     budget.charge(length)?;
     let mut out = [&MARK[..], &[dialect]].concat();
-    let (start, end, mut phrases) = (out.len(), out.len().saturating_add(length), Vec::new());
+    let start = out.len();
+    let end = out.len().saturating_add(length);
+    let mut phrases = Vec::new();
     out.try_reserve_exact(length).map_err(|_| Fault::NoMemory(length))?;
     while out.len() < end {
         let phrase = match input.count()?.checked_sub(1) {

@@ -55,7 +55,8 @@ impl<'a> Piece<'a> {
 
     /// Takes the pieces of one value from the front of `input`.
     pub fn take_value(input: &mut &'a [u8]) -> Option<&'a [u8]> {
-        let (all, mut open) = (*input, 0_usize);
+        let all = *input;
+        let mut open = 0_usize;
         loop {
             match Self::take(input)? {
                 Self::List | Self::Object | Self::Map => open = open.checked_add(1)?,

@@ -301,7 +301,8 @@ impl<'de> NamedReader<'de> {
     /// Does what [`Source::open`] does.
     #[inline(never)]
     fn open_any_form(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
-        let (want, left) = (parts.want, self.reader.left());
+        let want = parts.want;
+        let left = self.reader.left();
         let at = if matches!(want, Want::Any) { NOWHERE } else { self.unwrapped(at, want) };
         parts.at = at;
         let token = match want {
@@ -393,8 +394,8 @@ impl<'de> NamedReader<'de> {
     /// Begins the next part. Returns `false` if there is none.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn begin_part(&mut self, parts: &mut Parts<'de>) -> Result<bool, Fault> {
-        let (has_pairs, no_pair) =
-            (parts.form == Form::Pairs, || Fault::custom("expected a key and a value in an array"));
+        let has_pairs = parts.form == Form::Pairs;
+        let no_pair = || Fault::custom("expected a key and a value in an array");
         if has_pairs && !parts.is_over {
             parts.is_in_value = false;
             if parts.position > 0 && !take_end(&mut self.reader) {

@@ -47,7 +47,8 @@ impl<'a> Search<'a, '_> {
             self.sent = Reader::new(rest);
             return Some(());
         }
-        let (is_unchecked, inside) = (is_unchecked || self.is_unchecked(), depth.saturating_add(1));
+        let is_unchecked = is_unchecked || self.is_unchecked();
+        let inside = depth.saturating_add(1);
         let mut parts = Reader::new(read.get(1..)?);
         match (self.sent.rest().first()?, read.first()?) {
             (&tag::MAP, &tag::MAP) if depth < DEPTH_MAX => self.entries(parts, is_unchecked, inside),
@@ -77,7 +78,8 @@ impl<'a> Search<'a, '_> {
                 self.value(value, is_unchecked, depth)?;
                 continue;
             }
-            let (counts, value) = (is_unchecked || self.is_unchecked(), take(&mut self.sent)?);
+            let counts = is_unchecked || self.is_unchecked();
+            let value = take(&mut self.sent)?;
             if counts && lost.len() < FIELDS_MAX {
                 lost.push((key, value));
             }
@@ -133,7 +135,8 @@ fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
 
 /// Takes the next value. Returns `None` at the end of a list or a map.
 fn take<'a>(reader: &mut Reader<'a>) -> Option<Tokens<'a>> {
-    let (before, mut after) = (reader.rest(), *reader);
+    let before = reader.rest();
+    let mut after = *reader;
     skip_value(&mut after).ok()?;
     *reader = after;
     before.get(..before.len().saturating_sub(after.left()))
@@ -163,7 +166,9 @@ fn is_equal(sent: Tokens<'_>, read: Tokens<'_>) -> bool {
 /// Returns a hash of all parts of a value but its keys and its `None`s. The width of an integer does not count.
 fn data(value: Tokens<'_>) -> Option<u64> {
     // For each open value: `None` for a list or a tuple, and for a map whether a key comes next.
-    let (mut reader, mut open, mut sum) = (Reader::new(value), Vec::<Option<bool>>::new(), 0_u64);
+    let mut reader = Reader::new(value);
+    let mut open = Vec::<Option<bool>>::new();
+    let mut sum = 0_u64;
     while reader.left() > 0 {
         if take_end(&mut reader) {
             open.pop();

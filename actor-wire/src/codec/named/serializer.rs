@@ -57,7 +57,8 @@ impl Writer {
     }
 
     pub(in crate::codec) fn appending(bytes: Vec<u8>, dialect: Dialect) -> Self {
-        let (was_asked, stack_start) = (Cell::new(false), stack::position());
+        let was_asked = Cell::new(false);
+        let stack_start = stack::position();
         Self {
             bytes,
             types: 0,

@@ -56,7 +56,8 @@ impl<'a> Budget<'a> {
         let heap = limits.heap_bytes(message_length);
         let heap_left = if memory.is_some() { heap.min(UNSHARED) } else { heap };
         let heap_beyond = heap.saturating_sub(heap_left);
-        let (depth_left, deep_from) = (limits.depth_max, limits.depth_max.saturating_sub(stack::SHALLOW));
+        let depth_left = limits.depth_max;
+        let deep_from = limits.depth_max.saturating_sub(stack::SHALLOW);
         Self {
             depth_left,
             deep_from,

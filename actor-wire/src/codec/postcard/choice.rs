@@ -42,7 +42,8 @@ pub(super) fn choose(
     start: usize,
 ) -> Result<(), CodecError> {
     let was_planned = is_as_planned(&first, plan, out);
-    let (written, failure) = (out.split_off(start), first.err().map(CodecError::new));
+    let written = out.split_off(start);
+    let failure = first.err().map(CodecError::new);
     if let Some(error) = failure.clone().filter(|_| wants_names) {
         return Err(error);
     }

@@ -35,7 +35,8 @@ pub(in crate::codec) fn deserialize_into(
     input: &mut Bytes,
     context: &DecodeContext,
 ) -> Result<(), CodecError> {
-    let (_scope, size) = (context.enter(), slot.ty().size);
+    let _scope = context.enter();
+    let size = slot.ty().size;
     fill(slot, size, input, context)
 }
 

@@ -135,7 +135,8 @@ impl Postcard {
         context: &DecodeContext,
         values: &mut Vec<T>,
     ) -> Result<(), CodecError> {
-        let (id, before) = (TypeId::of::<T>(), values.len());
+        let id = TypeId::of::<T>();
+        let before = values.len();
         if context.written().is_none() && !top_level::is_byte_string(id) && !numbers::is_list(id) {
             let is_plain = top_level::plain(id).is_some();
             let _scope = if is_plain { None } else { Some(context.enter()) };
@@ -164,7 +165,8 @@ impl Postcard {
         value: &T,
         out: &mut EncodeBuffer,
     ) -> Result<(), CodecError> {
-        let (ty, start) = (UserType::of::<T>(), out.position());
+        let ty = UserType::of::<T>();
+        let start = out.position();
         let plan = Plan::of(ty);
         let written = value.serialize(Serializer::new(out, plan));
         choose(value, ty, written, plan, true, out, start)
@@ -226,7 +228,8 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
         if type_name::<T>() == JSON_VALUE && put_json_value(value, out) {
             return Ok(());
         }
-        let (ty, start) = (UserType::of::<T>(), out.position());
+        let ty = UserType::of::<T>();
+        let start = out.position();
         match value.serialize(Serializer::new(out, self.0)) {
             Ok(_) if top_level::plain(ty.id).is_some() => Ok(()),
             written => conclude(value, ty, written, self.0, out, start),
@@ -339,7 +342,8 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
     /// Bytes that follow the value stay in `input`. After the last value, the caller must check that nothing is left.
     #[inline]
     fn decode(input: &mut Bytes, context: &DecodeContext) -> Result<T, CodecError> {
-        let (ty, mut slot) = (UserType::of::<T>(), None);
+        let ty = UserType::of::<T>();
+        let mut slot = None;
         let read = if const { may_be_byte_string::<T>() } && top_level::is_byte_string(ty.id) && is_as_compiled(context)
         {
             top_level::decode(&mut slot, input, context.memory())

@@ -63,7 +63,8 @@ macro_rules! integers {
             }
 
             fn take_all(reader: &mut Reader<'_>, count: usize) -> Result<Vec<Self>, Fault> {
-                let (mut numbers, mut rest) = (vec![0; count], *reader);
+                let mut numbers = vec![0; count];
+                let mut rest = *reader;
                 let read = numbers.iter_mut().try_for_each(|slot| rest.$varint().map(|$number| *slot = $from));
                 *reader = rest;
                 read.map(|()| numbers)
@@ -128,8 +129,8 @@ lists!(f32 f64 u32 u64 i32 i64);
 
 #[inline(never)]
 fn take<N: Number>(input: &mut Bytes, context: &DecodeContext) -> Result<Vec<N>, CodecError> {
-    let (mut reader, mut budget) =
-        (Reader::new(input), Budget::new(context.limits(), context.memory(), input.len(), 0));
+    let mut reader = Reader::new(input);
+    let mut budget = Budget::new(context.limits(), context.memory(), input.len(), 0);
     let numbers = reader.count().and_then(|count| {
         if count.saturating_mul(N::LENGTH_MIN) > reader.left() {
             return Err(Fault::Length { announced: count as u64, left: reader.left() });

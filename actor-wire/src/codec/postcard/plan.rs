@@ -258,7 +258,8 @@ type PlannedParts = (&'static [Plan], &'static [u64]);
 
 impl Builder<'_> {
     fn plan(&mut self, node: u32, depth: u32) -> Plan {
-        let (shape, inside) = (self.schema.shape(node), depth.saturating_add(1));
+        let shape = self.schema.shape(node);
+        let inside = depth.saturating_add(1);
         let (kind, parts): (_, Vec<u32>) = match shape {
             _ if depth > SHALLOW || self.schema.has(node, Quirk::AsksSometimes) => return Plan::leaf(0),
             Shape::Newtype(_, inner) => return self.plan(*inner, inside),

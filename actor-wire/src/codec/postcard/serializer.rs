@@ -402,7 +402,8 @@ pub(in crate::codec) struct ElementWriter<'a> {
 impl ElementWriter<'_> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn finish(self, kind: Kind) -> WrittenKind {
-        let ([keys, values], [key, value]) = (self.kinds, self.plans);
+        let [keys, values] = self.kinds;
+        let [key, value] = self.plans;
         if self.left != 0 || keys & !key.kind != 0 || values & !value.kind != 0 {
             doubt(self.out);
         }

@@ -91,7 +91,8 @@ impl<'a> Verifier<'a> {
     ///
     /// The binary one comes first, because its forms are those of the type's schema, by which gateways read it.
     pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
-        let (mut why, mut converted) = (String::new(), None);
+        let mut why = String::new();
+        let mut converted = None;
         for dialect in [Dialect::Binary, Dialect::Readable, Dialect::Json] {
             let loss = match self.in_dialect(dialect) {
                 Ok(named) => return Ok(named),
@@ -108,7 +109,8 @@ impl<'a> Verifier<'a> {
     /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.
     pub(super) fn incomplete(&self) -> Option<Named> {
         let (dialect, Ok(form)) = self.forms.first()? else { return None };
-        let (bytes, mut log) = (marked(*dialect, &form.bytes), Log::default());
+        let bytes = marked(*dialect, &form.bytes);
+        let mut log = Log::default();
         (self.ty.with_slot)(&mut |copy| {
             let _ = named::deserialize(copy, &mut bytes.clone(), &self.context, Some(&mut log));
         });
@@ -125,7 +127,9 @@ impl<'a> Verifier<'a> {
             }
         };
         let form = form.as_ref().map_err(ToString::to_string)?;
-        let (bytes, mut log, mut is_converted) = (marked(dialect, &form.bytes), Log::default(), false);
+        let bytes = marked(dialect, &form.bytes);
+        let mut log = Log::default();
+        let mut is_converted = false;
         let verdict = self.with_copy(&mut |copy| {
             let mut input = bytes.clone();
             named::deserialize(copy, &mut input, &self.context, Some(&mut log)).map_err(|error| error.to_string())?;
@@ -156,7 +160,9 @@ impl<'a> Verifier<'a> {
     /// human-readable form has then lost something, which a conversion beside it must not excuse.
     fn is_like_binary_copy(&self, copy: &dyn Slot) -> bool {
         let Some((dialect, Ok(form))) = self.forms.first() else { return true };
-        let (bytes, mut log, mut is_like) = (marked(*dialect, &form.bytes), Log::default(), true);
+        let bytes = marked(*dialect, &form.bytes);
+        let mut log = Log::default();
+        let mut is_like = true;
         (self.ty.with_slot)(&mut |other| {
             if named::deserialize(other, &mut bytes.clone(), &self.context, Some(&mut log)).is_ok()
                 && let Ok(ours) = write(*dialect, &|writer| copy.write(writer))

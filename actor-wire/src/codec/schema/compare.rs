@@ -193,7 +193,8 @@ impl Comparison<'_> {
     }
 
     fn compare_shapes(&mut self, at_writer: u32, at_reader: u32, path: &str) -> Result<(), Mismatch> {
-        let (writer, reader) = (self.writer.shape(at_writer), self.reader.shape(at_reader));
+        let writer = self.writer.shape(at_writer);
+        let reader = self.reader.shape(at_reader);
         let is_named = self.writer.has(at_writer, Quirk::AsksAlways) || self.reader.has(at_reader, Quirk::AsksAlways);
         // A reader of an earlier release bridges fewer changes.
         let has_notes = self.reader.notes.is_some();

@@ -58,7 +58,8 @@ impl MethodTypes {
     #[doc(hidden)]
     pub const UNDESCRIBED: Self = Self {
         describe: |_| {
-            let (value, error) = (Schema::opaque::<()>(), Schema::opaque::<()>());
+            let value = Schema::opaque::<()>();
+            let error = Schema::opaque::<()>();
             MethodSchema { method: "".into(), parameters: Vec::new(), value, error }
         },
     };
@@ -97,7 +98,8 @@ impl MethodTypes {
     }
 
     fn find_out(self, context: &DecodeContext) -> Known {
-        let (address, structures) = (self.describe as usize, || lock(&STRUCTURES));
+        let address = self.describe as usize;
+        let structures = || lock(&STRUCTURES);
         if let Some(known) = structures().get(&address) {
             return *known;
         }

@@ -100,7 +100,8 @@ impl Schema {
 
     /// Returns the schema in which the contents of adjacently tagged enums are unknown.
     pub(in crate::codec) fn without_tagged_contents(&self) -> Self {
-        let (mut schema, unknown) = (self.clone(), self.nodes.len() as u32);
+        let mut schema = self.clone();
+        let unknown = self.nodes.len() as u32;
         for (node, note) in self.notes.iter().flatten() {
             if let (Note::Tagged(name), Some(Shape::Struct(_, fields))) = (note, schema.nodes.get_mut(*node as usize)) {
                 fields.iter_mut().filter(|field| field.has_name(name)).for_each(|field| field.node = unknown);

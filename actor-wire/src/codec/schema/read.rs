@@ -108,7 +108,8 @@ impl<'de> Reading<'de> {
     fn skip(&mut self, at: u32) -> Result<(), Fault> {
         // A schema can promise any number of values that take no bytes.
         self.input.budget.charge(1)?;
-        let (outer, before) = (self.input.budget.enter(0)?, self.input.reader.left());
+        let outer = self.input.budget.enter(0)?;
+        let before = self.input.reader.left();
         match self.shape(at) {
             Shape::Unit | Shape::Follows(_) => {}
             Shape::Bool | Shape::U8 | Shape::I8 => drop(self.input.reader.byte()?),

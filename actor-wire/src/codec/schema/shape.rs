@@ -294,7 +294,8 @@ impl Schema {
 
     /// Encodes the nodes and the findings of one of the parts.
     pub(in crate::codec) fn encode_part(&self, root: u32) -> Vec<u8> {
-        let (mut nodes, mut findings) = (self.nodes.clone(), self.findings.clone());
+        let mut nodes = self.nodes.clone();
+        let mut findings = self.findings.clone();
         nodes.swap(0, root as usize);
         if !findings.is_empty() {
             findings.swap(0, root as usize);
@@ -314,7 +315,8 @@ impl Schema {
 
     /// Returns `true` if all values are written as nothing.
     pub(crate) fn takes_no_bytes(&self) -> bool {
-        let (mut seen, mut open) = (HashSet::new(), vec![0]);
+        let mut seen = HashSet::new();
+        let mut open = vec![0];
         while let Some(node) = open.pop() {
             match self.shape(node) {
                 Shape::Unit | Shape::Follows(_) => {}

@@ -286,7 +286,8 @@ impl DecodeMemory for Shared {
 fn values_take_of_shared_memory_what_they_need_and_are_refused_without_it() {
     const FREE: usize = 200_000;
     fn taken<T: Serialize + DeserializeOwned + 'static>(value: &T, free: usize) -> Result<usize, CodecError> {
-        let (shared, limits) = (Shared(AtomicUsize::new(free)), DecodeLimits::default());
+        let shared = Shared(AtomicUsize::new(free));
+        let limits = DecodeLimits::default();
         let mut input = encode(value);
         let decoded = decode_with::<T>(&mut input, &limits, Some(&shared));
         decoded.map(|_| free.saturating_sub(shared.0.into_inner()))

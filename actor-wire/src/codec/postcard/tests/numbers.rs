@@ -14,7 +14,8 @@ fn assert_as_in_a_tuple<N: Serialize + DeserializeOwned + Clone + 'static>(numbe
     assert_eq!(bytes, ::postcard::to_allocvec(&numbers).unwrap());
     assert_eq!(bytes, encode(&(numbers,)));
     for input in [[&bytes[..], garbage].concat(), bytes.split_last().unwrap().1.to_vec(), garbage.to_vec()] {
-        let (mut alone, mut inside) = (Bytes::from(input.clone()), Bytes::from(input));
+        let mut alone = Bytes::from(input.clone());
+        let mut inside = Bytes::from(input);
         let read = decode_whole::<Vec<N>>(&mut alone).ok().map(|numbers| encode(&numbers));
         assert_eq!(read, decode_whole::<(Vec<N>,)>(&mut inside).ok().map(|numbers| encode(&numbers)));
         assert_eq!(alone, inside);

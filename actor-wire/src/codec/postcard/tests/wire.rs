@@ -113,7 +113,9 @@ fn many_values_are_read_up_to_the_first_invalid_one() {
         let mut out = EncodeBuffer::new();
         all.iter().for_each(|value| Postcard::encode(value, &mut out).unwrap());
         out.put_slice(invalid);
-        let (message, context, mut read) = (out.into_bytes(), DecodeContext::new(()), Vec::new());
+        let message = out.into_bytes();
+        let context = DecodeContext::new(());
+        let mut read = Vec::new();
         let mut input = message.clone();
         Postcard::decode_many(&mut input, all.len(), &context, &mut read).unwrap();
         assert_eq!((&read, &*input), (&all, invalid));

@@ -109,7 +109,8 @@ fn random_changes_to_schemas_and_bytes_do_no_harm() {
     }
     let inner = Kind::B { x: "x".into(), y: Some(Box::new(Kind::A(2))) };
     let value = Old { kind: Kind::C(vec![Kind::A(1), inner]), list: vec![(1, "a".into())], number: -7 };
-    let (schema, bytes) = (postcard::to_allocvec(&trace::<Old>(false)).unwrap(), encode(&value).to_vec());
+    let schema = postcard::to_allocvec(&trace::<Old>(false)).unwrap();
+    let bytes = encode(&value).to_vec();
     let reader = trace::<New>(true);
     let mut seed = 1_u64;
     let mut next = |below: usize| {
@@ -120,7 +121,8 @@ fn random_changes_to_schemas_and_bytes_do_no_harm() {
     };
     let mut read_count = 0;
     for _ in 0..20_000 {
-        let (mut schema, mut bytes) = (schema.clone(), bytes.clone());
+        let mut schema = schema.clone();
+        let mut bytes = bytes.clone();
         for changed in [&mut schema, &mut bytes] {
             for _ in 0..next(3) {
                 let at = next(changed.len());

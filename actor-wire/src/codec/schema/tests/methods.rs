@@ -94,7 +94,8 @@ fn results_that_the_caller_cannot_read_are_refused_by_the_callee() {
             pub(super) zip: String,
         }
     }
-    let (old, new) = (method::<Person, ()>(&[]), method::<new::Person, ()>(&[]));
+    let old = method::<Person, ()>(&[]);
+    let new = method::<new::Person, ()>(&[]);
     let error = old.accept(&new).unwrap_err();
     assert_eq!(
         error.to_string(),

@@ -35,7 +35,8 @@ struct Stock {
 fn rows(count: u32) -> Vec<(Year, Stock)> {
     let row = |index: u32| {
         let state_of_delivery = if index.is_multiple_of(5) { State::Ordered { days: 3 } } else { State::InStock };
-        let (units_reserved, is_discontinued) = (index.is_multiple_of(3).then_some(7), index.is_multiple_of(7));
+        let units_reserved = index.is_multiple_of(3).then_some(7);
+        let is_discontinued = index.is_multiple_of(7);
         let stock = Stock { units_available: index % 1000, units_reserved, is_discontinued, state_of_delivery };
         (Year(1900 + (index % 200) as u16), stock)
     };
@@ -62,7 +63,8 @@ fn json() -> impl Strategy<Value = Value> {
 #[test]
 fn many_rows_with_a_checked_key_take_little_more_than_without_names() {
     let rows = rows(70_000);
-    let (bytes, compact) = (encode(&rows), postcard::to_allocvec(&rows).unwrap());
+    let bytes = encode(&rows);
+    let compact = postcard::to_allocvec(&rows).unwrap();
     assert!(bytes.len() < compact.len() * 3 / 2, "{} and {}", bytes.len(), compact.len());
     assert!(arrive(bytes, &Ok(None)) == Ok(rows));
 }
@@ -80,7 +82,8 @@ fn another_version_reads_packed_rows_by_their_names() {
 
 #[test]
 fn each_reader_gets_the_shortest_form_that_it_knows_if_the_message_is_too_long() {
-    let (rows, mut out) = (rows(300), EncodeBuffer::new());
+    let rows = rows(300);
+    let mut out = EncodeBuffer::new();
     let by_key: BTreeMap<_, _> =
         (0..300).map(|key| (format!("key {key}"), json!({ "units_available": key }))).collect();
     Postcard::encode(&rows, &mut out).unwrap();
@@ -90,7 +93,8 @@ fn each_reader_gets_the_shortest_form_that_it_knows_if_the_message_is_too_long()
     let fitted = |steps: &[(Reads, u64)]| {
         let mut copy = kept.copy();
         steps.iter().for_each(|(reads, limit)| copy.fit(*reads, *limit));
-        let (bytes, context) = (copy.into_bytes(), DecodeContext::new(()));
+        let bytes = copy.into_bytes();
+        let context = DecodeContext::new(());
         let mut input = bytes.clone();
         assert_eq!(Postcard::decode(&mut input, &context), Ok(rows.clone()));
         assert_eq!(Postcard::decode(&mut input, &context), Ok(9_u8));
@@ -98,7 +102,8 @@ fn each_reader_gets_the_shortest_form_that_it_knows_if_the_message_is_too_long()
         assert!(input.is_empty());
         bytes
     };
-    let (plain, enough) = (fitted(&[]), kept.length() as u64);
+    let plain = fitted(&[]);
+    let enough = kept.length() as u64;
     assert!(fitted(&[(Reads::All, enough - 1)]).len() < plain.len() / 4);
     assert!(!Postcard::is_named(&fitted(&[(Reads::Names, enough - 1)])));
     assert_eq!(fitted(&[(Reads::All, enough)]), plain);

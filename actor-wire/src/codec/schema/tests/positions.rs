@@ -141,9 +141,11 @@ fn exchange(writer: fn(bool) -> Schema, reader: fn(bool) -> Schema) -> [Written;
         error: Schema::opaque::<crate::Never>(),
     };
     let sent = |schema: &MethodSchema| MethodSchema::from_bytes(schema.to_bytes().into()).unwrap();
-    let (caller, callee) = (method(writer(true), trace::<()>(true)), method(reader(true), trace::<()>(true)));
+    let caller = method(writer(true), trace::<()>(true));
+    let callee = method(reader(true), trace::<()>(true));
     let argument = callee.accept_with(&sent(&caller), true).map(|mut written| written.remove(0));
-    let (caller, callee) = (method(trace::<()>(true), reader(true)), method(trace::<()>(true), writer(true)));
+    let caller = method(trace::<()>(true), reader(true));
+    let callee = method(trace::<()>(true), writer(true));
     let result = callee.accept_with(&sent(&caller), true).map(|_| caller.results_of(&sent(&callee)).unwrap().value);
     [argument, result].map(|written| written.map_err(|mismatch| mismatch.to_string()))
 }
@@ -241,7 +243,8 @@ fn a_caller_of_an_earlier_release_is_refused_what_it_cannot_read() {
     assert_eq!(compare(&released(trace::<UserId>(true)), &trace::<AccountId>(true), "", true), Ok(None));
     assert!(compare(&trace::<UserId>(true), &released(trace::<AccountId>(true)), "", true).is_err());
     // It sends a part of unknown structure without names.
-    let (old, new) = (trace::<(u8, BTreeMap<Year, u8>)>(true), trace::<(u16, BTreeMap<Year, u8>)>(true));
+    let old = trace::<(u8, BTreeMap<Year, u8>)>(true);
+    let new = trace::<(u16, BTreeMap<Year, u8>)>(true);
     assert!(compare(&old, &new, "", true).is_ok());
     assert!(compare(&released(old), &new, "", true).unwrap_err().to_string().contains("its structure is unknown"));
 }
@@ -254,7 +257,8 @@ fn a_reader_without_names_gets_the_compact_bytes_of_each_value() {
         Postcard::encode(&9_u8, &mut out).unwrap();
     }
     let kept = out.keep();
-    let (mut named, mut compact) = (kept.copy(), kept.copy());
+    let mut named = kept.copy();
+    let mut compact = kept.copy();
     named.adapt_to(crate::Reads::Names);
     compact.adapt_to(crate::Reads::Compact);
     assert!(Postcard::is_named(&named.into_bytes()));

@@ -80,7 +80,8 @@ fn a_value_with_names_keeps_its_compact_form_for_the_first_release() {
         struct Basket { #[serde(default, skip_serializing_if = "Option::is_none")] note: Option<u8>, count: u8 }
     }
     for note in [None, None, Some(1), Some(2), None, Some(3)] {
-        let (value, mut out) = ((Year(2000), Basket { note, count: 1 }), EncodeBuffer::new());
+        let value = (Year(2000), Basket { note, count: 1 });
+        let mut out = EncodeBuffer::new();
         Postcard::encode(&value, &mut out).unwrap();
         out.adapt_to(Reads::Compact);
         assert_eq!(Postcard::check_compact(&out).is_ok(), note.is_some());

@@ -27,8 +27,10 @@ types! {
 /// `wrap` puts either version into a part of unknown structure.
 macro_rules! assert_never_lost {
     ($value:expr, $($inner:ident => $wrap:expr),*) => {$({
-        let (old, new) = (Old { id: 1, discount: $value }, New { id: 1, rebate: $value });
-        let (old, new) = ({ let $inner = old; $wrap }, { let $inner = new; $wrap });
+        let old = Old { id: 1, discount: $value };
+        let new = New { id: 1, rebate: $value };
+        let old = { let $inner = old; $wrap };
+        let new = { let $inner = new; $wrap };
         assert_arrives_or_is_refused(&old, &new);
     })*};
 }

@@ -103,9 +103,14 @@ fn samples(seed: &mut u64) -> Vec<Value> {
         *seed ^= *seed << 17;
         *seed % below
     };
-    let (a, b, c, large) = (next(256), next(128), next(256), next(1 << 31));
-    let (totals, some) = (json!({ "paid": a, "owed": large }), (next(3) > 0).then_some(c));
-    let (role, length) = (["Guest", "Admin", "Owner"][next(3) as usize], [2, 1100][usize::from(next(8) == 0)]);
+    let a = next(256);
+    let b = next(128);
+    let c = next(256);
+    let large = next(1 << 31);
+    let totals = json!({ "paid": a, "owed": large });
+    let some = (next(3) > 0).then_some(c);
+    let role = ["Guest", "Admin", "Owner"][next(3) as usize];
+    let length = [2, 1100][usize::from(next(8) == 0)];
     let all = json!([
         { "Reordered": totals },
         { "Variants": role },
@@ -162,13 +167,16 @@ fn bridged(mut value: Value) -> Value {
 
 /// Sends seeded values from `W` to `R` at each position. Returns how many have arrived, and how many were refused.
 fn check<W: Version, R: Version>(is_allowed: bool) -> (usize, usize) {
-    let (mut seed, mut arrived, mut refused) = (54, 0, 0);
+    let mut seed = 54;
+    let mut arrived = 0;
+    let mut refused = 0;
     for Position { name, is_known, connect } in positions::<W, R>() {
         let routes = connect();
         for sample in (0..12).flat_map(|_| samples(&mut seed)) {
             let Ok(value) = W::deserialize(&sample) else { continue };
             let json = serde_json::to_value(&value).unwrap();
-            let (by_json, by_manual) = (R::deserialize(&json).ok(), R::deserialize(&bridged(json)).ok());
+            let by_json = R::deserialize(&json).ok();
+            let by_manual = R::deserialize(&bridged(json)).ok();
             // Where the structure is unknown, only what JSON bridges is promised.
             let promised = if is_known { &by_manual } else { &by_json };
             for (is_result, route) in [false, true].into_iter().zip(&routes) {

@@ -227,7 +227,8 @@ impl Tracer {
     }
 
     fn tuple(&mut self, parts: &mut Parts<'_>) -> Result<Token<'static>, Fault> {
-        let (at, length) = (parts.at, parts.length);
+        let at = parts.at;
+        let length = parts.length;
         if length > LENGTH_MAX {
             return Err(self.refuse(at));
         }
@@ -257,7 +258,9 @@ impl Tracer {
 
     /// Begins a struct, or the fields of a variant, which have no type. Returns their node.
     fn fields(&mut self, at: u32, parts: &Parts<'_>) -> u32 {
-        let (name, members, ty) = (parts.name, parts.members, (parts.want == Want::Struct).then_some(parts.ty.name));
+        let name = parts.name;
+        let members = parts.members;
+        let ty = (parts.want == Want::Struct).then_some(parts.ty.name);
         let node = ty.map_or(at, |ty| self.type_at(at, ty, name, members.len()));
         let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
         let own = self.at(node);
@@ -277,7 +280,8 @@ impl Tracer {
     }
 
     fn next_field(&mut self, parts: &mut Parts<'_>) -> Option<&'static str> {
-        let (at, node) = (parts.at, &self.nodes[parts.at as usize]);
+        let at = parts.at;
+        let node = &self.nodes[parts.at as usize];
         let fields = node.shape.as_ref().map_or(&[][..], Shape::members);
         // What cannot be made up comes last, so that all other fields are seen.
         let is_given = |field: &usize| match self.omitted {
@@ -318,7 +322,8 @@ impl Tracer {
             variants.iter().position(|variant| is_free(&self.nodes[variant.node as usize]))
         };
         let new = find(|content| content.shape.is_none() && content.named.is_none());
-        let (wanted, read) = (find(|content| content.is_wanted), find(|content| content.was_read));
+        let wanted = find(|content| content.is_wanted);
+        let read = find(|content| content.was_read);
         // Inside itself, an enum has to come to an end.
         let is_inside = self.nodes[node as usize].open > 0;
         let choice = if is_inside { read.or(new) } else { new.or(wanted).or(read) };
@@ -402,7 +407,8 @@ impl Tracer {
 
     /// Returns `true` if there is more to learn in the content of an option, a list or a map.
     fn is_worth_a_look(&self, at: u32) -> bool {
-        let (place, named) = (&self.nodes[at as usize], &self.nodes[self.named(at) as usize]);
+        let place = &self.nodes[at as usize];
+        let named = &self.nodes[self.named(at) as usize];
         place.is_wanted && named.is_wanted && named.open == 0
     }
 }

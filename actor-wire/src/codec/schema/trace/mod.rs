@@ -84,7 +84,8 @@ fn names(shape: &Shape) -> impl Iterator<Item = &str> {
 fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
     first.nameless().next()?;
     let mut next = Tracer::new(false, ty);
-    let (mut as_lists, mut schema) = (Vec::new(), next.run(ty).0);
+    let mut as_lists = Vec::new();
+    let mut schema = next.run(ty).0;
     while next.nameless().any(|ty| !as_lists.contains(&ty)) {
         as_lists.extend(next.nameless());
         next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(false, ty) };
@@ -194,7 +195,8 @@ impl Tracer {
 
     /// Returns the structure, and the position that each node has in it.
     fn run(&mut self, ty: UserType) -> (Schema, HashMap<u32, u32>) {
-        let (mut schema, mut copies) = (Schema::of(Vec::new()), HashMap::new());
+        let mut schema = Schema::of(Vec::new());
+        let mut copies = HashMap::new();
         // Values are written by the structure that is found without defaults, so trying them must not hide any of it.
         let tries_defaults = self.tries_defaults();
         self.with_defaults &= !tries_defaults;
@@ -218,7 +220,8 @@ impl Tracer {
             if !self.at(ROOT).is_wanted || self.steps > STEPS_MAX {
                 break;
             }
-            let (before, mut result) = (self.learned, Ok(()));
+            let before = self.learned;
+            let mut result = Ok(());
             let mut attempt = |slot: &mut dyn Slot| result = slot.fill(self).map(|()| self.sample(slot));
             if catch_panic(|| (ty.with_slot)(&mut attempt)).is_err() {
                 return false;
@@ -293,7 +296,8 @@ impl Tracer {
 
     fn forget_tagged_contents(&mut self) {
         for at in 0..self.nodes.len() {
-            let (ty, mut shape) = (self.nodes[at].ty, self.nodes[at].shape.take());
+            let ty = self.nodes[at].ty;
+            let mut shape = self.nodes[at].shape.take();
             if let Some(Shape::Struct(_, fields)) = &mut shape {
                 for field in fields {
                     if self.is_tagged_content(&self.nodes[at], field) {

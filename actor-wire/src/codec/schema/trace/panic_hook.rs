@@ -32,7 +32,8 @@ fn wrap() {
     let mut wrapper = lock(&WRAPPER);
     let mut hook = panic::take_hook();
     if ptr::from_ref(&*hook).addr() != wrapper.0 || wrapper.1.strong_count() == 0 {
-        let (inner, alive) = (hook, Arc::new(()));
+        let inner = hook;
+        let alive = Arc::new(());
         wrapper.1 = Arc::downgrade(&alive);
         hook = Box::new(move |info| {
             let _alive = &alive;
