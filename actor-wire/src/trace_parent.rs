@@ -84,11 +84,10 @@ impl FromStr for TraceParent {
             part.len() == length && part.bytes().all(|b| b.is_ascii_digit() || (b'a'..=b'f').contains(&b))
         };
         let mut parts = text.trim_matches([' ', '\t']).split('-');
-        let (Some(version), Some(trace), Some(span), Some(flags)) =
-            (parts.next(), parts.next(), parts.next(), parts.next())
-        else {
-            return Err(ParseTraceParentError);
-        };
+        let version = parts.next().ok_or(ParseTraceParentError)?;
+        let trace = parts.next().ok_or(ParseTraceParentError)?;
+        let span = parts.next().ok_or(ParseTraceParentError)?;
+        let flags = parts.next().ok_or(ParseTraceParentError)?;
         // Later versions may add fields and flags, which must not be passed on as version 00.
         let known_flags = match version {
             "00" if parts.next().is_none() => u8::MAX,

@@ -62,7 +62,8 @@ impl<T> Batches<T> {
     }
 
     pub(crate) fn succeeded(&mut self) {
-        (self.succeeded_at, self.failures_left) = (Instant::now(), None);
+        self.succeeded_at = Instant::now();
+        self.failures_left = None;
     }
 
     /// Takes the rows of a failed request back. Returns those that are not sent again.

@@ -331,7 +331,8 @@ impl<S: ActorSystem> Committer<S> {
         after: Option<(u64, EntityId)>,
         limit: usize,
     ) -> Result<DuePage, StoreError> {
-        let (kind, Some(_running)) = (kind.to_owned(), self.unless_ending().await) else {
+        let kind = kind.to_owned();
+        let Some(_running) = self.unless_ending().await else {
             return Ok(DuePage::default());
         };
         // Looks for reminders never pause, and must not put off the check.

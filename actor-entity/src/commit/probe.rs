@@ -34,8 +34,13 @@ pub(crate) struct StoreProbe<S: ActorSystem> {
 
 impl<S: ActorSystem> StoreProbe<S> {
     pub(crate) fn new(committer: &Arc<Committer<S>>, placement: Arc<dyn Placement>, kind: Arc<str>) -> Arc<Self> {
-        let (is_probing, is_lost) = Default::default();
-        Arc::new(Self { committer: Arc::downgrade(committer), placement, kind, is_probing, is_lost })
+        Arc::new(Self {
+            committer: Arc::downgrade(committer),
+            placement,
+            kind,
+            is_probing: AtomicBool::new(false),
+            is_lost: AtomicBool::new(false),
+        })
     }
 
     /// Returns `true` while other nodes run this node's entities.

@@ -41,7 +41,8 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
                 let left =
                     page.rows.into_iter().filter(|(.., owner)| !owner.is_some_and(|it| placement.is_running(it)));
                 committer.released(left.map(|(id, epoch, _)| (id, epoch)).collect()).await;
-                (pause, after) = (if page.next.is_some() { PAGE_PAUSE } else { PERIOD }, page.next);
+                pause = if page.next.is_some() { PAGE_PAUSE } else { PERIOD };
+                after = page.next;
             }
             Err(error) => tracing::debug!(error = %OneLine(error), "cannot look for vacant rows of {kind}"),
         }

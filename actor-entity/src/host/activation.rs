@@ -225,14 +225,18 @@ impl<S: ActorSystem> Activation<S> {
                 }
                 if deletes {
                     // The state in memory is that of the deleted entity.
-                    (unsaved.is_over, unsaved.has_state, unsaved.length) = (true, false, 0);
+                    unsaved.is_over = true;
+                    unsaved.has_state = false;
+                    unsaved.length = 0;
                 }
             }
             Some(update) => record = update.state.filter(|_| is_other),
             None => {}
         }
         if let Some((digest, length)) = latest {
-            (unsaved.latest, unsaved.length, unsaved.has_state) = (digest, length, true);
+            unsaved.latest = digest;
+            unsaved.length = length;
+            unsaved.has_state = true;
         }
         let is_queued = unsaved.next.is_some();
         let next = unsaved.next.get_or_insert_default();

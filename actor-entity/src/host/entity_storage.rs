@@ -126,7 +126,8 @@ impl<S: ActorSystem> HostCore<S> {
         let (mut ledger, mut state) = Ledger::split(record.clone())?;
         let rules = self.latest_rules();
         let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
-        let (failed, mut entries) = (lock(&self.failed).remove(id), Vec::new());
+        let failed = lock(&self.failed).remove(id);
+        let mut entries = Vec::new();
         if let Some(ledger) = ledger.as_mut().filter(|it| it.is_long() || (it.tables.are_outside() && !has_expired)) {
             entries = Box::pin(self.read_entries(id, epoch, ledger, failed.as_deref())).await?;
         }

@@ -99,8 +99,12 @@ impl StoreMeter {
             unreadable: VecDeque::new(),
             unloaded: VecDeque::new(),
         };
-        let (unloaded_lines, unsaved_lines, state_lines) = Default::default();
-        Self { state: Mutex::new(state), unloaded_lines, unsaved_lines, state_lines }
+        Self {
+            state: Mutex::new(state),
+            unloaded_lines: LogLimit::default(),
+            unsaved_lines: LogLimit::default(),
+            state_lines: LogLimit::default(),
+        }
     }
 
     pub(crate) fn report(&self) -> StoreReport {
@@ -133,7 +137,8 @@ impl StoreMeter {
         report.latencies[LATENCY_BOUNDS.partition_point(|bound| u128::from(*bound) < time.as_nanos())] += 1;
         report.seconds += time.as_secs_f64();
         if let Some(error) = error {
-            (report.errors, report.last_error) = (report.errors + 1, Some(error.clone()));
+            report.errors += 1;
+            report.last_error = Some(error.clone());
         }
     }
 

@@ -92,9 +92,8 @@ impl<'a> Entry<'a> {
         use Part::{CallResult, Delayed, Lane, Mark, Post, PostResult, Reply, Signature};
         let (tag, numbers) = key.strip_prefix(&START)?.split_first()?;
         let parts = [Signature, Lane, Post, Reply, Delayed, Mark, PostResult, CallResult];
-        let (part, (numbers, [])) = (parts.into_iter().find(|part| *part as u8 == *tag)?, numbers.as_chunks()) else {
-            return None;
-        };
+        let part = parts.into_iter().find(|part| *part as u8 == *tag)?;
+        let (numbers, []) = numbers.as_chunks() else { return None };
         Some(Self { part, numbers: numbers.iter().copied().map(u64::from_be_bytes).collect(), value })
     }
 

@@ -259,7 +259,8 @@ impl Ledger {
             }
             if let Some(bytes) = put_results(&state.bytes, &results) {
                 let remind_at = self.remind_at(Some(state), lifetime);
-                (with_results, results) = (Some(Record { bytes, remind_at, ..*state }), Results::default());
+                with_results = Some(Record { bytes, remind_at, ..*state });
+                results = Results::default();
             }
         }
         if is_plain && results.is_empty() {

@@ -244,7 +244,9 @@ impl OpenLedger {
         self.was_deleted = true;
         let clear = self.ledger.delete(id, self.revision);
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
-        (self.state, self.edits, self.table_entries) = (None, clear.into_iter().collect(), None);
+        self.state = None;
+        self.edits = clear.into_iter().collect();
+        self.table_entries = None;
     }
 
     /// Takes the copy of the tables' entries, if they are those of a stored record.
@@ -411,7 +413,9 @@ impl OpenLedger {
     }
 
     pub(crate) fn was_saved(&mut self, revision: u64) {
-        (self.saved, self.confirmed_at, self.written_at) = (self.saved.max(revision), Instant::now(), self.taken_at);
+        self.saved = self.saved.max(revision);
+        self.confirmed_at = Instant::now();
+        self.written_at = self.taken_at;
         for (_, waiter) in self.waiters.extract_if(.., |(awaited, _)| *awaited <= revision) {
             let _ = waiter.send(());
         }

@@ -34,8 +34,11 @@ const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60
 impl<S: ActorSystem> HostCore<S> {
     /// Begins to wake the entities that are due.
     pub(crate) fn wake_due(self: &Arc<Self>) {
-        let (called, failure_lines) = Default::default();
-        let calls = Arc::new(ReminderCalls { host: Arc::downgrade(self), called, failure_lines });
+        let calls = Arc::new(ReminderCalls {
+            host: Arc::downgrade(self),
+            called: Mutex::default(),
+            failure_lines: LogLimit::default(),
+        });
         drop(self.system().execute(Box::pin(calls.clone().follow_alarm())));
         drop(self.system().execute(Box::pin(calls.look_regularly())));
     }
@@ -89,7 +92,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
             }
             // A store that keeps all kinds in one order may return an empty page that is not the last.
             let Some(next) = page.next else { return Some(()) };
-            (after, limit) = (Some(next), PAGE);
+            after = Some(next);
+            limit = PAGE;
         }
     }
 

@@ -308,7 +308,8 @@ impl KeptResults {
         }
         let share = self.shares.entry(kept.user).or_default();
         self.by_bytes.remove(&(share.bytes, kept.user));
-        (share.count, share.bytes) = (change(share.count, 1), change(share.bytes, kept.long_bytes()));
+        share.count = change(share.count, 1);
+        share.bytes = change(share.bytes, kept.long_bytes());
         self.bytes = change(self.bytes, kept.long_bytes());
         self.by_bytes.extend((share.bytes > 0).then_some((share.bytes, kept.user)));
         if share.count == 0 {

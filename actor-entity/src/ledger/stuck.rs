@@ -64,7 +64,8 @@ impl Stuck {
             return;
         }
         for (id, at) in saved {
-            let (Some(pause), at) = (all.get_mut(id), at.unwrap_or(u64::MAX)) else { continue };
+            let Some(pause) = all.get_mut(id) else { continue };
+            let at = at.unwrap_or(u64::MAX);
             if pause.reminder.is_some() && at > pause.began_at {
                 all.remove(id);
             } else {

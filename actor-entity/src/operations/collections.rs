@@ -127,7 +127,10 @@ impl Imported {
 
     /// Adds the entries of the next collection in the state to `edits`.
     pub(super) fn take(&mut self, tag: &str, json: &Json, edits: &mut Vec<Edit>) -> Result<Marker, Box<str>> {
-        let ("$log" | "$table", Json::List(values)) = (tag, json) else { return Err(malformed(tag)) };
+        if !matches!(tag, "$log" | "$table") {
+            return Err(malformed(tag));
+        }
+        let Json::List(values) = json else { return Err(malformed(tag)) };
         let place = self.places.pop_front().unwrap_or_default();
         let number = random();
         let count = values.len() as u64;

@@ -68,7 +68,8 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
         let running = committer.unless_ending().await.ok_or_else(closed)?;
         let (mut ids, rest) = committer.request(|store| Box::pin(rows.next(store))).await?;
         let was_small = count <= SMALL_MAX;
-        (rows, count) = (rest, count + ids.len());
+        rows = rest;
+        count += ids.len();
         if ids.is_empty() {
             if count > SMALL_MAX && result.is_ok() {
                 committer.write_own(&key, |_| Some(note(pass))).await?;

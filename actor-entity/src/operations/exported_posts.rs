@@ -81,7 +81,8 @@ pub(super) fn knows_received(posts: Option<&Posts>, marks: &Marks) -> bool {
 
 impl Posts {
     pub(super) fn from_json(json: &Json) -> Option<Self> {
-        let (Json::Text(sender), Json::List(open)) = (json.get("sender")?, json.get("open")?) else { return None };
+        let Json::Text(sender) = json.get("sender")? else { return None };
+        let Json::List(open) = json.get("open")? else { return None };
         let mut open = open.iter().map(|post| decode(post.get("data")?)).collect::<Option<Vec<(_, Exported)>>>()?;
         // A lane has each number once, and in order, however the list was edited.
         open.sort_by_key(|(_, post)| post.number());

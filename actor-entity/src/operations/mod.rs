@@ -129,14 +129,16 @@ impl<S: ActorSystem> HostCore<S> {
         }
         self.courier.failures.note_import(has_posts.then_some(&row.id));
         let renewed = rules.lifetime.filter(|_| state.is_some()).map(|_| Expiry::Since(rules.now()));
-        (ledger.tables, ledger.expiry) = (tables, expires_at.map(Expiry::At).or(renewed));
+        ledger.tables = tables;
+        ledger.expiry = expires_at.map(Expiry::At).or(renewed);
         row.replace(ledger, state, edits).await
     }
 
     /// Returns `false` if the entity had no state.
     pub(crate) async fn delete_state(&self, key: &str) -> Result<bool, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
-        let (had_state, contents) = (row.state().is_some(), row.read_despite_damage(false).await?.unwrap_or_default());
+        let had_state = row.state().is_some();
+        let contents = row.read_despite_damage(false).await?.unwrap_or_default();
         let mut ledger = match contents.damage {
             Some(_) => Ledger::default(),
             None if had_state => contents.ledger,
@@ -273,7 +275,8 @@ fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
         let mut count = 0;
         let mut length = 0;
         while count < edits.len().min(EDITS_PER_LIMIT / 2) && length < LENGTH_MAX {
-            (count, length) = (count + 1, length + edits[count].length());
+            length += edits[count].length();
+            count += 1;
         }
         parts.extend(edits.split_off(..count));
     }

@@ -49,8 +49,9 @@ fn add_former_kinds(
     formers.extend(path.map(|kind| Former { kind, gets_copies: false }));
     settings.former_kinds = formers.iter().map(|former| former.kind).collect();
     if !formers.is_empty() {
-        let (owner, copies) = Default::default();
-        let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner, copies }) as _;
+        let wrap = |store| {
+            Arc::new(FormerKinds { store, kind, formers, owner: OnceLock::new(), copies: Mutex::default() }) as _
+        };
         settings.store = settings.store.take().map(wrap);
     }
 }

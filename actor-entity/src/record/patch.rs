@@ -171,7 +171,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
     if list.parts.len() >= before.len() {
         for (position, (element, part)) in before.iter().zip(&list.parts).enumerate() {
             if element.print == part.print {
-                (found[position], is_taken[position]) = (Some(element), true);
+                found[position] = Some(element);
+                is_taken[position] = true;
             }
         }
     }
@@ -181,7 +182,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
     }
     for (origin, part) in found.iter_mut().zip(&list.parts).filter(|(origin, _)| origin.is_none()) {
         if let Some(position) = by_print.get_mut(&part.print).and_then(VecDeque::pop_front) {
-            (*origin, is_taken[position]) = (Some(&before[position]), true);
+            *origin = Some(&before[position]);
+            is_taken[position] = true;
         }
     }
     for (position, (element, part)) in before.iter().zip(&list.parts).enumerate() {
@@ -190,7 +192,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
             && element.anchor.is_some()
             && element.anchor == part.anchor()
         {
-            (found[position], is_taken[position]) = (Some(element), true);
+            found[position] = Some(element);
+            is_taken[position] = true;
         }
     }
     let has_new = found.iter().any(Option::is_none);

@@ -19,7 +19,8 @@ pub(crate) enum Replaced<'a> {
 
 /// Returns the byte strings in the record `after` that have another value in their place in the record `before`.
 pub(crate) fn replaced<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(&'a [u8], Replaced<'a>)> {
-    let (Ok(before), Ok(after)) = (Sections::parse(before), Sections::parse(after)) else { return Vec::new() };
+    let Ok(before) = Sections::parse(before) else { return Vec::new() };
+    let Ok(after) = Sections::parse(after) else { return Vec::new() };
     let record = |part: &Item<'_>| {
         let state = Value { bytes: part.bytes, depth: 0 };
         let names = before.names.clone();
@@ -27,7 +28,8 @@ pub(crate) fn replaced<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(&'a [u8], 
     };
     let mut found = Vec::new();
     with_stack_for(before.state.depth.max(after.state.depth), || {
-        let (Ok(old), Ok(new)) = (Item::parse(before.state, &[]), Item::parse(after.state, &[])) else { return };
+        let Ok(old) = Item::parse(before.state, &[]) else { return };
+        let Ok(new) = Item::parse(after.state, &[]) else { return };
         compare(&old, &new, &mut |old, bytes| {
             let replaced = match old.head {
                 Head::Binary(old) => Replaced::Binary(old),

@@ -158,7 +158,8 @@ impl<'s> Writer<'s> {
     ) -> Compound<'_, 's> {
         let name = self.open_variant(owner, variant);
         let mut compound = self.begin(kind, owner, Some(length));
-        (compound.variant, compound.print) = (Some(variant), mix(compound.print, name));
+        compound.variant = Some(variant);
+        compound.print = mix(compound.print, name);
         compound
     }
 
@@ -391,8 +392,8 @@ impl Compound<'_, '_> {
             // serde passes the tag of an enum as one of these types, which no field has.
             let is_tag = value_type == "str" || value_type.ends_with("AdjacentlyTaggedEnumVariant");
             if is_tag && self.count == 0 && self.kind == Kind::Struct {
-                (mark.kind, mark.has_tag) =
-                    (mix(mark.kind, print_of(self.writer.out.get(self.head.end..).unwrap_or_default())), true);
+                mark.kind = mix(mark.kind, print_of(self.writer.out.get(self.head.end..).unwrap_or_default()));
+                mark.has_tag = true;
             } else if is_tag {
                 mark.form = mark.form.wrapping_add(print);
             } else if self.kind == Kind::Struct {

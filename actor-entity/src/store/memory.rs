@@ -102,7 +102,8 @@ impl StateStore for MemoryStore {
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
-            let (mut content, versions) = (self.lock(), Versions::current());
+            let mut content = self.lock();
+            let versions = Versions::current();
             Ok(changes.into_iter().map(|change| content.save(change, &versions)).collect())
         })
     }
@@ -153,7 +154,8 @@ impl StateStore for MemoryStore {
 
     fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
         Box::pin(async move {
-            let (content, range) = (self.lock(), KeyRange { kind, prefix: String::new(), after });
+            let content = self.lock();
+            let range = KeyRange { kind, prefix: String::new(), after };
             let rows = content.rows_in(&range).filter(|(_, row)| is_vacant(row));
             Ok(VacantPage::of(rows.filter_map(|(id, row)| Some((id.clone(), row.epoch?, row.owner)))))
         })
@@ -190,7 +192,8 @@ impl EntryStore for MemoryStore {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
             check_edits(&changes)?;
-            let (mut content, versions) = (self.lock(), Versions::current());
+            let mut content = self.lock();
+            let versions = Versions::current();
             Ok(changes.into_iter().map(|(change, edits)| content.save_with(change, edits, &versions)).collect())
         })
     }

@@ -114,7 +114,8 @@ pub trait StateStore: Send + Sync + 'static {
     /// # Errors
     /// If the store cannot be reached. The default always fails.
     fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
-        let (_, store) = ((range, limit), std::any::type_name::<Self>());
+        let _ = (range, limit);
+        let store = std::any::type_name::<Self>();
         let error = StoreError::new(format_args!("`{store}` cannot list keys: it lacks `StateStore::keys`"));
         Box::pin(std::future::ready(Err(error)))
     }

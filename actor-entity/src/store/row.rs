@@ -25,7 +25,8 @@ impl Row {
             return Claimed::Held { epoch, owner };
         }
         let epoch = self.epoch.or(removed).map_or(Epoch::MIN, |epoch| epoch.saturating_add(1));
-        (self.epoch, self.owner) = (Some(epoch), Some(by));
+        self.epoch = Some(epoch);
+        self.owner = Some(by);
         Claimed::Won { epoch, record: self.record.clone() }
     }
 

@@ -235,7 +235,8 @@ async fn an_entity_knows_who_is_present_and_each_user_gets_a_value_of_its_own() 
     };
     let mut anna = enter(&a, "anna").await;
     assert_eq!(next(&mut anna).await, seen("anna", &["anna"]));
-    let (mut bob, again) = (enter(&a, "bob").await, enter(&b, "bob").await);
+    let mut bob = enter(&a, "bob").await;
+    let again = enter(&b, "bob").await;
     assert_eq!(
         [next(&mut anna).await, next(&mut bob).await],
         [seen("anna", &["anna", "bob"]), seen("bob", &["anna", "bob"])]

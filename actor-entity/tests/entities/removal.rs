@@ -13,7 +13,8 @@ pub(crate) async fn lists_and_removes_rows(store: &dyn StateStore) {
     let mut vacant = Vec::new();
     let mut kept = Vec::new();
     for (number, claimed) in store.claim(owner, claims.clone()).await.unwrap().into_iter().enumerate() {
-        let (id, Claimed::Won { epoch, .. }) = (claims[number].id.clone(), claimed) else { panic!("it is held") };
+        let id = claims[number].id.clone();
+        let Claimed::Won { epoch, .. } = claimed else { panic!("it is held") };
         let state = Record { bytes: "state".into(), version: 1, remind_at: None };
         let record = [(0, state), (1, Record::deleted(b"", None))].into_iter().find(|(rest, _)| number % 100 == *rest);
         changes.extend(record.map(|(_, record)| Change { id: id.clone(), epoch, record }));

@@ -21,7 +21,8 @@ use crate::{
 async fn a_change_to_a_row_that_has_gone_back_in_time_fails_and_the_entity_goes_on_from_there() {
     for store in [Restorable::default(), Restorable::without_versions()] {
         let back_up = async || {
-            let (store, backup) = (store.clone(), store.backup());
+            let backup = store.backup();
+            let store = store.clone();
             async move || {
                 // A store without versions is claimed again after the reply.
                 sleep(Duration::from_millis(10)).await;

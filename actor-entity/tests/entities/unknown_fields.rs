@@ -244,7 +244,8 @@ fn whatever_happens_to_a_list_each_element_keeps_its_own_unknown_field() {
                 json!({"open": shop.open.iter().map(expected).collect::<Vec<_>>()}),
                 "seed {seed}"
             );
-            (bytes, saved) = (next, saved + 1);
+            bytes = next;
+            saved += 1;
         }
     }
     assert!(refused > 0 && saved > 4 * refused, "{saved} were saved, and {refused} refused");

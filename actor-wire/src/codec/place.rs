@@ -69,7 +69,9 @@ impl<'de> Place<'_, 'de> {
     ) -> Result<V::Value, Fault> {
         let source = self.source;
         let parts = &mut Parts::new(want, type_of!(V::Value));
-        (parts.visitor, parts.name, parts.members) = (type_name::<V>(), name, members);
+        parts.visitor = type_name::<V>();
+        parts.name = name;
+        parts.members = members;
         let value = match source.open(self.at, parts) {
             Ok(Token::Map) => visitor.visit_map(Fields { source, parts }),
             Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
@@ -219,7 +221,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     ) -> Result<V::Value, Fault> {
         let source = self.source;
         let parts = &mut Parts::new(Want::Enum, type_of!(V::Value));
-        (parts.name, parts.members) = (name, members);
+        parts.name = name;
+        parts.members = members;
         if let Err(fault) = source.open(self.at, parts) {
             return Err(fault);
         }

@@ -87,18 +87,17 @@ impl<S: ActorSystem> Courier<S> {
         call_reply: CallReply<S>,
         activation_of: ActivationOf<S>,
     ) -> Arc<Self> {
-        let (resting, receivers, late, entered, failures) = Default::default();
         Arc::new(Self {
             system,
             placement,
             committer,
             call_reply,
             activation_of,
-            resting,
-            receivers,
-            late,
-            entered,
-            failures,
+            resting: Mutex::default(),
+            receivers: Mutex::default(),
+            late: Mutex::default(),
+            entered: Mutex::default(),
+            failures: Failures::default(),
         })
     }
 

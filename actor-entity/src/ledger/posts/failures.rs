@@ -76,7 +76,8 @@ impl Failures {
     pub(crate) fn retry(&self, sender: &EntityId) {
         self.imported().as_mut().map(|(senders, _)| senders.remove(sender));
         for (_, failure) in self.lock().iter_mut().filter(|(way, _)| way.sender == *sender) {
-            (failure.again_at, failure.pauses) = (Instant::now(), PAUSES);
+            failure.again_at = Instant::now();
+            failure.pauses = PAUSES;
         }
     }
 
@@ -113,8 +114,9 @@ impl Failures {
         let pause = failure.pauses.take();
         let attempts = failure.report.attempts.saturating_add(1);
         failure.again_at = now + if is_passing { pause.min(PASSING_PAUSE_MAX) } else { pause };
-        (failure.report.method, failure.report.attempts, failure.report.error) =
-            (method.into(), attempts, error.into());
+        failure.report.method = method.into();
+        failure.report.attempts = attempts;
+        failure.report.error = error.into();
         failure.is_reported |= !is_passing || attempts >= PASSING_ATTEMPTS;
         let is_reported = failure.is_reported;
         drop(by_way);

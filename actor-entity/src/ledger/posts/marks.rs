@@ -121,7 +121,8 @@ impl Marks {
     /// Begins or ends the time for which the count outlives the state. Returns `true` if that has to be written.
     pub(crate) fn tend(&mut self, has_state: bool, now: u64) -> bool {
         if has_state {
-            (self.ends_at, self.has_ended) = (None, false);
+            self.ends_at = None;
+            self.has_ended = false;
             return false;
         }
         let is_due = self.next_time().is_some_and(|at| at <= now);
@@ -171,10 +172,12 @@ impl Marks {
     /// Notes that a sender's posts up to this one have run.
     pub(crate) fn add(&mut self, sender: u128, number: PostNumber, result: Option<Values>, revision: u64) {
         let mark = self.open.entry(Sender(sender)).or_default();
-        (mark.last, mark.revision) = (mark.last.max(number), revision);
+        mark.last = mark.last.max(number);
+        mark.revision = revision;
         self.journal.put(Part::Mark, &key(sender), &mark.last);
         if let Some(result) = result {
-            (self.result_count, mark.result_bytes) = (self.result_count + 1, mark.result_bytes + weight(&result));
+            self.result_count += 1;
+            mark.result_bytes += weight(&result);
             self.journal.put(Part::PostResult, &result_key(sender, number), &result);
             mark.results.push((number, result));
         }
@@ -186,7 +189,8 @@ impl Marks {
         let Some(mark) = self.open.get_mut(&Sender(sender)) else { return false };
         let before = self.result_count;
         for (number, result) in mark.results.extract_if(.., |(number, _)| *number <= done) {
-            (self.result_count, mark.result_bytes) = (self.result_count - 1, mark.result_bytes - weight(&result));
+            self.result_count -= 1;
+            mark.result_bytes -= weight(&result);
             self.journal.remove(Part::PostResult, &result_key(sender, number));
         }
         let last = mark.last;
@@ -198,7 +202,8 @@ impl Marks {
         let PostNumber(epoch, count) = self.stamp(epoch);
         // Each epoch begins to count at its time, so that the counts of two stores differ.
         self.confirmed = PostNumber(epoch, if count == 0 { milliseconds(calendar_time()) } else { count } + 1);
-        (self.ends_at, self.has_ended) = (None, false);
+        self.ends_at = None;
+        self.has_ended = false;
         self.recent.add(sender, last, self.confirmed);
         true
     }

@@ -289,7 +289,8 @@ impl Outbox {
         numbers.iter().for_each(|number| self.remove(own, *number));
         let lane = self.lanes.get_mut(own)?;
         let last = *numbers.last()?;
-        (lane.done, lane.revision) = (Some(last), revision);
+        lane.done = Some(last);
+        lane.revision = revision;
         lane.put_head(own, &mut self.journal);
         Some(last)
     }

@@ -126,7 +126,8 @@ impl EtcdStore {
     /// Keeps the entities under another prefix than `distributed-actor/`, so that several clusters can share the servers.
     #[must_use]
     pub fn prefix(mut self, prefix: &str) -> Self {
-        (self.prefix, self.marks) = (prefix.as_bytes().into(), Arc::default());
+        self.prefix = prefix.as_bytes().into();
+        self.marks = Arc::default();
         self
     }
 

@@ -49,7 +49,10 @@ fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
     let mut pause = FIRST_PAUSE;
     loop {
         match orders.recv_timeout(pause) {
-            Ok(Some(new)) => (period, pause) = (new, pause.min(new)),
+            Ok(Some(new)) => {
+                period = new;
+                pause = pause.min(new);
+            }
             Ok(None) | Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
                 let Ok(mut table) = lock(table) else { return };

@@ -67,7 +67,9 @@ impl Folder {
 
     /// Reads the store, after creating or migrating it if necessary.
     pub(super) fn open(&self) -> io::Result<Table> {
-        let (data, log, new_log) = (self.data(), self.log(), self.path.join("entity-log.new"));
+        let data = self.data();
+        let log = self.log();
+        let new_log = self.path.join("entity-log.new");
         let exists = |path: &Path| path.try_exists().map_err(at(path));
         let version = data.join("version");
         match optional(fs::read(&version), &version)?.as_deref() {

@@ -210,7 +210,8 @@ impl Files {
             bytes.truncate(usize::try_from(room).unwrap_or(usize::MAX));
             // What follows this position is a torn write, which was never confirmed.
             let required = next.or(self.confirmed.as_ref().map(|it| it.end)).unwrap_or(start + bytes.len() as u64);
-            let (mut offset, position) = (0, |offset: usize| start + offset as u64);
+            let position = |offset: usize| start + offset as u64;
+            let mut offset = 0;
             while offset < bytes.len() || position(offset) < required {
                 let content_start = position(offset).saturating_add(FRAME_HEAD_LENGTH as u64);
                 if let Some(content) = frame_at(position(offset), &bytes[offset..]) {

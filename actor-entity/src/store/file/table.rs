@@ -79,8 +79,16 @@ impl Table {
     pub(super) fn open(folder: &Path, reserve: Reserve) -> io::Result<Self> {
         let mut index = Index::default();
         let log = Log::open(folder, |position, frame| index.apply(position, frame))?;
-        let (erasure, backup_mark, damage) = Default::default();
-        Ok(Self { log, index, cleaning_debt: 0, reserve, reserve_due: 0, erasure, backup_mark, damage })
+        Ok(Self {
+            log,
+            index,
+            cleaning_debt: 0,
+            reserve,
+            reserve_due: 0,
+            erasure: None,
+            backup_mark: None,
+            damage: Damage::default(),
+        })
     }
 
     pub(super) fn claim(&mut self, owner: NodeId, claims: Vec<Claim>) -> io::Result<Vec<Claimed>> {
@@ -93,7 +101,8 @@ impl Table {
             let mut action = Action::Replace;
             if let Some(slot) = slot.filter(|slot| !slot.place.is_nowhere()) {
                 let bytes = read(log, slot.place)?;
-                (*record, action) = (LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record), Action::Hand);
+                *record = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record);
+                action = Action::Hand;
             }
             Ok((claimed, Some(LogEntry { action, id, holder: Holder::of(&row), state: &[] }.encode())))
         })
@@ -326,12 +335,14 @@ impl Table {
             let mut count = 0;
             let mut length = 0;
             while count < entries.len() && length < FRAME_LENGTH {
-                (length, count) = (length + entries[count].len(), count + 1);
+                length += entries[count].len();
+                count += 1;
             }
             self.log.append(&entries[..count], |position, frame| {
                 self.index.apply(position, frame);
             })?;
-            (entries, written) = (&entries[count..], written + length as u64);
+            entries = &entries[count..];
+            written += length as u64;
         }
         Ok(written)
     }

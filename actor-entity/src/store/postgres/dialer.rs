@@ -82,7 +82,8 @@ impl Dialer {
     /// Notes that a proxy has led a connection to the server with this timeline.
     pub(super) fn has_moved(&self, connection: &mut Connection, timeline: Option<u32>) {
         let mut latest = self.latest();
-        (latest.timeline, connection.timeline) = (latest.timeline.max(timeline), timeline);
+        latest.timeline = latest.timeline.max(timeline);
+        connection.timeline = timeline;
     }
 
     async fn try_host(self: Arc<Self>, number: usize) -> Result<(Connection, Latest), StoreError> {

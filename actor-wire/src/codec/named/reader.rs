@@ -371,13 +371,15 @@ impl<'de> NamedReader<'de> {
     /// Begins a value whose only part comes next.
     fn open_inner(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         let outer = self.budget.enter(parts.ty.size)?;
-        (parts.form, parts.inner) = (Form::Inner, Entered { outer, ..self.enter(at, parts.ty)? });
+        parts.inner = Entered { outer, ..self.enter(at, parts.ty)? };
+        parts.form = Form::Inner;
         Ok(Token::Some)
     }
 
     /// Begins a value with parts, which the type reads as a `List` or as a `Map`.
     fn open_as(&mut self, kind: Token<'de>, form: Form, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
-        (parts.form, parts.inner.outer) = (form, self.budget.enter(parts.ty.size)?);
+        parts.inner.outer = self.budget.enter(parts.ty.size)?;
+        parts.form = form;
         Ok(kind)
     }
 
@@ -407,7 +409,8 @@ impl<'de> NamedReader<'de> {
             if Token::read(&mut self.reader)? != Token::List {
                 return Err(no_pair());
             }
-            (parts.key, self.key_at) = (self.reader, self.reader.left());
+            parts.key = self.reader;
+            self.key_at = self.reader.left();
         }
         Ok(has_part)
     }
@@ -422,7 +425,8 @@ impl<'de> NamedReader<'de> {
         }
         parts.position = parts.position.saturating_add(1);
         if parts.form != Form::List {
-            (parts.key, self.key_at) = (self.reader, self.reader.left());
+            parts.key = self.reader;
+            self.key_at = self.reader.left();
         }
         true
     }
@@ -438,7 +442,8 @@ impl<'de> NamedReader<'de> {
     /// type has none of the names that the writer has for it.
     fn member(&mut self, parts: &mut Parts<'de>) -> Option<Name<'de>> {
         let mut after = self.reader;
-        (parts.value, self.name_at) = (NOWHERE, after.left());
+        parts.value = NOWHERE;
+        self.name_at = after.left();
         // The usual name needs no check that it is UTF-8.
         let usual = parts.members.get(parts.position.wrapping_sub(1)).filter(|_| self.json.is_none());
         self.name = usual.and_then(|name| Some((*name, after_text(after, name)?)));

@@ -89,7 +89,8 @@ fn put_varint(mut number: u64, bytes: &mut [u8], mut at: usize) -> usize {
             *byte = number as u8;
             break;
         }
-        (*byte, number) = (number as u8 | 0x80, number >> 7);
+        *byte = number as u8 | 0x80;
+        number = number >> 7;
     }
     at
 }

@@ -253,11 +253,17 @@ impl Comparison<'_> {
             _ if is_byte_string(self.writer, writer) && is_byte_string(self.reader, reader) => Ok(()),
             // The only field of a variant or a tuple struct has got further ones, which have defaults.
             (Shape::Tuple(_), _) if has_notes && is_first_of(self.writer, at_writer, self.reader, reader) => {
-                self.note(at_writer, |part| (part.is_first, part.has_changed) = (true, true));
+                self.note(at_writer, |part| {
+                    part.is_first = true;
+                    part.has_changed = true;
+                });
                 self.compare(writer.part(0), at_reader, path)
             }
             (_, Shape::Tuple(_)) if is_first_of(self.reader, at_reader, self.writer, writer) => {
-                self.note(at_writer, |part| (part.is_alone, part.has_changed) = (true, true));
+                self.note(at_writer, |part| {
+                    part.is_alone = true;
+                    part.has_changed = true;
+                });
                 self.compare(at_writer, reader.part(0), path)
             }
             // An option that was added, or taken away. If there is no value then, reading it fails.
@@ -303,7 +309,10 @@ impl Comparison<'_> {
         while let Some(node) = open.pop() {
             self.work(1, path)?;
             if self.parts.get(node as usize).is_some_and(|part| !part.is_unchecked) {
-                self.note(node, |part| (part.is_unchecked, part.has_changed) = (true, true));
+                self.note(node, |part| {
+                    part.is_unchecked = true;
+                    part.has_changed = true;
+                });
                 open.extend(self.writer.shape(node).parts());
             }
         }
@@ -411,8 +420,7 @@ fn is_byte_string(schema: &Schema, shape: &Shape) -> bool {
 
 /// Returns `true` if every number of one type is a number of the other one.
 fn is_wider(wide: &Shape, narrow: &Shape) -> bool {
-    let (Some((can_be_negative, wide)), Some((is_negative, narrow))) = (wide.integer(), narrow.integer()) else {
-        return false;
-    };
+    let Some((can_be_negative, wide)) = wide.integer() else { return false };
+    let Some((is_negative, narrow)) = narrow.integer() else { return false };
     wide > narrow && (can_be_negative || !is_negative)
 }

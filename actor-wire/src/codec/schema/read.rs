@@ -206,7 +206,8 @@ impl<'de> Source<'de> for Reading<'de> {
             _ => None,
         };
         if let Some(inner) = inner {
-            (parts.form, parts.inner) = (Form::Inner, self.enter(inner, parts.ty)?);
+            parts.inner = self.enter(inner, parts.ty)?;
+            parts.form = Form::Inner;
             return Ok(Token::Some);
         }
         let (at, shape) = self.unwrapped(at, parts.want)?;
@@ -275,7 +276,8 @@ impl<'de> Source<'de> for Reading<'de> {
     /// Returns the name of the next field that the reader knows, and passes over those before it.
     fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
         while let Some(field) = self.shape(parts.at).members().get(parts.position) {
-            (parts.position, parts.value) = (parts.position.saturating_add(1), field.node);
+            parts.position = parts.position.saturating_add(1);
+            parts.value = field.node;
             if self.schema.finding(parts.at) == Finding::Known {
                 return Ok(Some(Name::Text(field.name())));
             }

@@ -62,7 +62,8 @@ impl<'de> Source<'de> for Tracer {
             self.learned += u32::from(self.is_json && !self.at(at).was_read);
             let named = self.named(at);
             self.at(named).is_wanted = false;
-            (self.at(at).is_wanted, self.at(at).was_read) = (false, true);
+            self.at(at).is_wanted = false;
+            self.at(at).was_read = true;
         } else if !matches!(self.given, Given::Stranger) {
             self.at(at).failures += 1;
             self.failed.push(at);
@@ -104,7 +105,8 @@ impl<'de> Source<'de> for Tracer {
                 if !self.as_lists.contains(&self.nodes[parts.at as usize].ty) {
                     return Ok(Token::Map);
                 }
-                (parts.form, parts.length) = (Form::List, parts.members.len());
+                parts.form = Form::List;
+                parts.length = parts.members.len();
                 return Ok(Token::List);
             }
             Want::Enum => return Ok(Token::Map),
@@ -121,7 +123,8 @@ impl<'de> Source<'de> for Tracer {
                 }
             }
         };
-        (parts.form, parts.inner) = (Form::Inner, self.enter(inner, parts.ty)?);
+        parts.inner = self.enter(inner, parts.ty)?;
+        parts.form = Form::Inner;
         Ok(Token::Some)
     }
 
@@ -222,7 +225,8 @@ impl Tracer {
             Shape::Map(key, value) => (key, value),
             _ => return Err(self.refuse(parts.at)),
         };
-        (parts.value, parts.length) = (value, (self.is_worth_a_look(key) || self.is_worth_a_look(value)).into());
+        parts.value = value;
+        parts.length = (self.is_worth_a_look(key) || self.is_worth_a_look(value)).into();
         Ok(if is_map { Token::Map } else { Token::List })
     }
 
@@ -238,7 +242,8 @@ impl Tracer {
         });
         let is_free = self.finds_notes && self.omitted.is_none() && !self.is_cut;
         if is_free && self.at(at).may_be_shorter && self.is_complete(&shape) {
-            (parts.form, self.is_cut) = (Form::Cut, true);
+            parts.form = Form::Cut;
+            self.is_cut = true;
             parts.length = self.at(at).shortest.unwrap_or(length).saturating_sub(1);
         }
         Ok(Token::List)
@@ -246,7 +251,8 @@ impl Tracer {
 
     /// Learns from a tuple that was given without its last fields, and ends the run.
     fn end_cut(&mut self, parts: &Parts<'_>, is_read: bool) -> Result<(), Fault> {
-        (self.given, self.learned) = (Given::Stranger, self.learned + 1);
+        self.given = Given::Stranger;
+        self.learned += 1;
         let node = self.at(parts.at);
         node.may_be_shorter = is_read && parts.length > 1;
         if !is_read {
@@ -295,7 +301,8 @@ impl Tracer {
         });
         let field = *order.get(parts.position)?;
         self.given = Given::Field(at, field);
-        (parts.position, parts.value) = (parts.position + 1, fields[field].node);
+        parts.position += 1;
+        parts.value = fields[field].node;
         node.members.iter().copied().find(|name| *name == fields[field].name())
     }
 
@@ -305,7 +312,8 @@ impl Tracer {
         let shape = self.shape(node, |tracer| Shape::Enum(of.name.into(), tracer.members(of.members)));
         if self.with_defaults && !self.is_json && self.omitted.is_none() && self.at(node).stranger.is_none() {
             let content = self.node();
-            (self.at(node).stranger, self.given) = (Some(content), Given::Stranger);
+            self.at(node).stranger = Some(content);
+            self.given = Given::Stranger;
             self.learned += 1;
             return Ok((Name::Text("?"), content));
         }
@@ -313,7 +321,8 @@ impl Tracer {
         if let Some(name) =
             self.at(node).aliases.untried(&shape).filter(|_| self.finds_aliases && self.omitted.is_none())
         {
-            (self.probed, self.given) = (Some(node), Given::Stranger);
+            self.probed = Some(node);
+            self.given = Given::Stranger;
             return Ok((Name::Text(name), node));
         }
         let variants = shape.members();

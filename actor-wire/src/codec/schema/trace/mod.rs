@@ -316,15 +316,20 @@ impl Tracer {
         self.open.clear();
         self.failed.clear();
         self.chosen.clear();
-        (self.given, self.probed, self.is_cut) = (Given::Nothing, None, false);
+        self.given = Given::Nothing;
+        self.probed = None;
+        self.is_cut = false;
         for node in &mut self.nodes {
-            (node.open, node.is_wanted, node.is_incomplete) = (0, false, false);
+            node.open = 0;
+            node.is_wanted = false;
+            node.is_incomplete = false;
         }
         if self.with_defaults {
             // A type that contains itself is wanted until all its defaults are known, and its parts are, too.
             self.mark(false);
             for node in &mut self.nodes {
-                (node.is_incomplete, node.is_wanted) = (node.is_wanted, false);
+                node.is_incomplete = node.is_wanted;
+                node.is_wanted = false;
             }
         }
         self.mark(self.with_defaults);
