@@ -46,7 +46,7 @@ impl FromStr for NodeId {
 
     fn from_str(text: &str) -> Result<Self, ParseIdError> {
         let is_hexadecimal = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let bits = u128::from_str_radix(text, 16).ok().filter(|_| is_hexadecimal);
+        let bits = if is_hexadecimal { u128::from_str_radix(text, 16).ok() } else { None };
         bits.map(Self::from_bits).ok_or_else(|| ParseIdError { text: text.into(), expected: "32 hexadecimal digits" })
     }
 }

@@ -98,20 +98,17 @@ impl FromStr for Cursor {
     type Err = CursorError;
 
     fn from_str(text: &str) -> Result<Self, CursorError> {
-        let parse = |(log, position): (&str, &str)| {
-            let capitals = log.bytes().fold(0_u16, |bits, digit| bits << 1 | u16::from(digit.is_ascii_uppercase()));
-            let zeros = position.len().saturating_sub(position.trim_start_matches('0').len().max(1));
-            Some(Self {
-                mark: (zeros.min(1 << ZERO_BITS_MAX) as u32) << 16 | u32::from(capitals),
-                log: u64::from_str_radix(log, 16).ok().filter(|log| *log != 0)?,
-                position: position.parse().ok()?,
-            })
-        };
         if text.is_empty() {
-            Ok(Self::START)
-        } else {
-            text.split_once('-').and_then(parse).ok_or(CursorError::Malformed)
+            return Ok(Self::START);
         }
+        let (log, position) = text.split_once('-').ok_or(CursorError::Malformed)?;
+        let capitals = log.bytes().fold(0_u16, |bits, digit| bits << 1 | u16::from(digit.is_ascii_uppercase()));
+        let zeros = position.len().saturating_sub(position.trim_start_matches('0').len().max(1));
+        Ok(Self {
+            mark: (zeros.min(1 << ZERO_BITS_MAX) as u32) << 16 | u32::from(capitals),
+            log: u64::from_str_radix(log, 16).ok().filter(|log| *log != 0).ok_or(CursorError::Malformed)?,
+            position: position.parse().map_err(|_| CursorError::Malformed)?,
+        })
     }
 }
 

@@ -99,7 +99,7 @@ impl Entries<'_> {
         let mut by_print = HashMap::<_, VecDeque<_>>::new();
         for (position, line) in entries {
             if let Ok((read, notes)) = reread::<T>(&line, &self.scope.removed) {
-                let unknown = notes.unknown_field().filter(|_| position >= first);
+                let unknown = if position >= first { notes.unknown_field() } else { None };
                 by_print.entry(print(&read)).or_default().push_back((line, unknown));
             }
         }
@@ -141,8 +141,11 @@ impl Entries<'_> {
     {
         let before = self.scope.known.unread.get(&(self.number, slot)).cloned().or(former);
         let (key_before, value_before) = before.as_deref().and_then(entry::split_pair).unzip();
-        if before.is_none() && self.scope.known.record.is_some() {
-            self.scope.added.extend(print(value).map(|print| (self.number, print)));
+        if before.is_none()
+            && self.scope.known.record.is_some()
+            && let Some(print) = print(value)
+        {
+            self.scope.added.push((self.number, print));
         }
         let key = self.encode(key, key_before)?;
         let value = self.encode(value, value_before)?;
@@ -157,7 +160,9 @@ impl Entries<'_> {
 
     /// Removes an entry of a table. It becomes a former one.
     pub(super) fn remove_pair(&mut self, slot: u64) {
-        self.former.entries.extend(self.scope.known.unread.remove(&(self.number, slot)).map(|pair| (slot, pair)));
+        if let Some(pair) = self.scope.known.unread.remove(&(self.number, slot)) {
+            self.former.entries.push((slot, pair));
+        }
         self.scope.edits.push((self.number, entry::remove(self.number, slot..slot + 1)));
     }
 
@@ -165,8 +170,9 @@ impl Entries<'_> {
     pub(super) fn forget_pair<V: Serialize + DeserializeOwned>(&mut self, pair: &[u8]) {
         if let Some(Ok((value, notes))) = entry::split_pair(pair).map(|(_, it)| reread::<V>(it, &self.scope.removed))
             && let Some(name) = notes.unknown_field()
+            && let Some(print) = print(&value)
         {
-            self.scope.forgotten.extend(print(&value).map(|print| (print, name)));
+            self.scope.forgotten.insert(print, name);
         }
     }
 

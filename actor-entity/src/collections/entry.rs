@@ -50,7 +50,7 @@ impl Marker {
         let counts = record.windows(TABLE.len() + 16).filter_map(|window| {
             let (magic, _) = window.split_first_chunk()?;
             let count = window.last_chunk()?;
-            [TABLE, LOG].contains(&magic).then(|| u32::try_from(u64::from_be_bytes(*count)).ok())?
+            if [TABLE, LOG].contains(&magic) { u32::try_from(u64::from_be_bytes(*count)).ok() } else { None }
         });
         counts.fold(0, |sum, count| sum.saturating_add(count as usize))
     }
@@ -59,7 +59,7 @@ impl Marker {
     pub(crate) fn numbers_in(record: &[u8]) -> impl Iterator<Item = u64> {
         record.windows(TABLE.len() + 8).filter_map(|window| {
             let (magic, number) = window.split_first_chunk()?;
-            [TABLE, LOG].contains(&magic).then(|| number.try_into().ok().map(u64::from_be_bytes))?
+            if [TABLE, LOG].contains(&magic) { number.try_into().ok().map(u64::from_be_bytes) } else { None }
         })
     }
 }

@@ -57,7 +57,8 @@ impl<T> Tail<T> {
     /// Adds the line that was pushed to a log, which then has `length` lines.
     pub(super) fn push(&mut self, cursor: Cursor, line: &T, length: usize) {
         let Some((tail, encode)) = self.0.get().filter(|(tail, _)| !tail.is_closed()) else {
-            return drop(self.0.take());
+            self.0.take();
+            return;
         };
         let line = encode(cursor, line, PendingChange::current());
         tail.send_modify(|tail| {

@@ -39,9 +39,11 @@ impl Lineage {
         if self.id == 0 {
             self.id = plain::next_id().unwrap_or_else(random_id);
         }
-        let begins = !plain::is_reading();
-        self.runs.extend(begins.then(|| (end, random_mark(self.id))));
-        begins
+        if plain::is_reading() {
+            return false;
+        }
+        self.runs.push_back((end, random_mark(self.id)));
+        true
     }
 
     pub(super) fn remove_lines(&mut self, count: u64) {

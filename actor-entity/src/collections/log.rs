@@ -69,7 +69,9 @@ impl<T> Log<T> {
     /// Appends a line, and returns the cursor behind it.
     pub fn push(&mut self, line: T) -> Cursor {
         let end = self.positions().end;
-        self.has_run = self.has_run || self.lineage.begin_run(end);
+        if !self.has_run {
+            self.has_run = self.lineage.begin_run(end);
+        }
         let cursor = self.lineage.cursor(end + 1);
         self.tail.push(cursor, &line, self.lines.len() + 1);
         self.lines.push_back(line);
@@ -235,7 +237,9 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         if before.positions.start < now.start.min(before.positions.end) {
             entries.remove_lines(before.positions.start..now.start);
         }
-        if let Some(start) = first_run.filter(|start| before.first_run.is_some_and(|before| before < *start)) {
+        if let Some(start) = first_run
+            && before.first_run.is_some_and(|before| before < start)
+        {
             entries.remove_runs_before(start);
         }
         for (start, mark) in runs.range(self.lineage.runs_before(before.positions.end)..) {
@@ -303,11 +307,10 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
             lineage.runs = entries.runs();
             lineage.runs.retain(|(start, _)| *start < end);
             for ((slot, line), position) in slots.into_iter().zip(first..) {
-                lines.push_back(if slot == position {
-                    entries.read_line(slot, &line)
-                } else {
-                    Err("a line is missing".into())
-                }?);
+                if slot != position {
+                    return Err("a line is missing".into());
+                }
+                lines.push_back(entries.read_line(slot, &line)?);
             }
             Ok(())
         });

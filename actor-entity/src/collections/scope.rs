@@ -126,13 +126,18 @@ pub(crate) fn saving(
     let known = notes.tables.take().map(|known| *known).unwrap_or_default();
     let (mut bytes, mut scope) = Scope::new(known, removed, Mode::Saving).run(|| write(notes));
     // The place of a collection is known only when the state is written.
-    if let Some(again) = scope.take_if(|scope| bytes.as_ref().is_ok_and(|bytes| scope.find_heirs(bytes))) {
+    if let Ok(first) = &bytes
+        && let Some(again) = scope.take_if(|scope| scope.find_heirs(first))
+    {
         (bytes, scope) = again.run(|| write(notes));
     }
     let Some(scope) = scope.filter(|scope| scope.known.home != 0) else { return Ok((bytes?, None)) };
     scope.check_moves()?;
     let Scope { mut known, written, edits, error, .. } = scope;
-    let bytes = error.map_or(bytes, Err)?;
+    if let Some(error) = error {
+        return Err(error);
+    }
+    let bytes = bytes?;
     let before = std::mem::take(&mut known.numbers);
     let is_known = |number: &u64| written.contains_key(number) || before.binary_search(number).is_ok();
     let mut numbers: Vec<_> = Marker::numbers_in(&bytes).filter(is_known).collect();
@@ -230,7 +235,10 @@ impl Scope {
     fn find_heirs(&mut self, record: &[u8]) -> bool {
         let Self { known, written, heirs, edits, added, .. } = self;
         let is_new = |number: &u64| written.contains_key(number) && known.numbers.binary_search(number).is_err();
-        let Some(before) = known.record.as_ref().filter(|_| written.keys().any(is_new)) else { return false };
+        let Some(before) = &known.record else { return false };
+        if !written.keys().any(is_new) {
+            return false;
+        }
         for (marker, replaced) in record::replaced(before, record) {
             let Some(new) = Marker::parse(marker).filter(|marker| is_new(&marker.number)) else { continue };
             let former = match (replaced, new.log.is_some()) {
@@ -248,7 +256,9 @@ impl Scope {
                 }
                 _ => continue,
             };
-            heirs.extend((!former.entries.is_empty()).then_some((new.number, former)));
+            if !former.entries.is_empty() {
+                heirs.insert(new.number, former);
+            }
         }
         edits.retain(|(number, _)| !heirs.contains_key(number));
         added.retain(|(number, _)| !heirs.contains_key(number));
@@ -257,8 +267,10 @@ impl Scope {
 
     /// Returns the error for a value with unknown fields that has moved to another key, which would lose them.
     fn check_moves(&self) -> Result<(), Box<str>> {
-        let moved = self.added.iter().find_map(|(_, print)| self.forgotten.get(print));
-        moved.map_or(Ok(()), |name| Err(record::lost(name, "the value that has it was moved")))
+        match self.added.iter().find_map(|(_, print)| self.forgotten.get(print)) {
+            Some(name) => Err(record::lost(name, "the value that has it was moved")),
+            None => Ok(()),
+        }
     }
 
     fn run<R>(self, run: impl FnOnce() -> R) -> (R, Option<Self>) {

@@ -217,7 +217,9 @@ impl<'a, K: Ord + Clone, V> TableEntry<'a, K, V> {
     /// Changes the value, if there is one.
     #[must_use]
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
-        self.table.get_mut(&self.key).map(change);
+        if let Some(value) = self.table.get_mut(&self.key) {
+            change(value);
+        }
         self
     }
 }
@@ -228,7 +230,9 @@ impl<K> Changes<K> {
     }
 
     fn note_removed(&mut self, slot: u64) {
-        self.removed.extend(self.link.map(|_| slot));
+        if self.link.is_some() {
+            self.removed.push(slot);
+        }
     }
 
     fn note_changed(&mut self, key: &K)
@@ -248,8 +252,10 @@ impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Ser
             scope::write(link, |entries, is_new| {
                 let changed = std::mem::take(changed);
                 let removed = std::mem::take(removed);
-                for slot in removed.into_iter().filter(|_| !is_new) {
-                    entries.remove_pair(slot);
+                if !is_new {
+                    for slot in removed {
+                        entries.remove_pair(slot);
+                    }
                 }
                 let mut former = entries.take_former_pairs::<K>();
                 let stale = entries.take_stale();
@@ -262,7 +268,9 @@ impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Ser
                 } else {
                     changed.iter().filter_map(|key| self.entries.get_key_value(key)).try_for_each(&mut put)?;
                 }
-                former.values().for_each(|pair| entries.forget_pair::<V>(pair));
+                for pair in former.values() {
+                    entries.forget_pair::<V>(pair);
+                }
                 Ok(())
             })
         };
@@ -357,7 +365,9 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for Table<K, V> {
 
 impl<K: Ord + Clone, V> Extend<(K, V)> for Table<K, V> {
     fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
-        entries.into_iter().for_each(|(key, value)| drop(self.insert(key, value)));
+        for (key, value) in entries {
+            self.insert(key, value);
+        }
     }
 }
 

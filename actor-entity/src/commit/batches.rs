@@ -86,7 +86,9 @@ impl<T> Batches<T> {
         let locked = locked.iter().collect::<HashSet<_>>();
         let (locked, rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| locked.contains(id_of(row)));
         if !locked.is_empty() {
-            self.waiting.extend((!rows.is_empty()).then_some(Batch { rows, was_sent }));
+            if !rows.is_empty() {
+                self.waiting.push(Batch { rows, was_sent });
+            }
             return locked;
         }
         // The store does not know which rows are locked. If no half succeeds for long, all are.

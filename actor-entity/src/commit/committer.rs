@@ -214,7 +214,7 @@ impl<S: ActorSystem> Committer<S> {
         let before = activation.version();
         let (claimed, found) = self.claim_with_version(Claim { id: activation.id.clone(), replaces: None }).await?;
         // A commit in between has checked the version itself.
-        let expected = before.filter(|_| activation.version() == before);
+        let expected = if activation.version() == before { before } else { None };
         Ok(self.still_owns(activation, &claimed) && self.has_version(activation, expected, found))
     }
 
@@ -273,7 +273,10 @@ impl<S: ActorSystem> Committer<S> {
         let Some(_running) = self.unless_ending().await else { return Ok(()) };
         let probed = self.write_own("probe", |_| Some(Bytes::from_static(b"probe"))).await;
         // A store that names a locked row works.
-        probed.or_else(|error| error.locked().filter(|rows| !rows.is_empty()).map(drop).ok_or(error))
+        match probed {
+            Err(error) if error.locked().is_some_and(|rows| !rows.is_empty()) => Ok(()),
+            probed => probed,
+        }
     }
 
     /// Reads a row of the library itself, and writes what `change` returns. Does nothing if another node uses it just now.
@@ -299,7 +302,8 @@ impl<S: ActorSystem> Committer<S> {
 
     /// Returns what a request holds that no entity waits for, or `None` if the node shuts down.
     pub(crate) async fn unless_ending(&self) -> Option<RwLockReadGuard<'_, bool>> {
-        Some(self.is_ending.read().await).filter(|is_ending| !**is_ending)
+        let is_ending = self.is_ending.read().await;
+        if *is_ending { None } else { Some(is_ending) }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -415,12 +419,12 @@ impl<S: ActorSystem> Committer<S> {
             }
         }
         // Their earlier changes were part of earlier batches.
-        let unconfirmed: Vec<_> = unchanged
-            .into_iter()
-            .filter_map(|(activation, replies)| {
-                activation.reply_unwritten(replies).map(|replies| (activation, replies))
-            })
-            .collect();
+        let mut unconfirmed = Vec::new();
+        for (activation, replies) in unchanged {
+            if let Some(replies) = activation.reply_unwritten(replies) {
+                unconfirmed.push((activation, replies));
+            }
+        }
         if let Some(row) = saving.last() {
             self.lock().saved = Arc::downgrade(&row.activation);
         }
@@ -443,7 +447,9 @@ impl<S: ActorSystem> Committer<S> {
             let (results, versions) = with_versions(bases, request).await;
             match one_each(results, rows.len()) {
                 Ok(results) => {
-                    rows.iter().zip(versions).for_each(|(row, version)| row.activation.set_version(version));
+                    for (row, version) in rows.iter().zip(versions) {
+                        row.activation.set_version(version);
+                    }
                     let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
                     fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
                     let mut written = self.reply(rows, results, was_sent);
@@ -532,7 +538,9 @@ impl<S: ActorSystem> Committer<S> {
         for row in &mut written {
             row.activation.was_saved(row.revision);
             self.watched.saved(&row.change);
-            mem::take(&mut row.replies).into_iter().for_each(HeldReply::finish_confirmed);
+            for reply in mem::take(&mut row.replies) {
+                reply.finish_confirmed();
+            }
         }
         written
     }
@@ -621,7 +629,9 @@ impl<S: ActorSystem> Committer<S> {
                 let _ = sender.send(Err(error.clone()));
             }
         }
-        (LENGTH_MAX / length.div_ceil(count.max(1)).max(1)).min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
+        let average_length = length.div_ceil(count.max(1)).max(1);
+        let fitting = LENGTH_MAX / average_length;
+        fitting.min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
     }
 
     fn lock_wait(&self) -> Duration {

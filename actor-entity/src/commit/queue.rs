@@ -72,8 +72,12 @@ impl<S: ActorSystem> Queue<S> {
 
     /// Queues requests that were held back, before all later ones.
     pub(super) fn put_back(&mut self, held: Self) {
-        held.changed.into_iter().rev().for_each(|activation| self.changed.push_front(activation));
-        held.claims.into_iter().rev().for_each(|claim| self.claims.push_front(claim));
+        for activation in held.changed.into_iter().rev() {
+            self.changed.push_front(activation);
+        }
+        for claim in held.claims.into_iter().rev() {
+            self.claims.push_front(claim);
+        }
         self.released.extend(held.released);
         self.flushes.extend(held.flushes);
         self.releasing.extend(held.releasing);

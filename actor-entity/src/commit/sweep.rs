@@ -26,10 +26,8 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
     let mut after = None;
     loop {
         sleep(pause).await;
-        let Some((committer, placement)) = committer.upgrade().filter(|it| it.is_open()).zip(placement.upgrade())
-        else {
-            return;
-        };
+        let Some(committer) = committer.upgrade().filter(|committer| committer.is_open()) else { return };
+        let Some(placement) = placement.upgrade() else { return };
         // This node may get the job at any time, and then because another one has ended.
         pause = FIRST_PAUSE;
         if !placement.is_here(&EntityId::new(&kind, "")) {

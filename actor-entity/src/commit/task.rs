@@ -38,7 +38,7 @@ pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
             }
             *is_paused = is_idle;
             let claims = claims.drain(..claims.len().min(claims_max)).collect();
-            let pause = postponed.due().filter(|_| is_idle);
+            let pause = if is_idle { postponed.due() } else { None };
             (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing, pause)
         };
         // Releases and claims wait for the changes that were queued before them, but not for later ones.

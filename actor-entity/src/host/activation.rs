@@ -80,7 +80,7 @@ impl<S: ActorSystem> Activation<S> {
             epoch,
             version: None,
             latest: digest(state.as_ref()),
-            length: state.as_ref().filter(|_| has_state).map_or(0, length),
+            length: if has_state { state.as_ref().map_or(0, length) } else { 0 },
             next: None,
             ledger,
             result: None,
@@ -150,8 +150,10 @@ impl<S: ActorSystem> Activation<S> {
     pub(crate) fn change_ledger<R>(&self, run: impl FnOnce(&mut OpenLedger, u64) -> R) -> Option<R> {
         let mut unsaved = self.lock();
         let epoch = unsaved.epoch.get();
-        let is_running = unsaved.is_running();
-        unsaved.ledger.as_deref_mut().filter(|_| is_running).map(|open| run(open, epoch))
+        if !unsaved.is_running() {
+            return None;
+        }
+        unsaved.ledger.as_deref_mut().map(|open| run(open, epoch))
     }
 
     /// Returns what would become of a post now.
@@ -230,8 +232,8 @@ impl<S: ActorSystem> Activation<S> {
                     unsaved.length = 0;
                 }
             }
-            Some(update) => record = update.state.filter(|_| is_other),
-            None => {}
+            Some(update) if is_other => record = update.state,
+            _ => {}
         }
         if let Some((digest, length)) = latest {
             unsaved.latest = digest;
@@ -240,7 +242,9 @@ impl<S: ActorSystem> Activation<S> {
         }
         let is_queued = unsaved.next.is_some();
         let next = unsaved.next.get_or_insert_default();
-        next.record = record.or(next.record.take());
+        if record.is_some() {
+            next.record = record;
+        }
         next.replies.push(reply);
         !is_queued
     }
@@ -274,7 +278,7 @@ impl<S: ActorSystem> Activation<S> {
         let plain =
             |record: Record| Write { next_time: record.remind_at, record, edits: Vec::new(), removed: 0, revision: 0 };
         let write = unsaved.ledger.as_mut().and_then(|open| open.take_write()).or_else(|| record.map(plain));
-        (write.filter(|_| !unsaved.is_lost), replies)
+        if unsaved.is_lost { (None, replies) } else { (write, replies) }
     }
 
     /// Called when a write is durable, before its replies leave.
@@ -292,10 +296,11 @@ impl<S: ActorSystem> Activation<S> {
             return Some(replies);
         }
         for reply in replies {
-            reply.finish(match is_lost {
-                true => Err(self.error("an earlier change could not be saved", Outcome::NotExecuted)),
-                false => Ok(()),
-            });
+            if is_lost {
+                reply.finish(Err(self.error("an earlier change could not be saved", Outcome::NotExecuted)));
+            } else {
+                reply.finish(Ok(()));
+            }
         }
         None
     }

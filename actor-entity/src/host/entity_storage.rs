@@ -128,23 +128,27 @@ impl<S: ActorSystem> HostCore<S> {
         let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
         let failed = lock(&self.failed).remove(id);
         let mut entries = Vec::new();
-        if let Some(ledger) = ledger.as_mut().filter(|it| it.is_long() || (it.tables.are_outside() && !has_expired)) {
+        if let Some(ledger) = &mut ledger
+            && (ledger.is_long() || (ledger.tables.are_outside() && !has_expired))
+        {
             entries = Box::pin(self.read_entries(id, epoch, ledger, failed.as_deref())).await?;
         }
         let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
-        let table_entries = failed.filter(|_| are_outside).map(|_| entries.iter().cloned().collect());
+        let table_entries =
+            if failed.is_some() && are_outside { Some(entries.iter().cloned().collect()) } else { None };
+        drop(failed);
         let no_tables = Tables::default();
-        let kept = state.as_ref().filter(|_| !has_expired);
+        let kept = if has_expired { None } else { state.as_ref() };
         let (actor, notes) = self.read(kept, ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables), entries)?;
         let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), rules));
         if let Some(open) = &mut ledger {
             open.table_entries = table_entries;
+            if has_expired {
+                open.delete(id);
+                state = None;
+            }
+            open.check_time(record.remind_at);
         }
-        if let Some(open) = ledger.as_mut().filter(|_| has_expired) {
-            open.delete(id);
-            state = None;
-        }
-        ledger.iter_mut().for_each(|open| open.check_time(record.remind_at));
         let has_state = state.is_some();
         // The entity stays new while it has this state. Its default may differ each time.
         if !has_state {
@@ -162,11 +166,13 @@ impl<S: ActorSystem> HostCore<S> {
         failed: Option<&Activation<S>>,
     ) -> Result<Vec<(Bytes, Bytes)>, Box<str>> {
         let read = |after| self.committer().read_entries(id, epoch, after);
-        let inherited =
-            failed.filter(|_| ledger.is_long()).and_then(|it| it.with_ledger(|open| ledger.inherit(&mut open.ledger)));
-        if ledger.is_long() && inherited.transpose()? != Some(true) {
-            let mut entries = read(None).await.map_err(|error| error.to_string())?;
-            return ledger.read_entries(&mut entries).map(|()| entries);
+        if ledger.is_long() {
+            let inherited = failed.and_then(|failed| failed.with_ledger(|open| ledger.inherit(&mut open.ledger)));
+            if inherited.transpose()? != Some(true) {
+                let mut entries = read(None).await.map_err(|error| error.to_string())?;
+                ledger.read_entries(&mut entries)?;
+                return Ok(entries);
+            }
         }
         match failed.and_then(|it| it.with_ledger(|open| open.take_table_entries(&ledger.tables))?) {
             Some(entries) => Ok(entries.into_iter().collect()),
@@ -217,7 +223,9 @@ impl<S: ActorSystem> Entity<S> {
             self.tend(&activation);
         }
         host.was_loaded(&self);
-        host.committer().watched.get(id.key()).inspect(|watchers| watchers.loaded(row));
+        if let Some(watchers) = host.committer().watched.get(id.key()) {
+            watchers.loaded(row);
+        }
         self.is_loading.store(false, Ordering::SeqCst);
         self.rebalance();
         Ok(state)
@@ -245,7 +253,7 @@ impl<S: ActorSystem> Entity<S> {
         let now = self.host.alarm().now();
         // Without a method for them, reminders wait for a version of the program that has one.
         let waiting = activation.with_notes(|notes| notes.reminders.first()).filter(|(_, at)| *at <= now);
-        let unhandled = waiting.filter(|_| !host.ty.has_on_reminder()).map(|(name, _)| name);
+        let unhandled = if host.ty.has_on_reminder() { None } else { waiting.map(|(name, _)| name) };
         let (is_posting, later_time) =
             activation.with_ledger(|open| (open.ledger.outbox.has_work(), open.later_time())).unwrap_or_default();
         if unhandled.is_some() || host.courier.is_stuck(&activation) {
@@ -253,7 +261,9 @@ impl<S: ActorSystem> Entity<S> {
         } else {
             host.alarm().stuck.remove(&self.id);
         }
-        let now = host.ty.has_on_reminder().then_some(now)?;
+        if !host.ty.has_on_reminder() {
+            return None;
+        }
         activation.with_notes(|notes| notes.reminders.take_due(now, &mut lock(tried)))
     }
 
@@ -267,9 +277,14 @@ impl<S: ActorSystem> Entity<S> {
         let host = &self.host;
         let mut effects = reply.take_effects();
         if let Some(effects) = &mut effects {
-            effects.error.take().map_or(Ok(()), Err)?;
-            let mut entities = effects.posts.iter().filter(|post| post.to.kind().is_some());
-            entities.try_for_each(|post| check_key(post.to.name()))?;
+            if let Some(error) = effects.error.take() {
+                return Err(error);
+            }
+            for post in &effects.posts {
+                if post.to.kind().is_some() {
+                    check_key(post.to.name())?;
+                }
+            }
         }
         let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
         let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
@@ -322,12 +337,13 @@ impl<S: ActorSystem> Entity<S> {
             Err(error) => return activation.refuse(reply, error),
         };
         let effects = update.as_ref().and_then(|update| update.effects.as_ref());
-        let (posts, deletes) = effects.map_or((false, false), |effects| (!effects.posts.is_empty(), effects.deletes));
+        let has_posts = effects.is_some_and(|effects| !effects.posts.is_empty());
+        let deletes = effects.is_some_and(|effects| effects.deletes);
         let courier = &self.host.courier;
         if activation.add(update, reply, self.host.rules(), &|to| courier.stamp_of(to)) {
             self.host.committer().save(activation.clone());
         }
-        if posts {
+        if has_posts {
             courier.start(&activation);
         }
         if deletes {
@@ -353,8 +369,8 @@ impl<S: ActorSystem> Entity<S> {
         let default = || if self.host.rules().has_entry_store { KEYS_MAX } else { ROW_KEYS_MAX };
         let user = User::named(user);
         let count_max = self.host.settings.keys_max.unwrap_or_else(default);
-        self.activation().and_then(|it| it.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)))
-            != Some(false)
+        let Some(activation) = self.activation() else { return true };
+        activation.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)).unwrap_or(true)
     }
 
     pub(crate) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {

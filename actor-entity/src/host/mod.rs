@@ -198,7 +198,11 @@ impl<S: ActorSystem> HostCore<S> {
 
     /// Returns an entity and its actor. Returns `None` only while the host is dropped.
     pub(crate) fn with_actor(&self, key: &str) -> Option<(Arc<Entity<S>>, AnyLocal<S>)> {
-        self.known(key).or_else(|| self.find(key).and_then(|_kept| self.known(key)))
+        if let Some(known) = self.known(key) {
+            return Some(known);
+        }
+        let _actor = self.find(key)?;
+        self.known(key)
     }
 
     pub(crate) fn kind(&self) -> &str {
@@ -310,7 +314,9 @@ impl<S: ActorSystem> HostCore<S> {
             let mut all_unloaded = pin!(self.all_unloaded.notified());
             all_unloaded.as_mut().enable();
             let entities = lock(&self.loaded).all();
-            entities.iter().for_each(|entity| entity.unload());
+            for entity in &entities {
+                entity.unload();
+            }
             if lock(&self.loaded).count == 0 {
                 break;
             }
@@ -337,7 +343,9 @@ async fn check_regularly<S: ActorSystem>(host: Weak<HostCore<S>>, idle: Duration
             }
             entities
         };
-        entities.iter().for_each(|entity| entity.unload_if_idle());
+        for entity in &entities {
+            entity.unload_if_idle();
+        }
     }
 }
 
@@ -395,19 +403,28 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
             }
             entity.rebalance();
         }
-        if self.former_hosts.take_return() && self.rules().has_entry_store {
-            self.me.upgrade().inspect(Self::shorten_ledgers);
+        if self.former_hosts.take_return()
+            && self.rules().has_entry_store
+            && let Some(me) = self.me.upgrade()
+        {
+            me.shorten_ledgers();
         }
     }
 
     fn arrive(&self, key: &str) -> bool {
-        let is_here = |(entity, _): &(Arc<Entity<S>>, _)| self.placement.is_here(&entity.id);
-        self.known(key).filter(is_here).map(|(entity, _)| entity.presence.set_here(true)).is_some()
+        let Some((entity, _actor)) = self.known(key) else { return false };
+        let is_here = self.placement.is_here(&entity.id);
+        if is_here {
+            entity.presence.set_here(true);
+        }
+        is_here
     }
 
     fn check_owned(&self) {
         let entities = lock(&self.loaded).all();
-        entities.iter().for_each(|entity| entity.presence.doubt());
+        for entity in &entities {
+            entity.presence.doubt();
+        }
     }
 
     fn let_go(&self, key: &str) -> BoxFuture<'static, ()> {

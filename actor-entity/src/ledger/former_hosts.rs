@@ -36,7 +36,8 @@ impl FormerHosts {
             gone_since.get_or_insert_with(Instant::now);
         } else if let Some(since) = gone_since.take() {
             let were_seen = self.were_seen.swap(true, Ordering::Relaxed);
-            let has_returned = since.elapsed() >= if were_seen { ABSENCE_MAX } else { JOIN_TIME };
+            let absence_min = if were_seen { ABSENCE_MAX } else { JOIN_TIME };
+            let has_returned = since.elapsed() >= absence_min;
             self.has_returned.fetch_or(has_returned, Ordering::Relaxed);
         }
     }

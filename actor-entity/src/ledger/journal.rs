@@ -75,7 +75,8 @@ impl Journal {
 
     /// Moves the changes to `edits`.
     pub(crate) fn take(&mut self, edits: &mut Vec<Edit>) {
-        edits.extend(self.0.iter_mut().flat_map(std::mem::take).map(|(key, value)| match value {
+        let Some(changes) = &mut self.0 else { return };
+        edits.extend(std::mem::take(changes).into_iter().map(|(key, value)| match value {
             Some(value) => Edit::Put { key, value },
             None => Edit::remove(key),
         }));

@@ -121,7 +121,11 @@ impl Ledger {
             }
         };
         let parsed = if format == SHORT { Self::parse_short(encoded) } else { Self::parse_long(encoded) };
-        let (mut ledger, remind_at, rest) = parsed.filter(|(.., rest)| rest.is_empty() != has_state).ok_or(DAMAGED)?;
+        let (mut ledger, remind_at, rest) = parsed.ok_or(DAMAGED)?;
+        let is_state_behind = !rest.is_empty();
+        if is_state_behind != has_state {
+            return Err(DAMAGED.into());
+        }
         let mut bytes = record.bytes.slice_ref(rest);
         if format == SHORT
             && let Some((without, results)) = take_results(rest)
@@ -129,7 +133,7 @@ impl Ledger {
             ledger.results.read_list(results);
             bytes = without;
         }
-        ledger.marks.ends_at = remind_at.filter(|_| !has_state);
+        ledger.marks.ends_at = if has_state { None } else { remind_at };
         Ok((Some(ledger), has_state.then_some(Record { bytes, version: record.version, remind_at })))
     }
 
@@ -169,14 +173,20 @@ impl Ledger {
                 Part::Mark | Part::PostResult => self.marks.read_entry(&entry),
                 Part::CallResult => self.results.read_entry(&entry),
             });
-            is_whole &= read.is_some();
+            if read.is_none() {
+                is_whole = false;
+            }
         }
-        self.journals().into_iter().for_each(|journal| journal.set_on(true));
-        is_whole &= self.loaded();
+        for journal in self.journals() {
+            journal.set_on(true);
+        }
+        if !self.loaded() {
+            is_whole = false;
+        }
         if found as u64 != count {
             return Err(format!("its posts and results are {count} entries, but the store has {found} of them").into());
         }
-        is_whole.then_some(()).ok_or_else(|| DAMAGED.into())
+        if is_whole { Ok(()) } else { Err(DAMAGED.into()) }
     }
 
     /// Completes a long ledger from that of an earlier activation. Returns `Ok(false)` unless that has the same entries.
@@ -189,7 +199,9 @@ impl Ledger {
         earlier.signatures.put_entries();
         earlier.outbox.put_entries();
         earlier.marks.put_entries();
-        earlier.journals().into_iter().for_each(|journal| journal.take(&mut edits));
+        for journal in earlier.journals() {
+            journal.take(&mut edits);
+        }
         let mut entries: Vec<_> = edits.into_iter().filter_map(Edit::into_entry).collect();
         entries.sort_unstable();
         self.results = std::mem::take(&mut earlier.results);
@@ -221,7 +233,9 @@ impl Ledger {
             edits.iter_mut().for_each(journal::spare);
         }
         if is_long != was_long {
-            self.journals().into_iter().for_each(|journal| journal.set_on(is_long));
+            for journal in self.journals() {
+                journal.set_on(is_long);
+            }
             // Also before the first entries, in case an earlier version has replaced a record that it could not read.
             edits.push(journal::remove_all());
         }
@@ -235,8 +249,13 @@ impl Ledger {
             self.signatures.put_entries();
             self.results.put_entries();
         }
-        self.journals().into_iter().for_each(|journal| journal.take(edits));
-        let edited = self.entries.filter(|_| edits.len() == before).map_or_else(random, |(_, edited)| edited);
+        for journal in self.journals() {
+            journal.take(edits);
+        }
+        let edited = match self.entries {
+            Some((_, edited)) if edits.len() == before => edited,
+            _ => random(),
+        };
         self.entries = Some((self.entry_count() as u64, edited));
         let reminder = self.reminder(state);
         let fields = (self.entries.unwrap_or_default(), self.marks.confirmed, self.expiry, &self.tables, reminder);
@@ -253,7 +272,9 @@ impl Ledger {
         let mut results = results.to_list();
         let mut with_results = None;
         let is_plain = outbox.is_empty() && marks.is_empty() && expiry.is_none() && tables.numbers.is_empty();
-        if let Some(state) = state.filter(|_| !results.is_empty()) {
+        if let Some(state) = state
+            && !results.is_empty()
+        {
             if is_plain {
                 results.set_signatures(signatures.to_bytes());
             }
@@ -311,7 +332,10 @@ impl Ledger {
     /// Returns the next time of each kind of work.
     pub(crate) fn times(&self, state: Option<&Record>, lifetime: Option<u64>) -> impl Iterator<Item = u64> + use<> {
         let own = state.map_or_else(|| self.marks.next_time(), |state| state.remind_at);
-        let results = self.results.ends_at().filter(|_| self.waits_for_results(state));
+        let results = match self.results.ends_at() {
+            Some(at) if self.waits_for_results(state) => Some(at),
+            _ => None,
+        };
         [own, self.outbox.next_time(), self.expires_at(lifetime), results].into_iter().flatten()
     }
 
@@ -336,7 +360,8 @@ impl Ledger {
         }
         self.results.remove_data();
         self.expiry = None;
-        std::mem::take(&mut self.tables).are_outside().then_some(Edit::Clear)
+        let tables = std::mem::take(&mut self.tables);
+        if tables.are_outside() { Some(Edit::Clear) } else { None }
     }
 }
 

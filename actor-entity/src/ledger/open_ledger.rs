@@ -123,7 +123,7 @@ impl OpenLedger {
     /// Opens a ledger as it is stored.
     pub(crate) fn new(mut ledger: Ledger, state: Option<Record>, rules: Rules) -> Box<Self> {
         // The store may keep entries since the record was written.
-        let inside = ledger.tables.inside.take_if(|_| rules.has_entry_store);
+        let inside = if rules.has_entry_store { ledger.tables.inside.take() } else { None };
         let edits = inside.into_iter().flatten().map(|(key, value)| Edit::Put { key, value }).collect();
         let waiters = Vec::new();
         let confirmed_at = Instant::now();
@@ -166,7 +166,9 @@ impl OpenLedger {
             self.add_effects(*effects, &Numbering { epoch, revision, now: self.rules.now(), stamp_of })?;
         }
         if let Some(mut result) = result {
-            result.signature.take().into_iter().for_each(|it| self.ledger.signatures.add_for_result(it));
+            if let Some(signature) = result.signature.take() {
+                self.ledger.signatures.add_for_result(signature);
+            }
             let bytes_max = if self.rules.may_be_long { RESULT_BYTES_MAX } else { ROW_RESULT_BYTES_MAX };
             self.ledger.results.add(*result, bytes_max);
         }
@@ -212,7 +214,9 @@ impl OpenLedger {
                 None => outbox.add(post.to, unsent, numbering),
             }
         }
-        *expiry = effects.expires_at.map(on_own_clock).map(Expiry::At).or(*expiry);
+        if let Some(at) = effects.expires_at {
+            *expiry = Some(Expiry::At(on_own_clock(at)));
+        }
         Ok(())
     }
 
@@ -233,7 +237,9 @@ impl OpenLedger {
         if !edits.is_empty() {
             stored.edited = edited;
         }
-        self.table_entries.iter_mut().for_each(|entries| apply(entries, edits.clone()));
+        if let Some(entries) = &mut self.table_entries {
+            apply(entries, edits.clone());
+        }
         if self.rules.has_entry_store { self.edits.extend(edits) } else { stored.edit_inside(edits) }
     }
 
@@ -252,12 +258,16 @@ impl OpenLedger {
     /// Takes the copy of the tables' entries, if they are those of a stored record.
     pub(crate) fn take_table_entries(&mut self, stored: &Tables) -> Option<BTreeMap<Bytes, Bytes>> {
         let own = &self.ledger.tables;
-        self.table_entries.take().filter(|_| own.edited == stored.edited && own.numbers == stored.numbers)
+        let entries = self.table_entries.take();
+        if own.edited == stored.edited && own.numbers == stored.numbers { entries } else { None }
     }
 
     /// Returns about how many entries the store keeps for the state.
     fn entry_count(&self) -> usize {
-        self.state.as_ref().filter(|_| self.ledger.tables.are_outside()).map_or(0, |it| Marker::entries_in(&it.bytes))
+        match &self.state {
+            Some(state) if self.ledger.tables.are_outside() => Marker::entries_in(&state.bytes),
+            _ => 0,
+        }
     }
 
     /// Does what is due by the clock, except for reminders and the expiry.
@@ -265,12 +275,12 @@ impl OpenLedger {
         let numbering = Numbering { epoch, revision: self.revision + 1, now: self.rules.now(), stamp_of };
         // Earlier releases stored no signatures, and repeated such results until the next one was added.
         let may_remove = self.ledger.waits_for_results(self.state.as_ref()) || self.ledger.signatures.entry_count() > 0;
-        let has_removed = (may_remove && self.ledger.results.remove_ended(usize::MAX))
-            | self.ledger.marks.tend(self.state.is_some(), numbering.now);
+        let has_removed = may_remove && self.ledger.results.remove_ended(usize::MAX);
+        let have_marks_changed = self.ledger.marks.tend(self.state.is_some(), numbering.now);
         // The store reports a row as due that is not, so it may have been restored. Only a write shows that.
         let is_doubted = !self.is_confirmed()
             && self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime).is_none_or(|at| at > numbering.now);
-        if self.ledger.outbox.release_due(&numbering) || has_removed || is_doubted {
+        if self.ledger.outbox.release_due(&numbering) || has_removed || have_marks_changed || is_doubted {
             self.revision += 1;
         }
         self.confirmed_at = Instant::now();
@@ -279,7 +289,9 @@ impl OpenLedger {
     /// Sets whether the ledger may have entries. If it must no longer, it has to be written again.
     pub(crate) fn set_may_be_long(&mut self, may_be_long: bool) {
         self.rules.may_be_long = may_be_long && self.rules.has_entry_store;
-        self.revision += u64::from(self.ledger.is_long() && !may_be_long);
+        if self.ledger.is_long() && !may_be_long {
+            self.revision += 1;
+        }
     }
 
     /// Has the row written again, and returns that revision.
@@ -290,7 +302,9 @@ impl OpenLedger {
 
     /// Has the ledger written again if the row is due at another time than it should be, as after a new lifetime.
     pub(crate) fn check_time(&mut self, stored: Option<u64>) {
-        self.revision += u64::from(self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime) != stored);
+        if self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime) != stored {
+            self.revision += 1;
+        }
     }
 
     pub(crate) fn has_expired(&self) -> bool {
@@ -316,7 +330,11 @@ impl OpenLedger {
 
     /// Returns `false` if the lane has to be saved again before it is sent, to show that this is still the owner.
     pub(crate) fn may_send(&mut self, to: &PostAddress) -> bool {
-        self.rules.now().abs_diff(self.written_at) < SENDING_TIME || !self.touch(to)
+        if self.rules.now().abs_diff(self.written_at) < SENDING_TIME {
+            return true;
+        }
+        let has_lane = self.touch(to);
+        !has_lane
     }
 
     /// Returns what a lane has to send, and the revision that has to be durable before.
@@ -345,7 +363,9 @@ impl OpenLedger {
     /// Has a lane saved before it is sent again. Returns `false` if there is no such lane.
     fn touch(&mut self, to: &PostAddress) -> bool {
         self.revision += 1;
-        self.ledger.outbox.lane(to).map(|lane| lane.revision = self.revision).is_some()
+        let Some(lane) = self.ledger.outbox.lane(to) else { return false };
+        lane.revision = self.revision;
+        true
     }
 
     /// Returns the results that wait for their reply methods. If there are none, the task that runs these has to end.
@@ -359,7 +379,7 @@ impl OpenLedger {
 
     /// Takes a sender's confirmation. Returns the revision without its mark, if there was one.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> Option<u64> {
-        self.ledger.marks.confirm(sender, done, epoch).then(|| self.rewrite())
+        if self.ledger.marks.confirm(sender, done, epoch) { Some(self.rewrite()) } else { None }
     }
 
     /// Returns what a sender's posts have done, and the revision that has to be durable before the sender learns it.
@@ -378,9 +398,10 @@ impl OpenLedger {
 
     /// Returns what has to be written, if anything has changed since the last commit took it.
     pub(crate) fn take_write(&mut self) -> Option<Write> {
-        if std::mem::replace(&mut self.taken, self.revision) == self.revision {
+        if self.taken == self.revision {
             return None;
         }
+        self.taken = self.revision;
         self.taken_at = self.rules.now();
         self.ledger.marks.tend(self.state.is_some(), self.taken_at);
         let state = self.state.as_ref();
@@ -405,11 +426,12 @@ impl OpenLedger {
 
     /// Returns `None` if a revision is durable. Otherwise returns what learns of it.
     pub(crate) fn wait_for(&mut self, revision: u64) -> Option<oneshot::Receiver<()>> {
-        (revision > self.saved).then(|| {
-            let (waiter, saved) = oneshot::channel();
-            self.waiters.push((revision, waiter));
-            saved
-        })
+        if revision <= self.saved {
+            return None;
+        }
+        let (waiter, saved) = oneshot::channel();
+        self.waiters.push((revision, waiter));
+        Some(saved)
     }
 
     pub(crate) fn was_saved(&mut self, revision: u64) {

@@ -70,7 +70,9 @@ impl<S: ActorSystem> ReminderCalls<S> {
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let next = Instant::now() + PERIOD;
             if !has_on_reminder && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
-                probe_at = Instant::now() + self.probe().await.map_or(PERIOD, |()| PROBE_PERIOD);
+                let asked_at = Instant::now();
+                let has_answered = self.probe().await.is_some();
+                probe_at = asked_at + if has_answered { PROBE_PERIOD } else { PERIOD };
             }
             if has_on_reminder || alarm.is_used() {
                 self.look().await;
@@ -99,7 +101,10 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Reads each due entity once, and has its reminders called, unless another member does that.
     async fn look(self: &Arc<Self>) -> Option<()> {
-        self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
+        let reads = |host: Arc<HostCore<S>>| !host.alarm().is_served() || host.placement().reads_reminders(host.kind());
+        if !self.open().is_some_and(reads) {
+            return None;
+        }
         let now = self.open()?.alarm().now();
         let mut after = None;
         loop {
@@ -110,7 +115,10 @@ impl<S: ActorSystem> ReminderCalls<S> {
             page.ids.retain(|id| id.kind() == host.kind());
             drop(host);
             // An empty group tells the other members that this one reads.
-            for group in page.ids.chunks(GROUP).chain(page.ids.is_empty().then_some(&[][..])) {
+            if page.ids.is_empty() {
+                self.call_group(&[]).await?;
+            }
+            for group in page.ids.chunks(GROUP) {
                 self.call_group(group).await?;
             }
             after = Some(page.next?);
@@ -144,7 +152,9 @@ impl<S: ActorSystem> ReminderCalls<S> {
             match lock(&self.called).entry(id.clone()) {
                 Entry::Vacant(entry) => entry.insert(false),
                 Entry::Occupied(mut entry) => {
-                    *entry.get_mut() |= awaited.is_none();
+                    if awaited.is_none() {
+                        entry.insert(true);
+                    }
                     continue;
                 }
             };

@@ -218,12 +218,16 @@ impl KeptResults {
     /// Removes the users' data, but not the ids: a call that is repeated must not run again.
     pub(crate) fn remove_data(&mut self) {
         let with_data = self.by_id.iter().filter(|(_, kept)| kept.result.len() > UNIT_LENGTH);
-        with_data.map(|(id, _)| *id).collect::<Vec<_>>().into_iter().for_each(|id| self.empty(id));
+        let ids: Vec<_> = with_data.map(|(id, _)| *id).collect();
+        for id in ids {
+            self.empty(id);
+        }
     }
 
     /// Returns when results have to be removed, in milliseconds since 1970.
     pub(crate) fn ends_at(&self) -> Option<u64> {
-        let (((first, _), _), ((last, _), _)) = self.by_end.first_key_value().zip(self.by_end.last_key_value())?;
+        let ((first, _), _) = self.by_end.first_key_value()?;
+        let ((last, _), _) = self.by_end.last_key_value()?;
         let end = first.saturating_add(LINGERING_MAX).min(*last).div_ceil(END_STEP);
         Some(end.saturating_mul(END_STEP * 1000).min(i64::MAX as u64))
     }
@@ -261,7 +265,9 @@ impl KeptResults {
     }
 
     pub(crate) fn put_entries(&mut self) {
-        self.by_id.iter().for_each(|(id, kept)| self.journal.put(Part::CallResult, &[id.0, id.1], kept));
+        for (id, kept) in &self.by_id {
+            self.journal.put(Part::CallResult, &[id.0, id.1], kept);
+        }
     }
 
     pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
@@ -311,7 +317,9 @@ impl KeptResults {
         share.count = change(share.count, 1);
         share.bytes = change(share.bytes, kept.long_bytes());
         self.bytes = change(self.bytes, kept.long_bytes());
-        self.by_bytes.extend((share.bytes > 0).then_some((share.bytes, kept.user)));
+        if share.bytes > 0 {
+            self.by_bytes.insert((share.bytes, kept.user));
+        }
         if share.count == 0 {
             self.shares.remove(&kept.user);
         }
@@ -324,7 +332,8 @@ impl Kept {
     }
 
     fn ends_at(&self) -> u64 {
-        self.at.saturating_add(if self.has_key() { KEY_TIME } else { 2 * CALL_TIME_MAX }.as_secs())
+        let lifetime = if self.has_key() { KEY_TIME } else { 2 * CALL_TIME_MAX };
+        self.at.saturating_add(lifetime.as_secs())
     }
 
     /// Returns the length of the result if it may be removed for room, and otherwise 0.

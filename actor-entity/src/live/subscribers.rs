@@ -65,23 +65,31 @@ impl Watched {
         watchers.count(|progress| {
             progress.commits += 1;
             // Those who follow a log would take the end of the state for an unload.
-            progress.doubts += u64::from(change.record.as_deleted().is_some());
+            if change.record.as_deleted().is_some() {
+                progress.doubts += 1;
+            }
         });
     }
 
     pub(crate) fn doubt(&self, key: &str) {
-        self.get(key).inspect(|watchers| watchers.doubt());
+        if let Some(watchers) = self.get(key) {
+            watchers.doubt();
+        }
     }
 
     /// Ends the watches of an entity that runs elsewhere now.
     pub(crate) fn end(&self, key: &str) {
         let watchers = lock(&self.0).remove(key);
-        watchers.iter().filter_map(Weak::upgrade).for_each(|watchers| _ = watchers.progress.send_replace(None));
+        if let Some(watchers) = watchers.and_then(|watchers| watchers.upgrade()) {
+            watchers.progress.send_replace(None);
+        }
     }
 
     pub(crate) fn end_all(&self) {
         let all = std::mem::take(&mut *lock(&self.0));
-        all.values().filter_map(Weak::upgrade).for_each(|watchers| _ = watchers.progress.send_replace(None));
+        for watchers in all.values().filter_map(Weak::upgrade) {
+            watchers.progress.send_replace(None);
+        }
     }
 }
 
@@ -125,7 +133,9 @@ impl Watchers {
         *lock(&self.left_at) = Some(row);
         self.count(|progress| {
             progress.loads = (progress.loads | 1) + 1;
-            progress.doubts += u64::from(is_lost);
+            if is_lost {
+                progress.doubts += 1;
+            }
         });
     }
 
@@ -213,13 +223,18 @@ impl Watch {
             if is_present && self.users.insert(user.clone()) {
                 let count = all.entry(user).or_default();
                 *count += 1;
-                has_changed |= *count == 1;
+                if *count == 1 {
+                    has_changed = true;
+                }
             } else if !is_present
                 && self.users.remove(&user)
                 && let Some(count) = all.get_mut(&user)
             {
                 *count -= 1;
-                has_changed |= *count == 0 && all.remove(&user).is_some();
+                if *count == 0 {
+                    all.remove(&user);
+                    has_changed = true;
+                }
             }
         }
         if has_changed {

@@ -62,19 +62,28 @@ impl<'a> Exported<'a> {
                     .and_then(|(key, value)| Some((Json::List(vec![plain(key)?, plain(value)?]), note_of(key)))),
             };
             let Some((json, note)) = read else { continue };
-            notes.extend((!note.is_empty()).then(|| (hash_of(&json), note.to_vec())));
+            if !note.is_empty() {
+                notes.push((hash_of(&json), note.to_vec()));
+            }
             slots.extend(entry::parse_key(key).map(|(_, slot)| slot));
             values.push(json);
         }
         let found = values.len() as u64;
         let values = Json::List(values);
-        self.losses.borrow_mut().push((found != count).then(|| match log {
-            _ if found > count => format!("has {found} entries in place of {count}, so some were removed before"),
-            Some(_) => format!("has {found} of its {count} lines, and lacks {}", gaps(&slots, start, count)),
-            None => format!("has {found} of its {count} entries"),
-        }));
+        let loss = if found == count {
+            None
+        } else if found > count {
+            Some(format!("has {found} entries in place of {count}, so some were removed before"))
+        } else if log.is_some() {
+            Some(format!("has {found} of its {count} lines, and lacks {}", gaps(&slots, start, count)))
+        } else {
+            Some(format!("has {found} of its {count} entries"))
+        };
+        self.losses.borrow_mut().push(loss);
         // A log with gaps is imported as a new one, because its cursors would skip lines.
-        if let Some((id @ 1.., first)) = log.filter(|_| found == count) {
+        if let Some((id @ 1.., first)) = log
+            && found == count
+        {
             let runs = self.entries.range(entry::run_key(number, 0)..entry::run_key(number, u64::MAX));
             let runs =
                 runs.filter_map(|(key, value)| entry::parse_run(key, value)).map(|((_, start), mark)| (start, mark));
@@ -135,8 +144,10 @@ impl Imported {
         let number = random();
         let count = values.len() as u64;
         let note = |value: &Json| {
-            let notes = Some(&self.notes).filter(|notes| !notes.is_empty())?;
-            notes.get(&name(&place, &hash_of(value))).map(Vec::as_slice)
+            if self.notes.is_empty() {
+                return None;
+            }
+            self.notes.get(&name(&place, &hash_of(value))).map(Vec::as_slice)
         };
         let lineage = match (tag, note(json)) {
             ("$log", Some(note)) => {
@@ -200,9 +211,15 @@ fn places_in(state: &Json) -> Vec<(Hash, String)> {
                 places.push((place.clone().finalize().into(), path.into()))
             }
             Json::List(parts) => {
-                (0_u64..).zip(parts).for_each(|(index, part)| enter(&index.to_be_bytes(), &index, part))
+                for (index, part) in (0_u64..).zip(parts) {
+                    enter(&index.to_be_bytes(), &index, part);
+                }
             }
-            Json::Object(fields) => fields.iter().for_each(|(name, part)| enter(name.as_bytes(), name, part)),
+            Json::Object(fields) => {
+                for (name, part) in fields {
+                    enter(name.as_bytes(), name, part);
+                }
+            }
             Json::Scalar(_) | Json::Text(_) => {}
         }
     }
@@ -219,7 +236,9 @@ fn hash_of(json: &Json) -> Hash {
             Json::Text(text) => hash.update(format!("\"{}:{text}", text.len())),
             Json::List(parts) => {
                 hash.update(format!("[{}:", parts.len()));
-                parts.iter().for_each(|part| add(part, hash));
+                for part in parts {
+                    add(part, hash);
+                }
             }
             Json::Object(fields) => {
                 hash.update(format!("{{{}:", fields.len()));

@@ -137,7 +137,10 @@ pub(super) async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<
     let mut edits = Vec::new();
     let mut after = None::<Bytes>;
     let has_ledger = row.record.clone().is_some_and(|record| !matches!(Ledger::split(record), Ok((None, _))));
-    let Some(entries) = store.entries().filter(|_| has_ledger) else { return Ok(edits) };
+    if !has_ledger {
+        return Ok(edits);
+    }
+    let Some(entries) = store.entries() else { return Ok(edits) };
     loop {
         let page = entries.read(row.id.clone(), row.epoch, after).await?.ok_or_else(in_use)?;
         after = page.last().map(|(key, _)| key.clone());

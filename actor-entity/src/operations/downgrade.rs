@@ -56,7 +56,8 @@ pub async fn downgrade_store(store: &dyn StateStore) -> Result<Downgraded, Store
             let taken = take_over(store, owner, ids).await?;
             for row in &taken {
                 match downgrade(store, row).await {
-                    Ok(is_rewritten) => done.rewritten += u64::from(is_rewritten),
+                    Ok(true) => done.rewritten += 1,
+                    Ok(false) => {}
                     Err(why) => done.left.push((row.id.clone(), why.to_string())),
                 }
             }

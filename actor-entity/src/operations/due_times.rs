@@ -39,7 +39,7 @@ impl<S: ActorSystem> HostCore<S> {
 
 async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
-    let first = u8::from(open()?.rules().lifetime.is_none());
+    let first = if open()?.rules().lifetime.is_some() { 0 } else { 1 };
     for pass in first..PASSES {
         let mut pause = PASS_PAUSES[usize::from(pass)];
         let mut again = AGAIN;
@@ -90,7 +90,10 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
         drop(running);
         ids.retain(|id| id.kind() == host.kind());
         for ids in ids.chunks(BATCH) {
-            let running = committer.unless_ending().await.filter(|_| !host.is_closed()).ok_or_else(closed)?;
+            let running = committer.unless_ending().await.ok_or_else(closed)?;
+            if host.is_closed() {
+                return Err(closed());
+            }
             let (held, corrected) = correct(host, ids).await;
             drop(running);
             result = result.and(corrected);
@@ -116,10 +119,12 @@ async fn correct<S: ActorSystem>(host: &HostCore<S>, ids: &[EntityId]) -> (Vec<E
     let claims = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     for (id, claimed) in ids.iter().cloned().zip(committer.claim_each(claims).await) {
         match claimed {
-            Ok(Claimed::Held { owner, .. }) => held.extend((owner != host.node).then_some(id)),
+            Ok(Claimed::Held { owner, .. }) if owner == host.node => {}
+            Ok(Claimed::Held { .. }) => held.push(id),
             Ok(Claimed::Won { epoch, record }) => {
-                let record = record.and_then(|record| with_earlier_time(record, lifetime));
-                changes.extend(record.map(|record| (Change { id: id.clone(), epoch, record }, Vec::new())));
+                if let Some(record) = record.and_then(|record| with_earlier_time(record, lifetime)) {
+                    changes.push((Change { id: id.clone(), epoch, record }, Vec::new()));
+                }
                 won.push((id, epoch));
             }
             Err(error) => result = Err(error),

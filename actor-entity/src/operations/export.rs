@@ -42,7 +42,9 @@ pub(super) fn to_json(key: &str, contents: Contents) -> Result<Option<String>, B
         None => return Ok(None),
     };
     fields.extend(posts);
-    fields.extend((!damage.is_empty()).then(|| ("damage".into(), Json::Text(damage.join("; ")))));
+    if !damage.is_empty() {
+        fields.push(("damage".into(), Json::Text(damage.join("; "))));
+    }
     let mut out = String::new();
     Json::Object(fields).print(0, &mut out).map(|()| Some(out))
 }
@@ -100,7 +102,9 @@ pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box
     let mut reminders = Reminders::default();
     match json.get("reminders") {
         Some(Json::Object(all)) => {
-            all.iter().try_for_each(|(name, at)| time_of(at).map(|at| reminders.set(name, Some(at))))?
+            for (name, at) in all {
+                reminders.set(name, Some(time_of(at)?));
+            }
         }
         Some(_) => return Err("`reminders` has to be an object".into()),
         None => {}

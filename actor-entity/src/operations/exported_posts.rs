@@ -60,15 +60,15 @@ pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     });
     let open: Vec<_> = open.collect();
     let marks: Vec<Mark> = marks.collect();
-    (!open.is_empty() || !ledger.marks.is_empty()).then(|| {
-        let sender = Json::Text(key.into());
-        Json::Object(vec![
-            ("sender".into(), sender),
-            ("open".into(), Json::List(open)),
-            ("marks".into(), encode(&marks)),
-            ("received".into(), encode(&ledger.marks.confirmed)),
-        ])
-    })
+    if open.is_empty() && ledger.marks.is_empty() {
+        return None;
+    }
+    Some(Json::Object(vec![
+        ("sender".into(), Json::Text(key.into())),
+        ("open".into(), Json::List(open)),
+        ("marks".into(), encode(&marks)),
+        ("received".into(), encode(&ledger.marks.confirmed)),
+    ]))
 }
 
 /// Returns `true` if the posts that an entity has run were run before its export, which has these `posts`.
@@ -142,7 +142,9 @@ impl Posts {
             if marks.open(sender).is_none() {
                 results.sort_by_key(|(number, _)| *number);
                 results.dedup_by_key(|(number, _)| *number);
-                results.into_iter().for_each(|(number, it)| marks.add(sender, number, Some(signatures.add(it)), 0));
+                for (number, it) in results {
+                    marks.add(sender, number, Some(signatures.add(it)), 0);
+                }
                 marks.add(sender, last, None, 0);
             }
         }

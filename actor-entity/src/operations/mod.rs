@@ -98,10 +98,8 @@ impl<S: ActorSystem> HostCore<S> {
         let rules = self.rules();
         // Checked first, so that a bad import does not disturb the entity.
         let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
-        drop(
-            self.read(state.as_ref(), &tables, edits.iter().cloned().filter_map(Edit::into_entry).collect())
-                .map_err(bad)?,
-        );
+        let entries = edits.iter().cloned().filter_map(Edit::into_entry).collect();
+        drop(self.read(state.as_ref(), &tables, entries).map_err(bad)?);
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let Contents { mut ledger, .. } = row.read().await?.unwrap_or_default();
         let has_state = row.state().is_some() && !rules.has_expired(&ledger);
@@ -128,7 +126,7 @@ impl<S: ActorSystem> HostCore<S> {
             _ => {}
         }
         self.courier.failures.note_import(has_posts.then_some(&row.id));
-        let renewed = rules.lifetime.filter(|_| state.is_some()).map(|_| Expiry::Since(rules.now()));
+        let renewed = if rules.lifetime.is_some() && state.is_some() { Some(Expiry::Since(rules.now())) } else { None };
         ledger.tables = tables;
         ledger.expiry = expires_at.map(Expiry::At).or(renewed);
         row.replace(ledger, state, edits).await
@@ -148,7 +146,8 @@ impl<S: ActorSystem> HostCore<S> {
             }
         };
         ledger.delete(&row.id, 0);
-        row.replace(ledger, None, Vec::from_iter(self.rules().has_entry_store.then_some(Edit::Clear))).await?;
+        let edits = if self.rules().has_entry_store { vec![Edit::Clear] } else { Vec::new() };
+        row.replace(ledger, None, edits).await?;
         Ok(had_state)
     }
 
@@ -187,7 +186,10 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
     /// Reads the row, without its tables. The outer error is the store's, and the inner one says why the row cannot be read.
     async fn read(&self) -> Result<Result<Contents, Box<str>>, SystemError> {
         let contents = self.read_despite_damage(false).await?;
-        Ok(contents.and_then(|mut contents| contents.damage.take().map_or(Ok(contents), Err)))
+        match contents {
+            Ok(Contents { damage: Some(why), .. }) => Ok(Err(why)),
+            contents => Ok(contents),
+        }
     }
 
     /// Does what [`read`](Self::read) does, even if entries of the ledger are missing.

@@ -46,7 +46,9 @@ async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
                 let shortened =
                     shortened.inspect_err(|error| tracing::debug!(error = %OneLine(error), "cannot shorten a ledger"));
                 // The owner of a row shortens it, unless that is the former member, which gives it up at once.
-                is_complete &= shortened.is_ok_and(|was_free| was_free || pass > 0);
+                if !shortened.is_ok_and(|was_free| was_free || pass > 0) {
+                    is_complete = false;
+                }
             }
             let Some(next) = page.next else { break };
             after = Some(next);

@@ -102,7 +102,9 @@ impl FormerKinds {
                     *entity.record = Some(state);
                 }
                 // Without copies, the row would stay due forever.
-                record.remind_at = record.remind_at.filter(|_| former.gets_copies);
+                if !former.gets_copies {
+                    record.remind_at = None;
+                }
                 if stored.as_ref() != Some(&record) {
                     updates.push(Change { id: id.clone(), epoch, record });
                 }
@@ -139,16 +141,19 @@ impl FormerKinds {
             Claimed::Won { .. } => None,
         });
         let again: Vec<_> = again.collect();
-        let mut second = if again.is_empty() { Vec::new() } else { self.store.claim(owner, again).await? }.into_iter();
+        let second = if again.is_empty() { Vec::new() } else { self.store.claim(owner, again).await? };
         let mut first = first.into_iter();
-        let won = |id| match first
-            .next()
-            .and_then(|it| if matches!(it, Claimed::Won { .. }) { Some(it) } else { second.next() })
-        {
-            Some(Claimed::Won { epoch, record }) => Ok((id, epoch, record)),
-            _ => Err(self.contested()),
-        };
-        ids.into_iter().map(won).collect()
+        let mut second = second.into_iter();
+        let mut rows = Vec::new();
+        for id in ids {
+            let claimed = match first.next() {
+                Some(Claimed::Held { .. }) => second.next(),
+                claimed => claimed,
+            };
+            let Some(Claimed::Won { epoch, record }) = claimed else { return Err(self.contested()) };
+            rows.push((id, epoch, record));
+        }
+        Ok(rows)
     }
 
     /// Removes the rows from which deleted entities were imported. Otherwise they would be imported again.
@@ -157,7 +162,10 @@ impl FormerKinds {
         let formers = || self.formers.iter().filter(|former| !former.gets_copies);
         let ids = deleted.flat_map(|change| formers().map(|former| EntityId::new(former.kind, change.id.key())));
         let ids: Vec<_> = ids.collect();
-        let Some(owner) = self.owner.get().filter(|_| !ids.is_empty()) else { return Ok(()) };
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let Some(owner) = self.owner.get() else { return Ok(()) };
         let rows = self.take_over(*owner, ids).await?;
         let removals = rows.iter().filter(|(.., record)| record.is_some());
         let removals =
@@ -179,7 +187,9 @@ impl FormerKinds {
         if saved.len() != places.len() {
             return Err(StoreError::new("the store has not answered for each change"));
         }
-        places.iter().zip(saved).for_each(|(place, saved)| results[*place] = saved);
+        for (place, saved) in places.iter().zip(saved) {
+            results[*place] = saved;
+        }
         Ok(())
     }
 
@@ -318,7 +328,8 @@ impl StateStore for FormerKinds {
 
     /// A copy has to contain the whole state.
     fn entries(&self) -> Option<&dyn EntryStore> {
-        self.store.entries().filter(|_| self.formers.iter().all(|former| !former.gets_copies)).map(|_| self as _)
+        let has_copies = self.formers.iter().any(|former| former.gets_copies);
+        if self.store.entries().is_some() && !has_copies { Some(self) } else { None }
     }
 
     fn inventory(&self) -> Option<&dyn Inventory> {

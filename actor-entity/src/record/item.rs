@@ -56,7 +56,9 @@ impl<'a> Item<'a> {
     /// Calls `visit` with this item and all that it contains.
     pub(super) fn visit<'i>(&'i self, visit: &mut dyn FnMut(&'i Self)) {
         visit(self);
-        self.parts.iter().for_each(|part| part.visit(visit));
+        for part in &self.parts {
+            part.visit(visit);
+        }
     }
 
     /// Returns the print of the first field, which is taken to identify an element of a list.

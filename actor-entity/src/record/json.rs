@@ -88,11 +88,10 @@ pub(crate) fn record_of(state: &Json, reminders: &Reminders, take: TakeTagged<'_
     let mut bytes = Vec::new();
     put_json(state, take, &mut bytes)?;
     let reminders =
-        (!reminders.is_empty()).then(|| write(reminders, Dialect::Original, 0)).transpose().map_err(text)?;
-    let results = None;
+        if reminders.is_empty() { None } else { Some(write(reminders, Dialect::Original, 0).map_err(text)?) };
     let reminders = reminders.as_ref().map(Written::value);
     let state = Value::take(&mut &*bytes).map_err(text)?;
-    Ok(Sections { dialect, state, results, reminders, names: table }.to_bytes())
+    Ok(Sections { dialect, state, results: None, reminders, names: table }.to_bytes())
 }
 
 fn take_json(rest: &mut &[u8], show: ShowBytes<'_>) -> Result<Json, Box<str>> {
@@ -224,7 +223,9 @@ impl Json {
         };
         out.push(open);
         for (position, (name, value)) in parts.into_iter().enumerate() {
-            out.extend((position > 0).then_some(','));
+            if position > 0 {
+                out.push(',');
+            }
             out.extend(name.map(|name| format!("{}:", quoted(name))));
             value.print(depth + 1, out)?;
         }

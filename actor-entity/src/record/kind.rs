@@ -16,7 +16,9 @@ use actor_core::DistributedActor;
 pub fn kind_of<A: DistributedActor>() -> &'static str {
     static COMPOSED: Mutex<BTreeMap<TypeId, &str>> = Mutex::new(BTreeMap::new());
     let name = name_in_methods::<A>().or(A::__NAME);
-    if let Some(name) = name.filter(|_| !A::__IS_GENERIC) {
+    if let Some(name) = name
+        && !A::__IS_GENERIC
+    {
         return name;
     }
     let mut composed = actor_wire::lock(&COMPOSED);

@@ -130,7 +130,9 @@ fn encode_in<A: Serialize + DeserializeOwned>(
         None => written.value(),
         Some(kept) => {
             let (surveyed, survey) = survey(state, dialect, &[])?;
-            kept.names.iter().for_each(|table| names.extend(table));
+            if let Some(table) = &kept.names {
+                names.extend(table);
+            }
             with_kept = kept.put_back(&surveyed, &survey)?;
             Value::take(&mut &*with_kept)?
         }
@@ -157,7 +159,7 @@ fn encode_in<A: Serialize + DeserializeOwned>(
 }
 
 fn write_note<T: Serialize>(note: &T, is_empty: bool) -> Result<Option<Written>, Fault> {
-    (!is_empty).then(|| write(note, Dialect::Original, CAPACITY)).transpose()
+    if is_empty { Ok(None) } else { write(note, Dialect::Original, CAPACITY).map(Some) }
 }
 
 /// Encodes a value only to compare it with another one. It is not read back.

@@ -83,10 +83,14 @@ impl Patch {
             Self::Variant { .. } => {}
             Self::Map(map) => {
                 visit(map);
-                map.inner.values().for_each(|patch| patch.visit(visit));
+                for patch in map.inner.values() {
+                    patch.visit(visit);
+                }
             }
             Self::List(elements) => {
-                elements.iter().flat_map(|element| &element.patch).for_each(|patch| patch.visit(visit))
+                for patch in elements.iter().flat_map(|element| &element.patch) {
+                    patch.visit(visit);
+                }
             }
         }
     }
@@ -202,7 +206,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
         let twin = remaining.get(&gone.print).filter(|twin| twin.patch != gone.patch);
         let unclear = match twin {
             Some(twin) => gone.patch.as_ref().or(twin.patch.as_ref()),
-            None => gone.patch.as_ref().filter(|_| has_new),
+            None if has_new => gone.patch.as_ref(),
+            None => None,
         };
         if let Some(patch) = unclear {
             return Err(would_lose(&patch.name(), "it is not clear which element of a changed list it belongs to"));

@@ -50,7 +50,9 @@ fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, 
         (Head::Map(_), Head::Map(_)) => {
             let values: HashMap<_, _> = old.entries().map(|(key, value)| (key.bytes, value)).collect();
             for (key, new) in new.entries() {
-                values.get(key.bytes).inspect(|old| compare(old, new, found));
+                if let Some(old) = values.get(key.bytes) {
+                    compare(old, new, found);
+                }
             }
         }
         (Head::List(_), Head::List(_)) | (Head::Some, Head::Some) => {
@@ -59,10 +61,18 @@ fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, 
             for (position, part) in new.parts.iter().enumerate() {
                 let anchor = part.anchor();
                 let in_place = old.parts.get(position);
-                let origin = (in_place.filter(|old| anchor.is_some() && old.anchor() == anchor))
-                    .or_else(|| anchors.get(&anchor?).copied())
-                    .or(in_place.filter(|_| new.parts.len() >= old.parts.len()));
-                origin.inspect(|old| compare(old, part, found));
+                let origin = if anchor.is_some() && in_place.is_some_and(|old| old.anchor() == anchor) {
+                    in_place
+                } else if let Some(moved) = anchor.and_then(|anchor| anchors.get(&anchor)) {
+                    Some(*moved)
+                } else if new.parts.len() >= old.parts.len() {
+                    in_place
+                } else {
+                    None
+                };
+                if let Some(old) = origin {
+                    compare(old, part, found);
+                }
             }
         }
         _ => {}

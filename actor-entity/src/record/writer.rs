@@ -109,9 +109,9 @@ impl<'s> Writer<'s> {
 
     /// Writes an integer of 128 bits: as a number if `narrow` is one and the dialect allows it, or else as 16 bytes.
     fn wide<N: Serialize>(&mut self, bits: u128, narrow: Option<N>, kind: Kind) -> Result<Print, Fault> {
-        match narrow.filter(|_| self.dialect != Dialect::Original) {
-            Some(number) => drop(number.serialize(&mut *self)?),
-            None => put_binary(&bits.to_be_bytes(), &mut self.out),
+        match narrow {
+            Some(number) if self.dialect != Dialect::Original => drop(number.serialize(&mut *self)?),
+            _ => put_binary(&bits.to_be_bytes(), &mut self.out),
         }
         if let Some(survey) = &mut self.survey {
             survey.is_wide = true;

@@ -111,7 +111,9 @@ impl StateStore for MemoryStore {
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
             let mut content = self.lock();
-            held.iter().for_each(|(id, epoch)| content.release(id, *epoch));
+            for (id, epoch) in &held {
+                content.release(id, *epoch);
+            }
             Ok(())
         })
     }
@@ -139,7 +141,7 @@ impl StateStore for MemoryStore {
             let Some(times) = content.reminders.get(kind) else { return Ok(DuePage::default()) };
             let later = times.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
             let due: Vec<_> = later.take_while(|(at, _)| *at <= now).take(limit).collect();
-            let next = due.last().filter(|_| due.len() == limit).map(|last| (*last).clone());
+            let next = if due.len() == limit { due.last().copied().cloned() } else { None };
             Ok(DuePage { ids: due.into_iter().map(|(_, id)| id.clone()).collect(), next })
         })
     }

@@ -302,7 +302,7 @@ impl Record {
     /// Returns what is left of a deleted entity, or `None` if the record has a state.
     #[must_use]
     pub fn as_deleted(&self) -> Option<&[u8]> {
-        self.bytes.strip_prefix(DELETED).filter(|_| self.version == 0)
+        if self.version == 0 { self.bytes.strip_prefix(DELETED) } else { None }
     }
 
     /// Returns `true` if the entity is deleted, and nothing of it has to be kept.
@@ -355,7 +355,7 @@ impl VacantPage {
     /// Creates the page of the least of these rows.
     pub(crate) fn of(rows: impl Iterator<Item = (EntityId, Epoch, Option<NodeId>)>) -> Self {
         let rows = least(rows, VACANT_PAGE_MAX);
-        let next = rows.last().filter(|_| rows.len() == VACANT_PAGE_MAX).map(|(id, ..)| id.key().into());
+        let next = if rows.len() == VACANT_PAGE_MAX { rows.last().map(|(id, ..)| id.key().into()) } else { None };
         Self { rows, next }
     }
 }

@@ -418,7 +418,9 @@ mod tests {
         let pieces = [b"ab".to_vec(), long(1), b"cd".to_vec(), b"e".to_vec(), long(2), long(3), b"f".to_vec()];
         for count in 0..=pieces.len() {
             let mut buffer = EncodeBuffer::new();
-            pieces.iter().for_each(|piece| buffer.put_bytes(piece.clone().into()));
+            for piece in &pieces {
+                buffer.put_bytes(piece.clone().into());
+            }
             let expected = pieces[..count].concat();
             buffer.truncate(expected.len());
             assert_eq!(buffer.len(), expected.len());

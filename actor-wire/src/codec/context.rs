@@ -63,7 +63,7 @@ impl DecodeContext {
 
     #[inline]
     pub(super) fn json(&self) -> Option<&'static JsonForms> {
-        self.json.filter(|_| !crate::IN_PAGE)
+        if crate::IN_PAGE { None } else { self.json }
     }
 
     /// Returns `true` if the innermost scope reads or describes a gateway's JSON.

@@ -55,14 +55,20 @@ impl Encodings {
         let is_long = self.named.len() >= PACKED_FROM;
         // Release 0.1.1 sends such values without names itself, so their types must not change while it runs.
         let wants_compact = reads == Reads::Compact || reads == Reads::Names && is_too_long;
-        let compact = self.compact.as_ref().filter(|_| wants_compact);
-        let named = self.with_byte_lists.as_ref().filter(|_| reads >= Reads::ByteLists).unwrap_or(&self.named);
+        let compact = if wants_compact { self.compact.as_ref() } else { None };
+        let named = match &self.with_byte_lists {
+            Some(shorter) if reads >= Reads::ByteLists => shorter,
+            _ => &self.named,
+        };
         let start = out.len();
-        match (reads == Reads::All && is_too_long && is_long).then(|| pack(named)).flatten() {
+        let packed = if reads == Reads::All && is_too_long && is_long { pack(named) } else { None };
+        match packed {
             Some(packed) => out.put_bytes(packed.into()),
             None => out.put_bytes_of(compact.unwrap_or(named)),
         }
-        self.streams.iter().for_each(|is_named| is_named.store(compact.is_none(), Ordering::Relaxed));
+        for is_named in &self.streams {
+            is_named.store(compact.is_none(), Ordering::Relaxed);
+        }
         if is_long || self.compact.is_some() {
             let range = start..out.len();
             Arc::make_mut(out.substitutes.0.get_or_insert_default()).push((range, self));

@@ -91,7 +91,9 @@ impl Trial {
     /// Notifies the streams that the value around them is sent with names. Returns their flags.
     pub(super) fn choose_names() -> Vec<Arc<AtomicBool>> {
         let streams = MET.try_with(|met| met.borrow().streams.clone()).unwrap_or_default();
-        streams.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));
+        for flag in &streams {
+            flag.store(true, Ordering::Relaxed);
+        }
         streams
     }
 }

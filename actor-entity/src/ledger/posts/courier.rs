@@ -189,12 +189,20 @@ impl<S: ActorSystem> Courier<S> {
                 None if owes_confirmation => receiver.turns.try_acquire().ok(),
                 None => receiver.turns.acquire().await.ok(),
             };
-            let count = turn.as_ref().map_or(0, |_| if to.kind().is_some() { Delivery::POSTS_MAX } else { 1 });
+            let count = match turn {
+                None => 0,
+                Some(_) if to.kind().is_some() => Delivery::POSTS_MAX,
+                Some(_) => 1,
+            };
             let _at_service = if to.kind().is_none() { Some(self.enter_service(activation, way).await?) } else { None };
             let (delivery, revision) = activation.with_ledger(|open| open.delivery(to, sender, count))??;
-            self.committer.saved(activation, revision).await.then_some(())?;
+            if !self.committer.saved(activation, revision).await {
+                return None;
+            }
             if !activation.with_ledger(|open| open.may_send(to))? {
-                activation.is_running().then_some(())?;
+                if !activation.is_running() {
+                    return None;
+                }
                 may_confirm = has_rested;
                 continue;
             }
@@ -206,7 +214,7 @@ impl<S: ActorSystem> Courier<S> {
                 ..Receipt::default()
             });
             *lock(&receiver.stamp) = receipt.stamp;
-            let confirmed = done.filter(|_| first.is_none() && receipt.refusal.is_none());
+            let confirmed = if first.is_none() && receipt.refusal.is_none() { done } else { None };
             let taken = activation.change_ledger(|open, _| match confirmed {
                 Some(done) => open.confirmed(to, done),
                 None => open.take_receipt(to, &receipt),
@@ -233,7 +241,9 @@ impl<S: ActorSystem> Courier<S> {
                         self.failures.failed(way, &method(), "the receiver has too many results to confirm", true);
                     }
                     sleep(pauses.take()).await;
-                    activation.is_running().then_some(())?;
+                    if !activation.is_running() {
+                        return None;
+                    }
                     continue;
                 }
             }
@@ -325,9 +335,14 @@ impl<S: ActorSystem> Courier<S> {
                 continue;
             }
             // A caller that the full queue refuses ends the activation, and may be ahead of this task in each one.
-            let _entered = match activation.is_running() {
-                true => None,
-                false => Some(self.enter(way).filter(|_| !activation.is_lost())?),
+            let _entered = if activation.is_running() {
+                None
+            } else {
+                let entered = self.enter(way)?;
+                if activation.is_lost() {
+                    return None;
+                }
+                Some(entered)
             };
             let actor = activation.actor()?;
             let mut calls = Vec::new();
@@ -344,7 +359,11 @@ impl<S: ActorSystem> Courier<S> {
             }
             drop(actor);
             for (call, (_, own, _)) in calls.into_iter().zip(&replies) {
-                match async { call?.await }.await.map_err(|error| Refusal::of(&error)) {
+                let result = match call {
+                    Ok(running) => running.await,
+                    Err(error) => Err(error),
+                };
+                match result.map_err(|error| Refusal::of(&error)) {
                     Err(Refusal::Failed { why, is_passing }) => {
                         self.failures.failed(way, &own.signature.name(), &why, is_passing);
                         break;
@@ -353,7 +372,9 @@ impl<S: ActorSystem> Courier<S> {
                     _ => {}
                 }
             }
-            activation.is_running().then_some(())?;
+            if !activation.is_running() {
+                return None;
+            }
         }
     }
 
@@ -366,11 +387,15 @@ impl<S: ActorSystem> Courier<S> {
     /// Removes and reports posts that have run without a result, each with the reason.
     async fn leave_out(&self, activation: &Arc<Activation<S>>, way: &Way, lost: &[(&Answered, String)]) -> Option<()> {
         let revision = activation.change_ledger(|open, _| {
-            lost.iter().for_each(|((number, ..), _)| open.ledger.outbox.remove(&way.receiver, *number));
+            for ((number, ..), _) in lost {
+                open.ledger.outbox.remove(&way.receiver, *number);
+            }
             open.rewrite()
         })?;
         // A former owner also finds results missing.
-        self.committer.saved(activation, revision).await.then_some(())?;
+        if !self.committer.saved(activation, revision).await {
+            return None;
+        }
         for ((number, own, _), why) in lost {
             let id = post_id(activation.id.actor_id().node().to_bits(), *number);
             self.failures.has_lost(way, &id, &own.signature.name(), why);
@@ -382,7 +407,9 @@ impl<S: ActorSystem> Courier<S> {
     async fn pause(&self, activation: &Activation<S>, way: &Way) -> Option<()> {
         while let Some(again_at) = self.failures.pause_end(way).filter(|at| *at > Instant::now()) {
             sleep_until(again_at.min(Instant::now() + CHECK_PERIOD)).await;
-            activation.is_running().then_some(())?;
+            if !activation.is_running() {
+                return None;
+            }
         }
         Some(())
     }
@@ -398,7 +425,9 @@ impl<S: ActorSystem> Courier<S> {
                 break entered;
             }
             sleep(SERVICE_PAUSE).await;
-            activation.is_running().then_some(())?;
+            if !activation.is_running() {
+                return None;
+            }
         };
         if activation.is_running() {
             self.take_late_receipts(activation);

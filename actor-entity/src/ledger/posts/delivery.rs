@@ -110,7 +110,8 @@ impl Delivery {
         let reply = OnceReply::of_post(None, post.wants_result, move |result| drop(sender.send(result)));
         let signature = run(actor, Attempt { sender: self.sender, post, reply })?;
         let bytes = result.await.unwrap_or(Err(SystemError::Cancelled))?;
-        let results = Vec::from_iter(post.wants_result.then_some((post.number, StoredValues { signature, bytes })));
+        let results =
+            if post.wants_result { vec![(post.number, StoredValues { signature, bytes })] } else { Vec::new() };
         Ok(Receipt { ran: Some(post.number), results, ..Receipt::default() })
     }
 }

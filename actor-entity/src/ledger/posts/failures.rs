@@ -74,7 +74,9 @@ impl Failures {
 
     /// Ends the pauses of a sender's posts.
     pub(crate) fn retry(&self, sender: &EntityId) {
-        self.imported().as_mut().map(|(senders, _)| senders.remove(sender));
+        if let Some((senders, _)) = self.imported().as_mut() {
+            senders.remove(sender);
+        }
         for (_, failure) in self.lock().iter_mut().filter(|(way, _)| way.sender == *sender) {
             failure.again_at = Instant::now();
             failure.pauses = PAUSES;
@@ -117,7 +119,9 @@ impl Failures {
         failure.report.method = method.into();
         failure.report.attempts = attempts;
         failure.report.error = error.into();
-        failure.is_reported |= !is_passing || attempts >= PASSING_ATTEMPTS;
+        if !is_passing || attempts >= PASSING_ATTEMPTS {
+            failure.is_reported = true;
+        }
         let is_reported = failure.is_reported;
         drop(by_way);
         if is_reported && let Some(line) = self.lines.admit(method) {

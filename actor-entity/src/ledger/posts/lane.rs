@@ -91,7 +91,11 @@ impl Lane {
 
     /// Returns `true` if the lane needs a task that runs its reply methods, and notes that it gets one.
     pub(crate) fn starts_replying(&mut self) -> bool {
-        !self.replies.is_empty() && !std::mem::replace(&mut self.is_replying, true)
+        let starts = !self.replies.is_empty() && !self.is_replying;
+        if starts {
+            self.is_replying = true;
+        }
+        starts
     }
 
     pub(super) fn next_step(&mut self, has_rested: bool) -> Step {
@@ -136,9 +140,11 @@ impl Lane {
         // as if all had run.
         let of_epoch = self.posts.iter().take(count).take_while(|(number, _)| Some(number.0) == epoch);
         let posts = of_epoch.map_while(|(number, Unsent { call, reply })| {
-            let before = bytes;
+            if bytes >= DELIVERY_BYTES {
+                return None;
+            }
             bytes += call.bytes.len();
-            let call = signatures.get(call).filter(|_| before < DELIVERY_BYTES)?;
+            let call = signatures.get(call)?;
             Some(SentPost { number: *number, call, wants_result: reply.is_some() })
         });
         let mut sent = Vec::with_capacity(count.min(self.posts.len()));
@@ -214,8 +220,12 @@ impl Lane {
 
     pub(super) fn put_entries(&self, to: &PostAddress, journal: &mut Journal) {
         self.put_head(to, journal);
-        self.posts.iter().for_each(|(number, post)| journal.put(Part::Post, &self.key(*number), post));
-        self.replies.iter().for_each(|(it, own, result)| journal.put(Part::Reply, &self.key(*it), &(own, result)));
+        for (number, post) in &self.posts {
+            journal.put(Part::Post, &self.key(*number), post);
+        }
+        for (it, own, result) in &self.replies {
+            journal.put(Part::Reply, &self.key(*it), &(own, result));
+        }
     }
 
     fn key(&self, PostNumber(epoch, count): PostNumber) -> [u64; 3] {

@@ -54,7 +54,8 @@ pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> V
     let mut add = |(id, to, method): (String, &PostAddress, String), stage, due_at: Option<u64>| {
         let way = || Way { sender: sender.clone(), receiver: to.clone(), is_reply: stage == PostStage::Replying };
         let is_first = due_at.is_none() && seen.insert((to.clone(), stage == PostStage::Replying));
-        let (attempts, error) = is_first.then(|| failures.latest(&way())).flatten().unzip();
+        let failure = if is_first { failures.latest(&way()) } else { None };
+        let (attempts, error) = failure.unzip();
         let attempts = attempts.unwrap_or(0);
         let error = error.map(String::from);
         // A confirmation that does not fail is over in a moment.
@@ -89,8 +90,12 @@ pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> 
         }
         removed.push((id, to.clone()));
     }
-    numbered.iter().for_each(|(to, number)| ledger.outbox.remove(to, *number));
-    delayed.into_iter().for_each(|key| drop(ledger.outbox.remove_delayed(key)));
+    for (to, number) in &numbered {
+        ledger.outbox.remove(to, *number);
+    }
+    for key in delayed {
+        ledger.outbox.remove_delayed(key);
+    }
     // A receiver that is gone for good takes no confirmation either. One that is not keeps a mark until the next post.
     let given_up: HashSet<_> = numbered.into_iter().map(|(to, _)| to).collect();
     for (to, done) in ledger.outbox.unconfirmed().map(|(to, done)| (to.clone(), done)).collect::<Vec<_>>() {
@@ -101,7 +106,9 @@ pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> 
             removed.push((id, to));
         }
     }
-    removed.iter().for_each(|(_, to)| ledger.outbox.tidy(to));
+    for (_, to) in &removed {
+        ledger.outbox.tidy(to);
+    }
     removed
 }
 

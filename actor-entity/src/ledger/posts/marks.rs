@@ -127,7 +127,8 @@ impl Marks {
         }
         let is_due = self.next_time().is_some_and(|at| at <= now);
         if is_due {
-            self.has_ended = *self.ends_at.get_or_insert(now + COUNT_TIME) <= now;
+            let ends_at = *self.ends_at.get_or_insert(now + COUNT_TIME);
+            self.has_ended = ends_at <= now;
         }
         is_due
     }

@@ -82,14 +82,18 @@ impl Outbox {
         let slots = self.lanes.values().map(|lane| lane.slot).chain(self.delayed.keys().map(|(_, slot)| *slot));
         self.slot = slots.max().unwrap_or(0);
         for lane in self.lanes.values_mut() {
-            lane.numbers().for_each(|number| self.numbers.note(number));
+            for number in lane.numbers() {
+                self.numbers.note(number);
+            }
             if lane.slot == 0 {
                 self.slot += 1;
                 lane.slot = self.slot;
             }
         }
         self.stirred = self.lanes.keys().cloned().collect();
-        self.stirred.clone().iter().for_each(|to| self.tidy(to));
+        for to in self.stirred.clone() {
+            self.tidy(&to);
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -141,14 +145,14 @@ impl Outbox {
     /// Checks that there is room for `count` more posts with so many bytes.
     pub(crate) fn check_room(&self, count: usize, bytes: usize, is_posted: bool) -> Result<(), SystemError> {
         let (count_max, bytes_max) = if is_posted { POSTED_LIMITS } else { LIMITS };
-        let what = match (self.used.0 + count, self.used.1 + bytes) {
-            (all, _) if all > count_max => {
-                format!("the entity would have {all} open posts, and the limit is {count_max}")
-            }
-            (_, all) if all > bytes_max => {
-                format!("the entity would have {all} bytes of open posts, and the limit is {bytes_max}")
-            }
-            _ => return Ok(()),
+        let count = self.used.0 + count;
+        let bytes = self.used.1 + bytes;
+        let what = if count > count_max {
+            format!("the entity would have {count} open posts, and the limit is {count_max}")
+        } else if bytes > bytes_max {
+            format!("the entity would have {bytes} bytes of open posts, and the limit is {bytes_max}")
+        } else {
+            return Ok(());
         };
         Err(SystemError::Overloaded { what: what.into() })
     }
@@ -202,15 +206,20 @@ impl Outbox {
         if let Some(ran) = receipt.ran {
             let is_known = lane.has_post(ran);
             let count = lane.posts.len();
-            while let Some(number) = lane.posts.front().map(|(number, _)| *number).filter(|number| *number <= ran) {
+            while let Some(&(number, _)) = lane.posts.front()
+                && number <= ran
+            {
                 if !is_known && numbers.is_newer(number, ran) {
                     lane.renumber(ran, numbers, journal);
                     has_changed = true;
                     break;
                 }
                 let Some(Unsent { call, reply }) = lane.remove_post(number, journal) else { break };
-                *used = (used.0 - usize::from(reply.is_none()), used.1 - call.bytes.len());
-                let Some(own) = reply else { continue };
+                used.1 -= call.bytes.len();
+                let Some(own) = reply else {
+                    used.0 -= 1;
+                    continue;
+                };
                 let result = match receipt.results.iter().find(|(of, _)| *of == number) {
                     Some((_, result)) => signatures.add(result.clone()),
                     None => Values { bytes: OnceReply::lost(NO_RESULT), ..call },
@@ -219,7 +228,9 @@ impl Outbox {
             }
             // The results of posts that this sender does not know take room, too.
             if lane.posts.len() < count || (!receipt.results.is_empty() && lane.done < Some(ran)) {
-                lane.done = to.kind().map(|_| ran).max(lane.done);
+                if to.kind().is_some() {
+                    lane.done = lane.done.max(Some(ran));
+                }
                 has_changed = true;
             }
         }
@@ -258,9 +269,10 @@ impl Outbox {
     /// Removes a post from its lane, whether it has run or not.
     pub(crate) fn remove(&mut self, to: &PostAddress, number: PostNumber) {
         let Some(lane) = self.lanes.get_mut(to) else { return };
-        let own = lane.remove_reply(number, &mut self.journal).map(|own| own.bytes.len());
-        if let Some(length) = own.or_else(|| Some(lane.remove_post(number, &mut self.journal)?.length())) {
-            self.count_out(length);
+        if let Some(own) = lane.remove_reply(number, &mut self.journal) {
+            self.count_out(own.bytes.len());
+        } else if let Some(post) = lane.remove_post(number, &mut self.journal) {
+            self.count_out(post.length());
         }
     }
 
@@ -283,10 +295,13 @@ impl Outbox {
         }
         for lane in self.lanes.values_mut() {
             let (count, bytes) = lane.forget_replies(&mut self.journal);
-            self.used = (self.used.0 - count, self.used.1 - bytes);
+            self.used.0 -= count;
+            self.used.1 -= bytes;
         }
         let numbers: Vec<_> = self.lanes.get(own)?.posts.iter().map(|(number, _)| *number).collect();
-        numbers.iter().for_each(|number| self.remove(own, *number));
+        for number in &numbers {
+            self.remove(own, *number);
+        }
         let lane = self.lanes.get_mut(own)?;
         let last = *numbers.last()?;
         lane.done = Some(last);
@@ -335,8 +350,12 @@ impl Outbox {
     }
 
     pub(crate) fn put_entries(&mut self) {
-        self.lanes.iter().for_each(|(to, lane)| lane.put_entries(to, &mut self.journal));
-        self.delayed.iter().for_each(|(key, post)| self.journal.put(Part::Delayed, &[key.0, key.1], post));
+        for (to, lane) in &self.lanes {
+            lane.put_entries(to, &mut self.journal);
+        }
+        for (key, post) in &self.delayed {
+            self.journal.put(Part::Delayed, &[key.0, key.1], post);
+        }
     }
 
     /// Adds an entry. `receivers` has those of the lanes that were read before, by their slots.
@@ -376,11 +395,13 @@ impl Outbox {
     }
 
     fn count_in(&mut self, length: usize) {
-        self.used = (self.used.0 + 1, self.used.1 + length);
+        self.used.0 += 1;
+        self.used.1 += length;
     }
 
     fn count_out(&mut self, length: usize) {
-        self.used = (self.used.0 - 1, self.used.1 - length);
+        self.used.0 -= 1;
+        self.used.1 -= length;
     }
 }
 

@@ -39,19 +39,25 @@ pub(crate) async fn receive<S: ActorSystem>(
         delivery.done.and_then(|done| activation.change_ledger(|open, epoch| open.confirm(sender, done, epoch))?);
     // The store may have been restored to a time before that post, and only a write shows that.
     let is_repeated = marks(delivery).next().is_some_and(|first| activation.verdict(&first) == Verdict::HasRun);
-    let awaited = is_repeated.then(|| activation.change_ledger(|open, _| open.rewrite())).flatten().or(confirmed);
+    let rewritten = if is_repeated { activation.change_ledger(|open, _| open.rewrite()) } else { None };
+    let awaited = rewritten.or(confirmed);
     let (runs, mut error) = begin(&activation, delivery, run);
     for ran in runs.into_iter().rev() {
         // The posts behind one that has failed are cancelled.
-        let failed = ran.await.unwrap_or(Err(SystemError::Cancelled)).err();
-        error = failed.filter(|error| *error != SystemError::Cancelled).or(error);
+        if let Ok(Err(failed)) = ran.await
+            && failed != SystemError::Cancelled
+        {
+            error = Some(failed);
+        }
     }
     match awaited {
         Some(revision) if !committer.saved(&activation, revision).await => return Err(error.unwrap_or_else(ended)),
         // A former owner may not know the mark.
         None if delivery.posts.is_empty() => {
             entity.check_owned().await?;
-            activation.is_running().then_some(()).ok_or_else(ended)?;
+            if !activation.is_running() {
+                return Err(ended());
+            }
         }
         _ => {}
     }

@@ -73,7 +73,9 @@ impl Signatures {
     }
 
     pub(crate) fn put_entries(&mut self) {
-        self.all.iter().for_each(|signature| self.journal.put(Part::Signature, &[signature.structure], signature));
+        for signature in &self.all {
+            self.journal.put(Part::Signature, &[signature.structure], signature);
+        }
     }
 
     pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {

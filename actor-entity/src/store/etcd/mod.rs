@@ -187,8 +187,11 @@ impl EtcdStore {
     /// Most versions of etcd check their quota and the right to write only for puts that are not nested. So a transaction
     /// that may write gets such a put, in the branch that is never taken.
     fn transaction(&self, rows: Vec<RequestOp>) -> TxnRequest {
-        let unused = rows.iter().any(RequestOp::puts).then(|| RequestOp::put(self.key(STATE, &[]), Vec::new()));
-        TxnRequest { compare: Vec::new(), success: rows, failure: unused.into_iter().collect() }
+        let mut failure = Vec::new();
+        if rows.iter().any(RequestOp::puts) {
+            failure.push(RequestOp::put(self.key(STATE, &[]), Vec::new()));
+        }
+        TxnRequest { compare: Vec::new(), success: rows, failure }
     }
 
     /// Reads the first owners in a range, or the keys of the first states.
@@ -260,7 +263,7 @@ impl EtcdStore {
         let page = self.servers.ask(&RangeRequest { key, range_end, limit, keys_only: false }).await?;
         let mut marks: Vec<_> =
             page.kvs.into_iter().filter_map(|mark| Some((self.read_mark(&mark.key)?, mark))).collect();
-        let next = marks.last().filter(|_| page.more).map(|(position, _)| position.clone());
+        let next = if page.more { marks.last().map(|(position, _)| position.clone()) } else { None };
         marks.retain(|((_, id), _)| kind.is_none_or(|kind| id.kind() == kind));
         let states = marks.iter().map(|((_, id), _)| RequestOp::get(self.key(STATE, &key_of(id)))).collect();
         let mut ids = Vec::new();
@@ -334,10 +337,14 @@ impl StateStore for EtcdStore {
             });
             let results = self.run(rows.collect()).await?.into_iter().zip(changes);
             let read = results.map(|((revision, row), Change { id, epoch, record })| {
-                let written_in = saved(&record, revision, row)?;
-                let is_written = written_in.inspect(|revision| versions.written(&id, version(*revision))).is_some();
-                self.note_mark(id, epoch, record.remind_at.filter(|_| is_written));
-                Ok(if is_written { Saved::Written } else { Saved::Fenced })
+                if let Some(written_in) = saved(&record, revision, row)? {
+                    versions.written(&id, version(written_in));
+                    self.note_mark(id, epoch, record.remind_at);
+                    Ok(Saved::Written)
+                } else {
+                    self.note_mark(id, epoch, None);
+                    Ok(Saved::Fenced)
+                }
             });
             read.collect()
         })
@@ -395,7 +402,9 @@ impl StateStore for EtcdStore {
                     for state in states {
                         let id = self.id_in(state)?;
                         range.after = Some(id.key().into());
-                        ids.extend((!deleted.contains(&state.key)).then_some(id));
+                        if !deleted.contains(&state.key) {
+                            ids.push(id);
+                        }
                     }
                 }
             }
@@ -410,7 +419,7 @@ impl StateStore for EtcdStore {
             let holders = self.list(OWNER, &KeyRange { kind, prefix: String::new(), after }, LISTED_MAX).await?;
             let ids = holders.kvs.iter().map(|holder| self.id_in(holder)).collect::<Result<Vec<_>, _>>()?;
             let states = self.run(ids.iter().map(|id| RequestOp::get(self.key(STATE, &key_of(id)))).collect()).await?;
-            let next = ids.last().filter(|_| holders.more).map(|id| id.key().into());
+            let next = if holders.more { ids.last().map(|id| id.key().into()) } else { None };
             let mut rows = Vec::new();
             for ((id, holder), (_, state)) in ids.into_iter().zip(holders.kvs).zip(states) {
                 if found(state)?.is_none_or(|state| read_record(&state.value).is_some_and(|state| state.is_vacant())) {

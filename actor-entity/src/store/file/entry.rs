@@ -176,7 +176,10 @@ impl<'a> LogEntry<'a> {
     pub(super) fn content(self) -> RecordKind {
         let Some(bytes) = self.state.get(encoded::HEAD_LENGTH..) else { return RecordKind::Nothing };
         // A state is not copied to find out that it is one.
-        match bytes.starts_with(DELETED).then(|| self.record()).flatten() {
+        if !bytes.starts_with(DELETED) {
+            return RecordKind::State;
+        }
+        match self.record() {
             Some(record) if record.is_vacant() => RecordKind::Deleted,
             Some(record) if record.as_deleted().is_some() => RecordKind::Rest,
             _ => RecordKind::State,

@@ -53,7 +53,7 @@ impl Deletions {
     ) -> Option<bool> {
         let mut blanks = Vec::new();
         LogEntry::each(start, frame, |entry, position, bytes| {
-            let key = entry.parts().filter(|_| entry.action == Action::Put).map(|(key, _)| key);
+            let key = if entry.action == Action::Put { entry.parts().map(|(key, _)| key) } else { None };
             let deleted = self.rows.get(entry.id).max(key.and_then(|key| self.entries.get(&hash(entry.id, key))));
             if deleted.is_some_and(|deleted| position <= *deleted) && !is_live(entry, position) {
                 blanks.push(((position - start) as usize, entry.blank(bytes.len())));

@@ -137,7 +137,7 @@ impl Folder {
                 "if a backup was copied over the files in {path}, it is not in effect, because they have later changes; {ADVICE}"
             ));
         }
-        table.backup_mark = mark.map(|_| path);
+        table.backup_mark = if mark.is_some() { Some(path) } else { None };
         Ok(())
     }
 
@@ -250,7 +250,10 @@ fn create_with_log(path: &Path) -> io::Result<()> {
 
 /// A process may be allowed to write to a folder that it cannot read, and so cannot sync.
 fn sync_parent(parent: &Path) -> io::Result<()> {
-    sync_folder(parent).or_else(|error| if error.kind() == ErrorKind::PermissionDenied { Ok(()) } else { Err(error) })
+    match sync_folder(parent) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
+        synced => synced,
+    }
 }
 
 impl Drop for Folder {

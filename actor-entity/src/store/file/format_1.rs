@@ -214,7 +214,10 @@ fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {
     let _previous = fields.u64()?;
     let length = fields.u32()?;
     let _plain_length = fields.u32()?;
-    let block = fields.bytes(length).filter(|block| magic == TREE_MAGIC && xxh3_64(block) == checksum)?;
+    let block = fields.bytes(length)?;
+    if magic != TREE_MAGIC || xxh3_64(block) != checksum {
+        return None;
+    }
     match compression {
         [0, 0] => Some(block.into()),
         // If the application uses fjall itself, with its default features. LZ4 shrinks by at most 255 times.
@@ -228,7 +231,10 @@ fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {
 fn decode_block_item<'a>(fields: &mut Fields<'a>) -> Option<RowVersion<'a>> {
     let sequence = varint(fields)?;
     // Other values mark a deletion, and rows were never deleted.
-    fields.u8().filter(|value_type| *value_type == 0)?;
+    let value_type = fields.u8()?;
+    if value_type != 0 {
+        return None;
+    }
     let id = varint(fields).and_then(|length| fields.bytes(length))?;
     Some(RowVersion { sequence, id, value: varint(fields).and_then(|length| fields.bytes(length))? })
 }

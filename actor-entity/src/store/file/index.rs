@@ -230,7 +230,7 @@ impl Index {
         let start = after.map_or(Bound::Unbounded, |(at, id)| Bound::Excluded((at, Key::new(id.key().as_bytes()))));
         let due = kind.due.range((start, Bound::Unbounded)).take_while(|(at, _)| *at <= now).take(limit);
         let due: Vec<_> = due.map(|(at, key)| (*at, EntityId::new(name, &key.text()))).collect();
-        let next = due.last().filter(|_| due.len() == limit).cloned();
+        let next = if due.len() == limit { due.last().cloned() } else { None };
         DuePage { ids: due.into_iter().map(|(_, id)| id).collect(), next }
     }
 }
@@ -282,7 +282,9 @@ impl KindIndex {
     fn move_reminder(&mut self, id: &[u8], from: u64, to: u64) {
         if from != to {
             self.due.remove(&(from, split(id).1));
-            self.due.extend((to != NEVER).then(|| (to, split(id).1)));
+            if to != NEVER {
+                self.due.insert((to, split(id).1));
+            }
         }
     }
 }

@@ -68,7 +68,9 @@ impl Log {
         let head = File::options().write(true).open(&path).map_err(at(&path))?;
         let mut unconfirmed = 0;
         let mut visit = |position: u64, frame: &[u8]| {
-            unconfirmed += usize::from(position > confirmed.end);
+            if position > confirmed.end {
+                unconfirmed += 1;
+            }
             visit(position, frame)
         };
         let later = numbered_files(folder, SUFFIX)?.into_iter().map(|(start, _)| start);
@@ -103,7 +105,9 @@ impl Log {
     pub(super) fn append(&mut self, parts: &[Vec<u8>], visit: impl FnOnce(u64, &[u8])) -> io::Result<()> {
         let mut frame = Vec::with_capacity(FRAME_HEAD_LENGTH + parts.iter().map(Vec::len).sum::<usize>());
         frame.extend([0; FRAME_HEAD_LENGTH]);
-        parts.iter().for_each(|part| frame.extend_from_slice(part));
+        for part in parts {
+            frame.extend_from_slice(part);
+        }
         let (frame_head, content) = frame.split_at_mut(FRAME_HEAD_LENGTH);
         frame_head.copy_from_slice(&encode_frame_head(self.last.end, content));
 
@@ -146,8 +150,12 @@ impl Log {
 
     /// Returns the positions of the oldest segment, unless it is still written or a snapshot needs it.
     pub(super) fn removable(&self) -> Option<Range<u64>> {
+        if self.has_snapshot() {
+            return None;
+        }
+        let start = *self.sealed.front()?;
         let end = self.sealed.get(1).copied().unwrap_or(self.last.start);
-        (!self.has_snapshot()).then_some(*self.sealed.front()?..end)
+        Some(start..end)
     }
 
     pub(super) fn has_snapshot(&self) -> bool {
@@ -184,7 +192,9 @@ impl Log {
             return Ok(());
         }
         self.readers.remove(&positions.start);
-        self.writer.take_if(|_| positions.start == self.last.start);
+        if positions.start == self.last.start {
+            self.writer = None;
+        }
         let new = self.folder.with_file_name(REWRITTEN);
         let path = segment_path(&self.folder, positions.start);
         let write = |mut file: File| file.write_all(&bytes).and_then(|()| file.sync_all());

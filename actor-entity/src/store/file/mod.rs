@@ -215,7 +215,9 @@ impl StateStore for FileStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         let versions = Versions::current();
         self.run(move |files| {
-            claims.iter().for_each(|claim| versions.found(&claim.id, files.version));
+            for claim in &claims {
+                versions.found(&claim.id, files.version);
+            }
             files.lock()?.claim(owner, claims)
         })
     }

@@ -154,11 +154,16 @@ impl Survey {
         files.read(|_, _, piece| {
             let (Piece::Frame(start, content) | Piece::Mended(start, content)) = piece else { return Ok(()) };
             LogEntry::each(start, content, |entry, position, _| {
-                let Some(slot) = self.kept(entry.id).filter(|_| self.index.is_live(entry, position)) else { return };
+                let Some(slot) = self.kept(entry.id) else { return };
+                if !self.index.is_live(entry, position) {
+                    return;
+                }
                 let epoch = leap(slot.holder.row().epoch);
                 frame.extend(LogEntry { holder: Holder::of(&Row { epoch, ..Row::default() }), ..entry }.encode());
                 let is_row = entry.action == Action::Replace;
-                report.copied += usize::from(is_row && slot.content == RecordKind::State);
+                if is_row && slot.content == RecordKind::State {
+                    report.copied += 1;
+                }
                 // A later change of the row does not repeat its entries.
                 let is_doubtful =
                     self.last_gap.is_some_and(|gap| position < gap || !is_row && self.named.contains_key(entry.id));
@@ -189,8 +194,8 @@ impl Files {
         let mut segments = numbered_files(folder, SUFFIX)?;
         segments.retain(|(start, _)| confirmed.as_ref().is_none_or(|confirmed| *start >= confirmed.start));
         // A first file that is missing is a gap like any other.
-        if let Some(first) =
-            confirmed.as_ref().map(|it| it.start).filter(|it| segments.first().is_none_or(|s| s.0 > *it))
+        if let Some(Range { start: first, .. }) = confirmed
+            && segments.first().is_none_or(|(start, _)| *start > first)
         {
             segments.insert(0, (first, folder.join(format!("{first:020}{SUFFIX}"))));
         }
@@ -252,7 +257,10 @@ fn frame_at(position: u64, bytes: &[u8]) -> Option<&[u8]> {
 
 /// Returns the content of a frame that differs from a whole one in a single bit.
 fn mend(position: u64, frame: &[u8]) -> Option<Vec<u8>> {
-    let (frame_head, content) = frame.split_first_chunk().filter(|_| frame.len() <= MENDED_LENGTH_MAX)?;
+    if frame.len() > MENDED_LENGTH_MAX {
+        return None;
+    }
+    let (frame_head, content) = frame.split_first_chunk()?;
     let difference = u64::from_be_bytes(*frame_head) ^ u64::from_be_bytes(encode_frame_head(position, content));
     let mut content = content.to_vec();
     if difference.count_ones() != 1 {

@@ -139,7 +139,9 @@ impl Table {
             // All of it goes into one frame, which is written whole or not at all.
             let entries = row.record.map(|record| {
                 let mut entries = LogEntry::saving(id, holder(slot), &record);
-                edits.iter().filter_map(|edit| LogEntry::editing(id, edit)).for_each(|edit| entries.extend(edit));
+                for edit in edits.iter().filter_map(|edit| LogEntry::editing(id, edit)) {
+                    entries.extend(edit);
+                }
                 entries
             });
             Ok((saved, entries))
@@ -192,7 +194,10 @@ impl Table {
         self.begin_change()?;
         self.with_reserve(|table| {
             table.log.seal_before(position)?;
-            table.log.removable().map(|segment| table.clean_segment(segment)).transpose().map(|_| true)
+            if let Some(segment) = table.log.removable() {
+                table.clean_segment(segment)?;
+            }
+            Ok(true)
         })
     }
 
@@ -216,7 +221,11 @@ impl Table {
 
     fn erase_segment(&mut self, Erasure { deletions, left, damaged_until }: &mut Erasure) -> io::Result<bool> {
         // A backup must not mix segments from before and after a step.
-        if self.log.has_snapshot() || self.clean_before(if self.is_wasteful() { left.end } else { *damaged_until })? {
+        if self.log.has_snapshot() {
+            return Ok(true);
+        }
+        let cleaned_until = if self.is_wasteful() { left.end } else { *damaged_until };
+        if self.clean_before(cleaned_until)? {
             return Ok(true);
         }
         let segment = self.log.segments().find(|segment| segment.end > left.start && segment.start < left.end);
@@ -270,7 +279,9 @@ impl Table {
     fn begin_change(&mut self) -> io::Result<()> {
         if let Some(mark) = &self.backup_mark {
             optional(fs::remove_file(mark), mark)?;
-            mark.parent().map(sync_folder).transpose()?;
+            if let Some(folder) = mark.parent() {
+                sync_folder(folder)?;
+            }
         }
         self.backup_mark = None;
         Ok(())
@@ -278,7 +289,11 @@ impl Table {
 
     fn write_to_full_disk(&mut self, kind: Request, entries: &[Vec<u8>], error: io::Error) -> io::Result<()> {
         match kind {
-            Request::Holds => entries.iter().for_each(|entry| self.index.apply_unwritten(entry)),
+            Request::Holds => {
+                for entry in entries {
+                    self.index.apply_unwritten(entry);
+                }
+            }
             Request::Frees => {
                 self.with_reserve(|table| table.write(entries))?;
                 self.make_room();
@@ -316,11 +331,21 @@ impl Table {
         let begun = Instant::now();
         let end = self.log.end();
         let before = self.log.length();
-        while self.log.length() - self.index.live_length() >= (self.log.length() / OUTDATED_SHARE).max(RESERVE_STEP / 8)
-            && !self.log.has_snapshot()
-            && begun.elapsed() < ROOM_TIME_MAX
-            && self.clean_before(end).inspect_err(|error| self.damage.note(error)).unwrap_or(false)
-        {}
+        loop {
+            let outdated = self.log.length() - self.index.live_length();
+            let outdated_min = (self.log.length() / OUTDATED_SHARE).max(RESERVE_STEP / 8);
+            if outdated < outdated_min || self.log.has_snapshot() || begun.elapsed() >= ROOM_TIME_MAX {
+                break;
+            }
+            match self.clean_before(end) {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(error) => {
+                    self.damage.note(&error);
+                    break;
+                }
+            }
+        }
         self.log.length() < before
     }
 
@@ -391,17 +416,22 @@ impl Table {
             let mut rows = Vec::new();
             LogEntry::each(position, frame, |entry, position, bytes| match entry.action {
                 Action::Replace => rows.push((entry, position)),
-                Action::Put => live.extend(self.index.is_live(entry, position).then(|| bytes.to_vec())),
+                Action::Put if self.index.is_live(entry, position) => live.push(bytes.to_vec()),
                 Action::Remove | Action::Floor => has_removals = true,
-                Action::Hand | Action::Erase => {}
+                Action::Put | Action::Hand | Action::Erase => {}
             })?;
             for (&(entry, position), slot) in rows.iter().zip(self.index.find(rows.iter().map(|(entry, _)| entry.id))) {
-                let slot = slot.filter(|slot| slot.place.position == position);
-                live.extend(slot.map(|slot| LogEntry { holder: slot.holder, ..entry }.encode()));
+                if let Some(slot) = slot
+                    && slot.place.position == position
+                {
+                    live.push(LogEntry { holder: slot.holder, ..entry }.encode());
+                }
             }
             Some(())
         })?;
-        live.extend(has_removals.then(|| LogEntry::floor(self.index.removed())));
+        if has_removals {
+            live.push(LogEntry::floor(self.index.removed()));
+        }
         Ok(live)
     }
 

@@ -65,7 +65,7 @@ impl Address {
             }
             let invalid = |expected: &str| bad(format_args!("`{name}` must be {expected}"));
             let value = String::from_utf8(value).map_err(|_| invalid("UTF-8"))?;
-            let file = || Some(PathBuf::from(&value)).filter(|_| !value.is_empty());
+            let file = || if value.is_empty() { None } else { Some(PathBuf::from(&value)) };
             match (&*name, &*value) {
                 ("host" | "hostaddr" | "port", "") | ("keepalives_count", "0") => {}
                 ("host", _) => names.extend(value.split(',').map(str::to_owned)),
@@ -155,7 +155,7 @@ impl Ssl {
     fn meaning(self) -> Result<(Encryption, TlsOptions), StoreError> {
         let is_system = self.roots.as_ref().is_some_and(|roots| roots.as_os_str() == "system");
         let mode = self.mode.as_deref().unwrap_or(if is_system { "verify-full" } else { "prefer" });
-        let roots = self.roots.filter(|_| !is_system).map(Pem::File);
+        let roots = if is_system { None } else { self.roots.map(Pem::File) };
         let with_roots = if roots.is_some() { Verify::Chain } else { Verify::Nothing };
         let (encryption, verify) = match mode {
             "disable" => (Encryption::Never, Verify::Nothing),

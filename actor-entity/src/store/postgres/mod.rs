@@ -239,9 +239,12 @@ impl PostgresStore {
         }
         let mut unread = Vec::new();
         for ((position, claim), won) in claims.iter().zip(won) {
-            match Epoch::new(won.unsigned_abs()).filter(|_| won < 0) {
-                Some(epoch) => results[*position] = Some(Claimed::Won { epoch, record: None }),
-                None => unread.push((*position, &claim.id, won)),
+            if won < 0
+                && let Some(epoch) = Epoch::new(won.unsigned_abs())
+            {
+                results[*position] = Some(Claimed::Won { epoch, record: None });
+            } else {
+                unread.push((*position, &claim.id, won));
             }
         }
         if unread.is_empty() {
@@ -259,7 +262,10 @@ impl PostgresStore {
             } else {
                 let owner = owner_of(row, 1)?;
                 let version = version_in(column(row, 6)?);
-                owner.inspect(|_| Versions::current().found(id, version)).map(|owner| Claimed::Held { epoch, owner })
+                if owner.is_some() {
+                    Versions::current().found(id, version);
+                }
+                owner.map(|owner| Claimed::Held { epoch, owner })
             };
         }
         if epochs.iter().any(|won| *won > 0) {
@@ -360,9 +366,9 @@ impl StateStore for PostgresStore {
                 (&rows_max as _, Type::INT8),
             ];
             let due = self.pool.query(DUE_OF_KIND, &values).await?;
-            let next = match due.last().filter(|_| due.len() == limit) {
-                Some(last) => Some((column::<i64>(last, 2)?.unsigned_abs(), id_of(last)?)),
-                None => None,
+            let next = match due.last() {
+                Some(last) if due.len() == limit => Some((column::<i64>(last, 2)?.unsigned_abs(), id_of(last)?)),
+                _ => None,
             };
             Ok(DuePage { ids: due.iter().map(id_of).collect::<Result<_, _>>()?, next })
         })
@@ -456,10 +462,11 @@ impl EntryStore for PostgresStore {
             let versions = Versions::current();
             let bases: Vec<_> = ids.iter().map(|id| Some(versions.base(id)?.get().to_be_bytes().to_vec())).collect();
             let mut edits = EditColumns::default();
-            changes.iter().zip(1..).for_each(|((_, (_, of_change)), number)| edits.add(number, of_change));
+            for ((_, (_, of_change)), number) in changes.iter().zip(1..) {
+                edits.add(number, of_change);
+            }
             let EditColumns { removed, put } = &edits;
-            let firsts = edits.removed.1.iter().map(|first| &**first);
-            let firsts: Vec<&[u8]> = firsts.collect();
+            let firsts: Vec<&[u8]> = removed.1.iter().map(|first| &**first).collect();
             let values = [
                 (&epochs as _, Type::INT8_ARRAY),
                 (&states as _, Type::BYTEA_ARRAY),

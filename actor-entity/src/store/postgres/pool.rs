@@ -89,7 +89,8 @@ impl Pool {
             // Behind a proxy, the server may be another one for each statement. So a write also returns its timeline.
             let checked = (writes && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
             let result = connection.client.query_typed(checked.as_deref().unwrap_or(sql), values).await;
-            if let (Some(_), Ok([row])) = (checked, result.as_deref())
+            if checked.is_some()
+                && let Ok([row]) = result.as_deref()
                 && let Some(timeline) = row.try_get(1).ok().and_then(timeline_of)
                 && Some(timeline) != connection.timeline
             {

@@ -31,7 +31,8 @@ pub(in crate::codec) fn deserialize(
     context: &DecodeContext,
     log: Option<&mut Log>,
 ) -> Result<(), CodecError> {
-    let left = match packed(input).filter(|_| context.json().is_none()) {
+    let packed = if context.json().is_some() { None } else { packed(input) };
+    let left = match packed {
         None => read(slot, input, input.len(), context, log)?,
         Some(mut rest) => {
             let mut budget = Budget::new(context.limits(), context.memory(), input.len(), 0);
@@ -80,7 +81,10 @@ fn check_names(value: &dyn Slot, sent: &[u8], dialect: Dialect, unchecked: &[usi
     let mut writer = Writer::appending(Vec::with_capacity(sent.len().min(WRITTEN_CAPACITY_MAX)), dialect);
     // A type that the program only receives need not be writable.
     let is_written = matches!(catch_panic(|| Trial::run(|| value.write(&mut writer))), Ok(Ok(())));
-    match is_written.then(|| renamed(sent, &writer.bytes, unchecked)).flatten() {
+    if !is_written {
+        return Ok(());
+    }
+    match renamed(sent, &writer.bytes, unchecked) {
         None => Ok(()),
         Some([lost, absent]) => Err(CodecError::new(format_args!(
             "the peer sends the field `{lost:.KEY_LENGTH_MAX$}`, which this program does not know, and not \

@@ -124,7 +124,9 @@ fn digest(reader: &mut Reader<'_>) -> u64 {
             while reader.left() > 0 && !take_end(reader) {
                 let place = if kind == Token::Map { digest(reader) } else { position };
                 sum = sum.wrapping_add(pair(place, digest(reader)));
-                position = position.wrapping_add((kind == Token::Tuple).into());
+                if kind == Token::Tuple {
+                    position = position.wrapping_add(1);
+                }
             }
             sum
         }

@@ -40,7 +40,7 @@ pub(in crate::codec) fn pack(marked: &[u8]) -> Option<Vec<u8>> {
             count = 0;
         }
     }
-    Some(packer.out).filter(|packed| packed.len() < marked.len())
+    if packer.out.len() < marked.len() { Some(packer.out) } else { None }
 }
 
 #[derive(Default)]
@@ -84,7 +84,9 @@ impl<'a> Packer<'a> {
             return self.phrase.extend_from_slice(text.as_bytes());
         }
         self.phrase.push(tag::TEXT);
-        if let Some(earlier) = earlier.filter(|_| text.len() > 2) {
+        if let Some(earlier) = earlier
+            && text.len() > 2
+        {
             return put_length(earlier.saturating_mul(2) | 1, &mut self.data);
         }
         put_length(text.len().saturating_mul(2), &mut self.data);
@@ -133,7 +135,9 @@ pub(super) fn unpack(input: &mut Reader<'_>, budget: &mut Budget<'_>) -> Result<
             Some(index) => *phrases.get(index).ok_or(Fault::Packing)?,
             None => {
                 let phrase = input.byte_string()?;
-                phrases.extend((phrases.len() < PHRASES_MAX).then_some(phrase));
+                if phrases.len() < PHRASES_MAX {
+                    phrases.push(phrase);
+                }
                 phrase
             }
         };

@@ -98,7 +98,7 @@ impl<'de> NamedReader<'de> {
             reader,
             budget: Budget::new(context.limits(), context.memory(), length, size),
             dialect,
-            written: context.written().filter(|_| json.is_none()),
+            written: if json.is_some() { None } else { context.written() },
             untyped: 0,
             untyped_max: (context.limits().depth_max / 8).max(256),
             key_at: usize::MAX,
@@ -136,7 +136,9 @@ impl<'de> NamedReader<'de> {
     }
 
     fn note_untyped(&mut self, left: usize) {
-        if let Some(log) = self.log.as_mut().filter(|_| self.untyped == 0) {
+        if let Some(log) = &mut self.log
+            && self.untyped == 0
+        {
             log.untyped.push(left);
         }
     }
@@ -445,14 +447,15 @@ impl<'de> NamedReader<'de> {
         parts.value = NOWHERE;
         self.name_at = after.left();
         // The usual name needs no check that it is UTF-8.
-        let usual = parts.members.get(parts.position.wrapping_sub(1)).filter(|_| self.json.is_none());
+        let usual = if self.json.is_some() { None } else { parts.members.get(parts.position.wrapping_sub(1)) };
         self.name = usual.and_then(|name| Some((*name, after_text(after, name)?)));
         if self.name.is_some() && self.written.is_none() {
             return Some(Name::Next);
         }
-        let Some(Ok(Token::Text(name))) = self.json.is_none().then(|| Token::read(&mut after)) else {
+        if self.json.is_some() {
             return Some(Name::Next);
-        };
+        }
+        let Ok(Token::Text(name)) = Token::read(&mut after) else { return Some(Name::Next) };
         let member = self.shape(parts.at).members().iter().find(|member| member.has_name(name));
         parts.value = member.map_or(NOWHERE, Member::node);
         if self.name.is_some() || parts.members.contains(&name) {

@@ -93,7 +93,10 @@ impl<'a> Search<'a, '_> {
         // The reader knows the alias, and has the value under its own name.
         lost.retain(|(_, value)| {
             let kept = absent.iter().position(|(.., other)| !is_nothing(value) && is_equal(value, other));
-            kept.map(|kept| absent.remove(kept)).is_none()
+            if let Some(kept) = kept {
+                absent.remove(kept);
+            }
+            kept.is_none()
         });
         // A set has another order after it was read, so these may be two different elements.
         let surplus = self.surplus.get_or_insert_with(|| surplus(self.whole));
@@ -103,7 +106,7 @@ impl<'a> Search<'a, '_> {
             let fitting = absent.iter().filter(|(.., default)| could_hold(default, value));
             fitting.filter_map(|(_, key, _)| surplus(key)).find(|(_, more)| *more > 0).map(|(other, _)| [lost, other])
         });
-        self.found.is_none().then_some(())
+        if self.found.is_some() { None } else { Some(()) }
     }
 
     fn is_unchecked(&self) -> bool {
@@ -128,7 +131,9 @@ fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
         surplus.entry(text).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
     }
     for text in texts(sent) {
-        surplus.get_mut(text).into_iter().for_each(|count| *count = count.saturating_sub(1));
+        if let Some(count) = surplus.get_mut(text) {
+            *count = count.saturating_sub(1);
+        }
     }
     surplus
 }

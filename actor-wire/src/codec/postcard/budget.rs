@@ -83,7 +83,9 @@ impl<'a> Budget<'a> {
 
     /// Releases all reserved memory, for what was needed only while a value was read.
     pub(in crate::codec) fn release(&self) {
-        self.memory.into_iter().for_each(|memory| memory.give_back(self.room));
+        if let Some(memory) = self.memory {
+            memory.give_back(self.room);
+        }
     }
 
     /// Goes one level deeper, into a value of `size` bytes.
@@ -148,8 +150,9 @@ impl<'a> Budget<'a> {
     #[cold]
     fn charge_beyond(&mut self, bytes: usize) -> Result<(), Fault> {
         let missing = bytes.saturating_sub(self.heap_left);
-        let Some(memory) = self.memory.filter(|_| missing <= self.heap_beyond) else {
-            return Err(Fault::TooMuchHeap { left: self.heap_left.saturating_add(self.heap_beyond) });
+        let memory = match self.memory {
+            Some(memory) if missing <= self.heap_beyond => memory,
+            _ => return Err(Fault::TooMuchHeap { left: self.heap_left.saturating_add(self.heap_beyond) }),
         };
         let room = missing.max(ROOM_MIN).min(self.heap_beyond);
         if !memory.take(room) {

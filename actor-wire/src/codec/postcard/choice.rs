@@ -44,7 +44,7 @@ pub(super) fn choose(
     let was_planned = is_as_planned(&first, plan, out);
     let written = out.split_off(start);
     let failure = first.err().map(CodecError::new);
-    if let Some(error) = failure.clone().filter(|_| wants_names) {
+    if wants_names && let Some(error) = failure {
         return Err(error);
     }
     Trial::run(|| {
@@ -96,11 +96,12 @@ pub(super) fn choose(
 /// references completes it, and must travel like the later ones.
 fn fits_completed_plan(value: &dyn Subject, ty: UserType, first: &Plan) -> bool {
     let plan = Plan::of(ty);
-    !ptr::eq(plan, first) && {
-        let mut out = EncodeBuffer::new();
-        let written = value.write_compact(Serializer::new(&mut out, plan));
-        is_as_planned(&written, plan, &out)
+    if ptr::eq(plan, first) {
+        return false;
     }
+    let mut out = EncodeBuffer::new();
+    let written = value.write_compact(Serializer::new(&mut out, plan));
+    is_as_planned(&written, plan, &out)
 }
 
 /// Appends a `serde_json::Value`, which needs names, and which comes back without a check unless it is unusual. Returns

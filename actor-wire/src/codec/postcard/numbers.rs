@@ -90,7 +90,7 @@ fn put_varint(mut number: u64, bytes: &mut [u8], mut at: usize) -> usize {
             break;
         }
         *byte = number as u8 | 0x80;
-        number = number >> 7;
+        number >>= 7;
     }
     at
 }

@@ -207,7 +207,11 @@ fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan 
         plans.insert(id, known);
         known
     });
-    RECENT.with(|recent| recent.get(slot(id)).map(|slot| slot.set(Some((id, known)))));
+    RECENT.with(|recent| {
+        if let Some(slot) = recent.get(slot(id)) {
+            slot.set(Some((id, known)));
+        }
+    });
     known
 }
 

@@ -72,7 +72,8 @@ impl<'a> Verifier<'a> {
     /// Returns the number of scopes in the human-readable form, if the binary one has fewer.
     fn scopes(&self) -> Option<usize> {
         let [(_, Ok(binary)), (_, Ok(readable))] = &self.forms[..] else { return None };
-        Some(count_scopes(readable)).filter(|count| *count > 0 && *count > count_scopes(binary))
+        let count = count_scopes(readable);
+        if count > 0 && count > count_scopes(binary) { Some(count) } else { None }
     }
 
     pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
@@ -103,7 +104,10 @@ impl<'a> Verifier<'a> {
                 why = loss.why;
             }
         }
-        converted.filter(|_| may_convert).ok_or(why)
+        match converted {
+            Some(named) if may_convert => Ok(named),
+            _ => Err(why),
+        }
     }
 
     /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.

@@ -66,7 +66,7 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
         let why = "it has a struct whose `Deserialize` has no `visit_map`, so it must be the same in both versions";
         return Err(Mismatch::new(path, why));
     }
-    let revealed = have_notes.then(|| writer.with_variants_named().zip(reader.with_variants_named())).flatten();
+    let revealed = if have_notes { writer.with_variants_named().zip(reader.with_variants_named()) } else { None };
     let (writer, reader) = revealed.as_ref().map_or((writer, reader), |(writer, reader)| (writer, reader));
     let mut comparison = Comparison {
         writer,
@@ -81,7 +81,9 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
     };
     comparison.compare(0, 0, path)?;
     if comparison.hidden.is_none() {
-        comparison.parts.iter_mut().for_each(|part| part.has_changed |= part.has_other_names);
+        for part in &mut comparison.parts {
+            part.has_changed |= part.has_other_names;
+        }
     }
     comparison.spread_changes(path)?;
     if !comparison.parts.iter().any(|part| part.has_changed) {
@@ -163,14 +165,17 @@ impl Comparison<'_> {
     }
 
     fn note(&mut self, writer: u32, note: impl FnOnce(&mut Part)) {
-        self.parts.get_mut(writer as usize).map(note);
+        if let Some(part) = self.parts.get_mut(writer as usize) {
+            note(part);
+        }
     }
 
     /// Notes that a part has changed if something in it has.
     fn spread_changes(&mut self, path: &str) -> Result<(), Mismatch> {
         let has_changed = |parts: &[Part], node: u32| parts.get(node as usize).is_some_and(|part| part.has_changed);
         let mut goes_on = true;
-        while std::mem::take(&mut goes_on) {
+        while goes_on {
+            goes_on = false;
             self.work(self.parts.len(), path)?;
             // Parts usually come after what they are a part of.
             for node in (0..self.parts.len() as u32).rev() {
@@ -233,8 +238,10 @@ impl Comparison<'_> {
                     part.is_longer |= is_longer;
                     part.has_changed |= is_longer || is_shorter;
                 });
-                let parts = theirs.iter().zip(ours).enumerate();
-                parts.into_iter().try_for_each(|(index, (a, b))| self.compare(*a, *b, &format!("{path}.{index}")))
+                for (index, (theirs, ours)) in theirs.iter().zip(ours).enumerate() {
+                    self.compare(*theirs, *ours, &format!("{path}.{index}"))?;
+                }
+                Ok(())
             }
             (Shape::Struct(_, theirs), Shape::Struct(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
@@ -244,10 +251,12 @@ impl Comparison<'_> {
             (Shape::Enum(_, theirs), Shape::Enum(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
                 // A variant that this program does not know fails only the messages that contain it.
-                let known = theirs.iter().filter_map(|theirs| Some((theirs, common(ours, theirs)?)));
-                known.into_iter().try_for_each(|(theirs, ours)| {
-                    self.compare(theirs.node, ours.node, &format!("{name}::{}", ours.name()))
-                })
+                for theirs in theirs {
+                    if let Some(ours) = common(ours, theirs) {
+                        self.compare(theirs.node, ours.node, &format!("{name}::{}", ours.name()))?;
+                    }
+                }
+                Ok(())
             }
             _ if writer == reader && writer.parts().next().is_none() => Ok(()),
             _ if is_byte_string(self.writer, writer) && is_byte_string(self.reader, reader) => Ok(()),

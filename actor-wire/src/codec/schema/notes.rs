@@ -104,7 +104,9 @@ impl Schema {
         let unknown = self.nodes.len() as u32;
         for (node, note) in self.notes.iter().flatten() {
             if let (Note::Tagged(name), Some(Shape::Struct(_, fields))) = (note, schema.nodes.get_mut(*node as usize)) {
-                fields.iter_mut().filter(|field| field.has_name(name)).for_each(|field| field.node = unknown);
+                for field in fields.iter_mut().filter(|field| field.has_name(name)) {
+                    field.node = unknown;
+                }
                 schema.nodes.resize(self.nodes.len() + 1, Shape::opaque("content"));
             }
         }
@@ -119,7 +121,9 @@ impl Schema {
             if !variants.iter().any(Member::is_hidden) {
                 continue;
             }
-            variants.iter_mut().for_each(|variant| variant.names.clear());
+            for variant in variants.iter_mut() {
+                variant.names.clear();
+            }
             for note in self.notes_of(node) {
                 if let Note::Variant(position, name) = note {
                     variants.get_mut(*position)?.names.push(name.clone());

@@ -203,7 +203,9 @@ impl Schema {
                 variants[position].push(name);
             }
         }
-        variants.iter_mut().for_each(|names| crate::sort_by_key(names, |name| !self.has(node, Quirk::OwnName(name))));
+        for names in variants.iter_mut() {
+            crate::sort_by_key(names, |name| !self.has(node, Quirk::OwnName(name)));
+        }
         variants
     }
 
@@ -286,10 +288,11 @@ impl Schema {
                 field.node = (self.nodes.len() + gaps.len() - 1) as u32;
             }
         }
-        (!gaps.is_empty()).then(|| {
-            nodes.append(&mut gaps);
-            Self::of(nodes)
-        })
+        if gaps.is_empty() {
+            return None;
+        }
+        nodes.append(&mut gaps);
+        Some(Self::of(nodes))
     }
 
     /// Encodes the nodes and the findings of one of the parts.
@@ -349,13 +352,11 @@ impl Schema {
 
     /// Returns `false` for a newtype of itself, which would be read forever.
     fn ends(&self, mut node: u32) -> bool {
-        self.nodes.iter().any(|_| match self.shape(node) {
-            Shape::Newtype(_, inner) => {
-                node = *inner;
-                false
-            }
-            _ => true,
-        })
+        for _ in 0..self.nodes.len() {
+            let Shape::Newtype(_, inner) = self.shape(node) else { return true };
+            node = *inner;
+        }
+        false
     }
 }
 

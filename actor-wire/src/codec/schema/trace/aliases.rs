@@ -35,7 +35,7 @@ impl Aliases {
 
     /// Returns the next name to try.
     pub(super) fn untried(&self, shape: &Shape) -> Option<&'static str> {
-        self.names.get(self.by_name.len()).copied().filter(|_| self.are_suspected(Some(shape)))
+        if self.are_suspected(Some(shape)) { self.names.get(self.by_name.len()).copied() } else { None }
     }
 
     /// Returns the variant of each name, if all are known. A variant's own name is the one that `Serialize` has written.

@@ -59,7 +59,9 @@ impl<'de> Source<'de> for Tracer {
             }
         }
         if is_read {
-            self.learned += u32::from(self.is_json && !self.at(at).was_read);
+            if self.is_json && !self.at(at).was_read {
+                self.learned += 1;
+            }
             let named = self.named(at);
             self.at(named).is_wanted = false;
             self.at(at).is_wanted = false;
@@ -189,7 +191,9 @@ impl<'de> Source<'de> for Tracer {
             return Err(Fault::NotSelfDescribing);
         }
         // Only the identifiers of a derived impl are known to be enums.
-        if let (Given::Variant(node, position), true) = (self.given, ty.contains("::__Field")) {
+        if let Given::Variant(node, position) = self.given
+            && ty.contains("::__Field")
+        {
             self.at(node).aliases.chosen(position, number());
         }
         Ok(())
@@ -318,8 +322,9 @@ impl Tracer {
             return Ok((Name::Text("?"), content));
         }
         self.at(node).aliases.names = of.members;
-        if let Some(name) =
-            self.at(node).aliases.untried(&shape).filter(|_| self.finds_aliases && self.omitted.is_none())
+        if let Some(name) = self.at(node).aliases.untried(&shape)
+            && self.finds_aliases
+            && self.omitted.is_none()
         {
             self.probed = Some(node);
             self.given = Given::Stranger;
@@ -345,8 +350,11 @@ impl Tracer {
         self.keep_open(content);
         self.given = Given::Variant(node, index);
         // JSON names variants, and so each alias counts as one.
-        let name = of.members.get(index).filter(|_| self.is_json);
-        Ok((name.map_or(Name::Index(index as u32), |name| Name::Text(name)), content))
+        let name = match of.members.get(index) {
+            Some(name) if self.is_json => Name::Text(name),
+            _ => Name::Index(index as u32),
+        };
+        Ok((name, content))
     }
 
     /// Returns `true` if all parts had been seen when this run began.

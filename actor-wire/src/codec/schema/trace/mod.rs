@@ -199,9 +199,13 @@ impl Tracer {
         let mut copies = HashMap::new();
         // Values are written by the structure that is found without defaults, so trying them must not hide any of it.
         let tries_defaults = self.tries_defaults();
-        self.with_defaults &= !tries_defaults;
+        if tries_defaults {
+            self.with_defaults = false;
+        }
         let is_learned = self.learn(ty);
-        self.with_defaults |= tries_defaults;
+        if tries_defaults {
+            self.with_defaults = true;
+        }
         if !is_learned || tries_defaults && !self.learn_again(ty) {
             // The type relies on the values that its own program writes.
             return (Schema::of(vec![Shape::opaque(self.at(ROOT).ty)]), copies);
@@ -236,7 +240,9 @@ impl Tracer {
 
     fn learn_again(&mut self, ty: UserType) -> bool {
         self.steps = 0;
-        self.nodes.iter_mut().for_each(|node| node.is_given_up = false);
+        for node in &mut self.nodes {
+            node.is_given_up = false;
+        }
         self.learn(ty)
     }
 
@@ -262,7 +268,9 @@ impl Tracer {
         {
             self.finds_notes = !copies.is_empty();
             // What was found before a panic holds.
-            let _ = self.finds_notes && self.learn_again(ty);
+            if self.finds_notes {
+                self.learn_again(ty);
+            }
         }
         for (at, node) in (0..).zip(&self.nodes) {
             let Some(&copy) = copies.get(&at) else { continue };
@@ -337,7 +345,8 @@ impl Tracer {
 
     fn mark(&mut self, with_defaults: bool) {
         let mut has_changed = true;
-        while std::mem::take(&mut has_changed) {
+        while has_changed {
+            has_changed = false;
             for node in (0..self.nodes.len()).rev() {
                 if !self.nodes[node].is_wanted && self.wants(&self.nodes[node], with_defaults) {
                     self.nodes[node].is_wanted = true;
@@ -368,8 +377,9 @@ impl Tracer {
         // A field that cannot be made up fails each run, and must not end the search for defaults in the others.
         let first = if self.tries_defaults() { &self.chosen[..] } else { &[] };
         let mut places = first.iter().rev().chain(&self.failed).chain(self.chosen.iter().rev()).copied();
-        let place = places.find(|place| !self.nodes[*place as usize].is_given_up);
-        place.map(|place| self.at(place).is_given_up = true).is_some()
+        let Some(place) = places.find(|place| !self.nodes[*place as usize].is_given_up) else { return false };
+        self.at(place).is_given_up = true;
+        true
     }
 
     /// Learns from the end of a run.
@@ -468,15 +478,19 @@ impl Tracer {
         if matches!(schema.nodes[position], Shape::Opaque(_)) && self.always_asks(node, DEPTH_MAX) {
             schema.quirks.push((position as u32, Quirk::AsksAlways));
         }
-        let own_names = self.nodes[node as usize].own_names.iter().map(|name| Quirk::OwnName(name));
-        let quirks = own_names.chain((self.is_json || self.with_defaults).then_some(Quirk::Type(ty)));
-        let is_open = self.nodes[node as usize].stranger.is_some_and(|content| self.nodes[content as usize].was_read);
-        let quirks = quirks.chain(is_open.then_some(Quirk::Open));
-        let quirks = quirks.chain(self.nodes[node as usize].aliases.quirks(&self.samples));
-        schema.quirks.extend(quirks.map(|quirk| (position as u32, quirk)));
-        if self.nodes[node as usize].is_by_hand {
-            schema.quirks.push((position as u32, Quirk::ByHand));
+        let Node { own_names, stranger, aliases, is_by_hand, .. } = &self.nodes[node as usize];
+        let mut quirks: Vec<_> = own_names.iter().map(|name| Quirk::OwnName(name)).collect();
+        if self.is_json || self.with_defaults {
+            quirks.push(Quirk::Type(ty));
         }
+        if stranger.is_some_and(|content| self.nodes[content as usize].was_read) {
+            quirks.push(Quirk::Open);
+        }
+        quirks.extend(aliases.quirks(&self.samples));
+        if *is_by_hand {
+            quirks.push(Quirk::ByHand);
+        }
+        schema.quirks.extend(quirks.into_iter().map(|quirk| (position as u32, quirk)));
         position as u32
     }
 
