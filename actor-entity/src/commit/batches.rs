@@ -76,7 +76,7 @@ impl<T> Batches<T> {
         if rows.len() == 1 {
             return rows;
         }
-        self.halve(rows, true);
+        self.halve(Batch { rows, was_sent: true });
         Vec::new()
     }
 
@@ -95,11 +95,11 @@ impl<T> Batches<T> {
         if rows.len() == 1 || self.succeeded_at.elapsed() >= self.patience / 4 {
             return rows;
         }
-        self.halve(rows, was_sent);
+        self.halve(Batch { rows, was_sent });
         Vec::new()
     }
 
-    fn halve(&mut self, mut rows: Vec<T>, was_sent: bool) {
+    fn halve(&mut self, Batch { mut rows, was_sent }: Batch<T>) {
         rows.sort_by_key(self.length_of);
         let longer = rows.split_off(rows.len() / 2);
         self.waiting.extend([longer, rows].map(|rows| Batch { rows, was_sent }));

@@ -51,10 +51,12 @@ impl<S: ActorSystem> HostCore<S> {
         let (entity, actor) = self.with_actor(key)?;
         let running = entity.activation().filter(|activation| activation.is_running());
         let now = self.alarm().now();
-        match running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired()))) {
-            Some((true, _)) => return Some(Ok(false)),
+        let of_ledger =
+            running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired())));
+        match of_ledger {
+            Some((is_only_posting, _)) if is_only_posting => return Some(Ok(false)),
             // It is deleted when it is loaded again.
-            Some((_, true)) => entity.unload(),
+            Some((_, has_expired)) if has_expired => entity.unload(),
             // A first call also checks the owner. Later ones are only needed for further reminders.
             None if running.is_some_and(|it| it.with_notes(|notes| notes.reminders.are_done(now, &lock(tried)))) => {
                 return Some(Ok(false));

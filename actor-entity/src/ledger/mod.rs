@@ -65,8 +65,11 @@ const HEAD: u8 = 0xc1;
 const SHORT: u8 = 3;
 const LONG: u8 = 5;
 const DAMAGED: &str = "its posts or tables cannot be read: the record is damaged";
-/// A ledger becomes entries above the second number of bytes, and returns to its row at the first.
-const SHORT_BYTES: (usize, usize) = (256, 1024);
+/// A ledger of more bytes becomes entries.
+const SHORT_BYTES_MAX: usize = 1024;
+/// A long ledger returns to its row at this number of bytes. It is lower, so that a ledger near the limit does not move
+/// with each change.
+const RETURNING_BYTES_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
@@ -228,7 +231,8 @@ impl Ledger {
     ) -> Record {
         let was_long = self.is_long();
         let before = edits.len();
-        let is_long = may_be_long && self.weighs_more_than(if was_long { SHORT_BYTES.0 } else { SHORT_BYTES.1 });
+        let bytes_max = if was_long { RETURNING_BYTES_MAX } else { SHORT_BYTES_MAX };
+        let is_long = may_be_long && self.weighs_more_than(bytes_max);
         if was_long {
             edits.iter_mut().for_each(journal::spare);
         }

@@ -76,7 +76,8 @@ async fn downgrade(store: &dyn StateStore, row: &Row) -> Result<bool, StoreError
     let mut entries = entries_of(store, row).await?.into_iter().filter_map(Edit::into_entry).collect();
     ledger.read_entries(&mut entries).map_err(StoreError::new)?;
     let mut edits = Vec::new();
-    let record = Record { remind_at, ..ledger.write(state.as_ref(), None, false, &mut edits) };
+    let may_be_long = false;
+    let record = Record { remind_at, ..ledger.write(state.as_ref(), None, may_be_long, &mut edits) };
     let change = Change { id: row.id.clone(), epoch: row.epoch, record };
     check(&entry_store.save_with(vec![(change, edits)]).await?, 1).map(|()| true)
 }

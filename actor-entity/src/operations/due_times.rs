@@ -100,7 +100,8 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
             // Loading corrects a row, too, and takes it from an owner that has crashed.
             if !held.is_empty() {
                 let mut waking = host.placement().pass_reminders(host.kind(), &held);
-                waking.push(host.alarm().pass(held, false));
+                let is_served = false;
+                waking.push(host.alarm().pass(held, is_served));
                 join_all(waking).await;
             }
             sleep(BATCH_PAUSE).await;

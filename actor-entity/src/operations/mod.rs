@@ -62,6 +62,13 @@ struct Contents {
     damage: Option<Box<str>>,
 }
 
+/// Whether an operation needs the entries of the state's tables.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TableEntries {
+    Read,
+    Skip,
+}
+
 /// What happens to a method that runs for too long.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SlowMethod {
@@ -81,7 +88,7 @@ impl<S: ActorSystem> HostCore<S> {
     pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
         let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
-        let mut contents = row.read_despite_damage(true).await?.map_err(|why| failed(&why))?;
+        let mut contents = row.read_despite_damage(TableEntries::Read).await?.map_err(|why| failed(&why))?;
         if self.rules().has_expired(&contents.ledger) {
             contents.ledger.delete(&row.id, 0);
             contents.state = None;
@@ -136,7 +143,7 @@ impl<S: ActorSystem> HostCore<S> {
     pub(crate) async fn delete_state(&self, key: &str) -> Result<bool, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let had_state = row.state().is_some();
-        let contents = row.read_despite_damage(false).await?.unwrap_or_default();
+        let contents = row.read_despite_damage(TableEntries::Skip).await?.unwrap_or_default();
         let mut ledger = match contents.damage {
             Some(_) => Ledger::default(),
             None if had_state => contents.ledger,
@@ -185,7 +192,7 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
 
     /// Reads the row, without its tables. The outer error is the store's, and the inner one says why the row cannot be read.
     async fn read(&self) -> Result<Result<Contents, Box<str>>, SystemError> {
-        let contents = self.read_despite_damage(false).await?;
+        let contents = self.read_despite_damage(TableEntries::Skip).await?;
         match contents {
             Ok(Contents { damage: Some(why), .. }) => Ok(Err(why)),
             contents => Ok(contents),
@@ -193,14 +200,14 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
     }
 
     /// Does what [`read`](Self::read) does, even if entries of the ledger are missing.
-    async fn read_despite_damage(&self, with_tables: bool) -> Result<Result<Contents, Box<str>>, SystemError> {
+    async fn read_despite_damage(&self, tables: TableEntries) -> Result<Result<Contents, Box<str>>, SystemError> {
         let (mut ledger, state) = match self.record.clone().map(Ledger::split) {
             Some(Ok((ledger, state))) => (ledger.unwrap_or_default(), state),
             Some(Err(why)) => return Ok(Err(why)),
             None => return Ok(Ok(Contents::default())),
         };
         let mut entries = Vec::new();
-        if ledger.is_long() || (with_tables && ledger.tables.are_outside()) {
+        if ledger.is_long() || (tables == TableEntries::Read && ledger.tables.are_outside()) {
             let read = self.host.committer().read_entries(&self.id, self.epoch, None).await;
             entries = read.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         }

@@ -67,9 +67,8 @@ impl<S: ActorSystem> HostCore<S> {
         row.replace(ledger, state, Vec::new()).await?;
         for (post, receiver) in &dropped {
             tracing::warn!(id = post, "an operator has dropped a post of {} to {}", OneLine(&id), OneLine(receiver));
-            for is_reply in [false, true] {
-                self.courier.failures.succeeded(&Way { sender: id.clone(), receiver: receiver.clone(), is_reply });
-            }
+            self.courier.failures.succeeded(&Way::of_posts(&id, receiver));
+            self.courier.failures.succeeded(&Way::of_replies(&id, receiver));
         }
         Ok(dropped.len())
     }

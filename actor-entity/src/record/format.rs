@@ -162,8 +162,17 @@ pub(super) fn with_stack_for<R>(depth: usize, run: impl FnOnce() -> R) -> R {
 /// Appends the head of a list or a map. Writing to a `Vec` cannot fail.
 #[inline]
 pub(super) fn put_length(is_map: bool, length: usize, out: &mut Vec<u8>) {
-    let length = u32::try_from(length).unwrap_or(u32::MAX);
-    let _ = if is_map { rmp::encode::write_map_len(out, length) } else { rmp::encode::write_array_len(out, length) };
+    if is_map { put_map_length(length, out) } else { put_list_length(length, out) }
+}
+
+#[inline]
+pub(super) fn put_list_length(length: usize, out: &mut Vec<u8>) {
+    let _ = rmp::encode::write_array_len(out, u32::try_from(length).unwrap_or(u32::MAX));
+}
+
+#[inline]
+pub(super) fn put_map_length(length: usize, out: &mut Vec<u8>) {
+    let _ = rmp::encode::write_map_len(out, u32::try_from(length).unwrap_or(u32::MAX));
 }
 
 #[inline]

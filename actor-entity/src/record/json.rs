@@ -20,7 +20,7 @@ use serde::de::{self, DeserializeOwned, Deserializer, MapAccess, SeqAccess, Visi
 
 use super::{
     fault::Fault,
-    format::{Dialect, Head, NIL, UNUSED, Value, put_binary, put_length, put_text},
+    format::{Dialect, Head, NIL, UNUSED, Value, put_binary, put_list_length, put_map_length, put_text},
     reader::read,
     sections::Sections,
     writer::{Written, write},
@@ -152,7 +152,7 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         }
         (_, Some(("$map", pairs))) => {
             let pairs = pairs.as_pairs().ok_or_else(|| malformed("$map"))?;
-            put_length(true, pairs.len(), out);
+            put_map_length(pairs.len(), out);
             pairs.into_iter().flat_map(<[_; 2]>::from).try_for_each(|part| put_json(part, take, out))?;
         }
         (_, Some((tag, value))) => put_binary(&take(tag, value)?, out),
@@ -165,11 +165,11 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         },
         (Json::Text(value), _) => put_text(value, out),
         (Json::List(values), _) => {
-            put_length(false, values.len(), out);
+            put_list_length(values.len(), out);
             values.iter().try_for_each(|value| put_json(value, take, out))?;
         }
         (Json::Object(fields), _) => {
-            put_length(true, fields.len(), out);
+            put_map_length(fields.len(), out);
             for (name, value) in fields {
                 put_text(name, out);
                 put_json(value, take, out)?;

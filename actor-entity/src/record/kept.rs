@@ -16,7 +16,7 @@ use super::{
     format::{Dialect, Head, Value, put_text, with_stack_for},
     item::Item,
     patch::{Element, Entry, MapPatch, Patch, would_lose},
-    reader::Unread,
+    reader::{IgnoredKind, Unread},
     survey::{Print, Survey, mix},
     writer::Written,
 };
@@ -60,7 +60,7 @@ impl UnknownFields {
         let ignored = loaded.unread.ignored.iter().filter(|ignored| !loaded.removed.contains(&ignored.name));
         let mut search = Search {
             open: ignored.map(|ignored| (ignored.at, &*ignored.name)).collect(),
-            ignored: loaded.unread.ignored.iter().map(|ignored| (ignored.at, ignored.is_variant)).collect(),
+            ignored: loaded.unread.ignored.iter().map(|ignored| (ignored.at, ignored.kind)).collect(),
             omitted: known.as_ref().map(|(_, survey)| survey.omitted.clone()).unwrap_or_default(),
             removed: loaded.removed,
             doubts: BTreeMap::new(),
@@ -106,8 +106,8 @@ impl UnknownFields {
 struct Search<'a> {
     /// What the reader saw ignored and no patch has yet, by offset.
     open: BTreeMap<usize, &'a str>,
-    /// All that the reader saw ignored, by offset: `true` for a variant, and `false` for a field.
-    ignored: HashMap<usize, bool>,
+    /// All that the reader saw ignored, by offset.
+    ignored: HashMap<usize, IgnoredKind>,
     omitted: HashSet<(Print, &'a str)>,
     removed: &'a [Box<str>],
     /// The stored values that may be unknown. Those of one field of one struct form a group.
@@ -153,7 +153,8 @@ impl Search<'_> {
             match values.get(key.bytes) {
                 // This program writes the field too, and never reads it.
                 written
-                    if self.ignored.get(&value.at) == Some(&false) && (written.is_some() || self.omits(known, key)) =>
+                    if self.ignored.get(&value.at) == Some(&IgnoredKind::Field)
+                        && (written.is_some() || self.omits(known, key)) =>
                 {
                     self.close(value);
                 }

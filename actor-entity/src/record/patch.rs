@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use super::{
     fault::Fault,
-    format::{Head, put_length},
+    format::{Head, put_list_length, put_map_length},
     item::Item,
     survey::{Mark, Print},
 };
@@ -132,7 +132,7 @@ impl Patching {
             (Some(Patch::Variant { read, stored }), _) if **read == *item.bytes => self.out.extend_from_slice(stored),
             (Some(Patch::Map(map)), Head::Map(_)) if map.mark.kind == item.mark.kind => self.map(map, item)?,
             (Some(Patch::List(elements)), Head::List(length)) => {
-                put_length(false, length, &mut self.out);
+                put_list_length(length, &mut self.out);
                 for (origin, part) in origins(elements, item)?.into_iter().zip(&item.parts) {
                     self.value(origin.and_then(|origin| origin.patch.as_ref()), part)?;
                 }
@@ -150,7 +150,7 @@ impl Patching {
         self.applied.insert(patch);
         let keys: HashSet<_> = item.entries().map(|(key, _)| key.bytes).collect();
         let unknown = || patch.unknown.iter().filter(|entry| !keys.contains(&*entry.key));
-        put_length(true, item.entries().count() + unknown().count(), &mut self.out);
+        put_map_length(item.entries().count() + unknown().count(), &mut self.out);
         for (key, value) in item.entries() {
             self.out.extend_from_slice(key.bytes);
             self.value(patch.inner.get(key.bytes), value)?;

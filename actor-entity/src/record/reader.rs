@@ -35,7 +35,13 @@ pub(super) struct Ignored {
     pub(super) name: Box<str>,
     /// The fields or variants that the type has.
     pub(super) known: &'static [&'static str],
-    pub(super) is_variant: bool,
+    pub(super) kind: IgnoredKind,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IgnoredKind {
+    Field,
+    Variant,
 }
 
 pub(super) fn read<T: DeserializeOwned>(value: Value<'_>, dialect: Dialect) -> Result<(T, Unread), Fault> {
@@ -155,8 +161,8 @@ impl<'de> Reader<'de> {
     }
 
     #[cold]
-    fn ignore(&mut self, at: usize, name: &[u8], known: &'static [&'static str], is_variant: bool) {
-        self.unread.ignored.push(Ignored { at, name: String::from_utf8_lossy(name).into(), known, is_variant });
+    fn ignore(&mut self, at: usize, name: &[u8], known: &'static [&'static str], kind: IgnoredKind) {
+        self.unread.ignored.push(Ignored { at, name: String::from_utf8_lossy(name).into(), known, kind });
     }
 }
 
@@ -295,7 +301,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         };
         let variant = text_of(self.rest);
         if !variant.is_empty() && !variants.iter().any(|known| known.as_bytes() == variant) {
-            self.ignore(self.offset(), variant, variants, true);
+            self.ignore(self.offset(), variant, variants, IgnoredKind::Variant);
         }
         let value = if has_content {
             self.nested(|reader| visitor.visit_enum(Variant { reader, has_content }))
@@ -344,7 +350,7 @@ impl<'de> MapAccess<'de> for Parts<'_, 'de> {
         let at = self.reader.offset();
         let value = seed.deserialize(&mut *self.reader).map_err(|fault| self.in_field(fault))?;
         if self.reader.skipped == Some(at) {
-            self.reader.ignore(at, text_of(self.key), self.owner.fields, false);
+            self.reader.ignore(at, text_of(self.key), self.owner.fields, IgnoredKind::Field);
         }
         Ok(value)
     }

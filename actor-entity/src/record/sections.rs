@@ -64,7 +64,7 @@ use bytes::Bytes;
 
 use super::{
     fault::Fault,
-    format::{Dialect, Head, UNUSED, Value, put_binary, put_length, put_text},
+    format::{Dialect, Head, UNUSED, Value, put_binary, put_map_length, put_text},
 };
 
 /// The second byte of a record whose first one is [`UNUSED`].
@@ -122,7 +122,7 @@ impl<'a> Sections<'a> {
         if self.dialect != Dialect::Original {
             out.extend([UNUSED, VERSION]);
         }
-        put_length(true, values().count() + usize::from(is_readable) + usize::from(self.names.is_some()), &mut out);
+        put_map_length(values().count() + usize::from(is_readable) + usize::from(self.names.is_some()), &mut out);
         for (name, bytes) in values() {
             put_text(name, &mut out);
             out.extend_from_slice(bytes);

@@ -74,7 +74,8 @@ impl EncodeBuffer {
     #[inline]
     pub fn adapt_to(&mut self, reads: Reads) {
         if reads < Reads::All && !self.substitutes.is_empty() {
-            Substitutes::apply(self, reads, false);
+            let is_too_long = false;
+            Substitutes::apply(self, reads, is_too_long);
         }
     }
 
@@ -84,7 +85,8 @@ impl EncodeBuffer {
     pub fn fit(&mut self, reads: Reads, limit: u64) {
         self.adapt_to(reads);
         if !self.substitutes.is_empty() && self.len() as u64 > limit {
-            Substitutes::apply(self, reads, true);
+            let is_too_long = true;
+            Substitutes::apply(self, reads, is_too_long);
         }
     }
 

@@ -72,6 +72,14 @@ struct Rest<S: ActorSystem> {
     revision: u64,
 }
 
+/// The task on which a lane is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LaneTask {
+    Own,
+    /// The lane has rested, and shares the task with other lanes. It sends only a confirmation there.
+    Shared,
+}
+
 /// A post that has run, with the arguments of its reply method and its result.
 pub(crate) type Answered = (PostNumber, StoredValues, StoredValues);
 pub(crate) type Replying = Result<BoxFuture<'static, Result<(), SystemError>>, SystemError>;
@@ -109,8 +117,8 @@ impl<S: ActorSystem> Courier<S> {
     /// Returns `true` if an entity has open posts, and none of them gets on.
     pub(crate) fn is_stuck(&self, activation: &Activation<S>) -> bool {
         let fails = |to: &PostAddress| {
-            let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
-            self.failures.latest(&way(false)).is_some() || self.failures.latest(&way(true)).is_some()
+            self.failures.latest(&Way::of_posts(&activation.id, to)).is_some()
+                || self.failures.latest(&Way::of_replies(&activation.id, to)).is_some()
         };
         activation.with_ledger(|open| open.ledger.outbox.has_work() && open.ledger.outbox.receivers().all(fails))
             == Some(true)
@@ -122,12 +130,11 @@ impl<S: ActorSystem> Courier<S> {
         activation.with_ledger(|open| {
             for to in open.ledger.outbox.take_stirred() {
                 let Some(lane) = open.ledger.outbox.lane(&to) else { continue };
-                let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
                 if lane.starts() {
-                    ways.push(way(false));
+                    ways.push(Way::of_posts(&activation.id, &to));
                 }
                 if lane.starts_replying() {
-                    ways.push(way(true));
+                    ways.push(Way::of_replies(&activation.id, &to));
                 }
             }
         });
@@ -138,10 +145,12 @@ impl<S: ActorSystem> Courier<S> {
 
     fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way) {
         let me = self.clone();
-        drop(self.system.execute(match way.is_reply {
-            true => Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() }),
-            false => Box::pin(async move { me.send(&activation, &way, false).await.unwrap_or_default() }),
-        }));
+        let task: BoxFuture<'static, ()> = if way.is_reply {
+            Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() })
+        } else {
+            Box::pin(async move { me.send(&activation, &way, LaneTask::Own).await.unwrap_or_default() })
+        };
+        drop(self.system.execute(task));
     }
 
     /// Gives an entity the receipts that its earlier activations have asked for.
@@ -158,10 +167,10 @@ impl<S: ActorSystem> Courier<S> {
     }
 
     /// Sends the posts of a lane until it has none. Returns `None` if the activation ends before.
-    ///
-    /// A lane that `has_rested` shares its task with others, and sends only a confirmation on it.
-    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, has_rested: bool) -> Option<()> {
+    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, task: LaneTask) -> Option<()> {
+        let has_rested = task == LaneTask::Shared;
         let to = &way.receiver;
+        let is_to_service = to.kind().is_none();
         let sender = activation.id.actor_id().node().to_bits();
         let receiver = self.receiver(to);
         let mut turn = None;
@@ -191,10 +200,10 @@ impl<S: ActorSystem> Courier<S> {
             };
             let count = match turn {
                 None => 0,
-                Some(_) if to.kind().is_some() => Delivery::POSTS_MAX,
-                Some(_) => 1,
+                Some(_) if is_to_service => 1,
+                Some(_) => Delivery::POSTS_MAX,
             };
-            let _at_service = if to.kind().is_none() { Some(self.enter_service(activation, way).await?) } else { None };
+            let _at_service = if is_to_service { Some(self.enter_service(activation, way).await?) } else { None };
             let (delivery, revision) = activation.with_ledger(|open| open.delivery(to, sender, count))??;
             if !self.committer.saved(activation, revision).await {
                 return None;
@@ -238,7 +247,13 @@ impl<S: ActorSystem> Courier<S> {
                 Some(Refusal::Busy) => {
                     let (since, pauses) = busy.get_or_insert((Instant::now(), BUSY_PAUSES));
                     if since.elapsed() > BUSY_TIME_MAX {
-                        self.failures.failed(way, &method(), "the receiver has too many results to confirm", true);
+                        let is_passing = true;
+                        self.failures.failed(
+                            way,
+                            &method(),
+                            "the receiver has too many results to confirm",
+                            is_passing,
+                        );
                     }
                     sleep(pauses.take()).await;
                     if !activation.is_running() {
@@ -251,7 +266,7 @@ impl<S: ActorSystem> Courier<S> {
             if taken.is_none() {
                 receipt.refusal = None;
                 // The store that has refused a change may have been restored, and the receiver's with it.
-                if !activation.is_lost() || to.kind().is_none() {
+                if !activation.is_lost() || is_to_service {
                     self.keep_late(way, receipt);
                 }
                 return None;
@@ -309,7 +324,7 @@ impl<S: ActorSystem> Courier<S> {
         drop(self.system.execute(Box::pin(async move {
             // Each future owns its activation, so that a lane which keeps failing does not keep those of others.
             let me = &me;
-            let send = |(activation, way)| async move { me.send(&activation, &way, true).await };
+            let send = |(activation, way)| async move { me.send(&activation, &way, LaneTask::Shared).await };
             lanes.into_iter().map(send).collect::<FuturesUnordered<_>>().count().await;
         })));
     }

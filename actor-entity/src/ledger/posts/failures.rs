@@ -51,6 +51,16 @@ struct Failure {
     again_at: Instant,
 }
 
+impl Way {
+    pub(crate) fn of_posts(sender: &EntityId, receiver: &PostAddress) -> Self {
+        Self { sender: sender.clone(), receiver: receiver.clone(), is_reply: false }
+    }
+
+    pub(crate) fn of_replies(sender: &EntityId, receiver: &PostAddress) -> Self {
+        Self { sender: sender.clone(), receiver: receiver.clone(), is_reply: true }
+    }
+}
+
 impl Failures {
     /// Returns the time of the next attempt, if the last one has failed, or if the posts wait for imports.
     pub(crate) fn pause_end(&self, way: &Way) -> Option<Instant> {

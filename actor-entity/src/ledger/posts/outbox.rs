@@ -14,10 +14,10 @@ use super::{
 use crate::ledger::journal::{Entry, Journal, Part};
 
 /// Maximum number of open posts, and of the bytes of their arguments.
-const LIMITS: (usize, usize) = (1000, 1 << 20);
+const LIMITS: Room = Room { count: 1000, bytes: 1 << 20 };
 /// The limits for a method that a post or its result has called. Its end makes room, here or at the post's sender, so
 /// these only stop a program that posts without end.
-const POSTED_LIMITS: (usize, usize) = (1_000_000, 256 << 20);
+const POSTED_LIMITS: Room = Room { count: 1_000_000, bytes: 256 << 20 };
 /// What a lane or a post takes in a row beside its address and its values.
 const OVERHEAD: usize = 32;
 /// Why a post has no result if its receiver has none. The receiver removes it only after the sender has confirmed it.
@@ -32,9 +32,8 @@ pub(crate) struct Outbox {
     delayed: Delayed,
     #[serde(skip)]
     numbers: Numbers,
-    /// The number of posts and replies, and the bytes of their arguments.
     #[serde(skip)]
-    used: (usize, usize),
+    used: Room,
     /// The last slot of a lane or a delayed post.
     #[serde(skip)]
     slot: u64,
@@ -46,6 +45,13 @@ pub(crate) struct Outbox {
     replying: Option<PostAddress>,
     #[serde(skip)]
     pub(crate) journal: Journal,
+}
+
+/// A number of open posts, including those that wait for their reply methods, and the bytes of their arguments.
+#[derive(Debug, Default, Clone, Copy)]
+struct Room {
+    count: usize,
+    bytes: usize,
 }
 
 /// The posts that wait for their time, by that time in milliseconds since 1970, and a slot. They have no number yet.
@@ -77,8 +83,12 @@ pub(crate) type Open<'a> = (&'a PostAddress, Place<'a>, Option<&'a Values>, Opti
 impl Outbox {
     /// Called when the posts were read from the store.
     pub(crate) fn loaded(&mut self) {
-        let lengths = self.all().map(|(.., call, reply)| call.into_iter().chain(reply).map(|it| it.bytes.len()).sum());
-        self.used = lengths.fold((0, 0), |(count, bytes), length: usize| (count + 1, bytes + length));
+        let mut used = Room::default();
+        for (.., call, reply) in self.all() {
+            used.count += 1;
+            used.bytes += call.into_iter().chain(reply).map(|values| values.bytes.len()).sum::<usize>();
+        }
+        self.used = used;
         let slots = self.lanes.values().map(|lane| lane.slot).chain(self.delayed.keys().map(|(_, slot)| *slot));
         self.slot = slots.max().unwrap_or(0);
         for lane in self.lanes.values_mut() {
@@ -102,12 +112,12 @@ impl Outbox {
 
     /// Returns the number of open posts.
     pub(crate) fn count(&self) -> usize {
-        self.used.0
+        self.used.count
     }
 
     /// Returns `true` if something has to be sent or run now.
     pub(crate) fn has_work(&self) -> bool {
-        self.used.0 > self.delayed.len() || self.lanes.values().any(|lane| !lane.is_empty())
+        self.used.count > self.delayed.len() || self.lanes.values().any(|lane| !lane.is_empty())
     }
 
     pub(crate) fn next_time(&self) -> Option<u64> {
@@ -144,9 +154,9 @@ impl Outbox {
 
     /// Checks that there is room for `count` more posts with so many bytes.
     pub(crate) fn check_room(&self, count: usize, bytes: usize, is_posted: bool) -> Result<(), SystemError> {
-        let (count_max, bytes_max) = if is_posted { POSTED_LIMITS } else { LIMITS };
-        let count = self.used.0 + count;
-        let bytes = self.used.1 + bytes;
+        let Room { count: count_max, bytes: bytes_max } = if is_posted { POSTED_LIMITS } else { LIMITS };
+        let count = self.used.count + count;
+        let bytes = self.used.bytes + bytes;
         let what = if count > count_max {
             format!("the entity would have {count} open posts, and the limit is {count_max}")
         } else if bytes > bytes_max {
@@ -215,9 +225,9 @@ impl Outbox {
                     break;
                 }
                 let Some(Unsent { call, reply }) = lane.remove_post(number, journal) else { break };
-                used.1 -= call.bytes.len();
+                used.bytes -= call.bytes.len();
                 let Some(own) = reply else {
-                    used.0 -= 1;
+                    used.count -= 1;
                     continue;
                 };
                 let result = match receipt.results.iter().find(|(of, _)| *of == number) {
@@ -295,8 +305,8 @@ impl Outbox {
         }
         for lane in self.lanes.values_mut() {
             let (count, bytes) = lane.forget_replies(&mut self.journal);
-            self.used.0 -= count;
-            self.used.1 -= bytes;
+            self.used.count -= count;
+            self.used.bytes -= bytes;
         }
         let numbers: Vec<_> = self.lanes.get(own)?.posts.iter().map(|(number, _)| *number).collect();
         for number in &numbers {
@@ -346,7 +356,7 @@ impl Outbox {
     }
 
     pub(crate) fn entry_count(&self) -> usize {
-        self.lanes.len() + self.used.0
+        self.lanes.len() + self.used.count
     }
 
     pub(crate) fn put_entries(&mut self) {
@@ -395,13 +405,13 @@ impl Outbox {
     }
 
     fn count_in(&mut self, length: usize) {
-        self.used.0 += 1;
-        self.used.1 += length;
+        self.used.count += 1;
+        self.used.bytes += length;
     }
 
     fn count_out(&mut self, length: usize) {
-        self.used.0 -= 1;
-        self.used.1 -= length;
+        self.used.count -= 1;
+        self.used.bytes -= length;
     }
 }
 

@@ -160,13 +160,13 @@ impl Index {
             }
         }
         let mut added = 0;
-        let (freed, deletes) = kind.apply(entry, key, || {
+        let outdated = kind.apply(entry, key, || {
             let place = place();
             added = u64::from(place.length);
             place
         });
-        self.live_length = self.live_length + added - freed;
-        if deletes {
+        self.live_length = self.live_length + added - outdated.length;
+        if outdated.has_deleted_data {
             self.deletions.add_row(entry.id, position);
         }
     }
@@ -235,9 +235,16 @@ impl Index {
     }
 }
 
+/// The earlier entries of the log that a new one makes unnecessary.
+#[derive(Default)]
+struct Outdated {
+    length: u64,
+    /// `true` if they have data of a deleted entity, which has to be erased from the disk.
+    has_deleted_data: bool,
+}
+
 impl KindIndex {
-    /// Returns the length of what the entry has outdated, and whether that has data of a deleted entity.
-    fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> (u64, bool) {
+    fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> Outdated {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {
             Action::Replace => {
@@ -250,31 +257,34 @@ impl KindIndex {
                 // A new entity under the same key takes the remains over. Until they end, its row has a time.
                 self.rows[index].has_remains = content == RecordKind::Rest || (had_remains && remind_at != NEVER);
                 let had_state = old.is_some_and(|old| old.content == RecordKind::State);
-                let deletes = had_remains || (had_state && content != RecordKind::State);
-                (length_of(old.map(|old| old.place)), deletes)
+                let has_deleted_data = had_remains || (had_state && content != RecordKind::State);
+                Outdated { length: length_of(old.map(|old| old.place)), has_deleted_data }
             }
             Action::Hand => {
                 // A row that is missing was copied from a removed segment, with this holder, and follows.
                 self.rows.entry(key).and_modify(|slot| slot.holder = entry.holder);
-                (0, false)
+                Outdated::default()
             }
             Action::Remove => {
                 let old = self.rows.swap_remove(&key);
                 let entries = self.entries.remove(&key).unwrap_or_default();
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
                 // The key of an entity that was only read is not worth erasing.
-                let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
-                (length_of(entries.into_values().chain(old.map(|old| old.place))), deletes)
+                let has_deleted_data = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
+                Outdated { length: length_of(entries.into_values().chain(old.map(|old| old.place))), has_deleted_data }
             }
-            Action::Floor => (0, false),
-            Action::Put => (length_of(self.entries.entry(key).or_default().insert(first.into(), place())), false),
+            Action::Floor => Outdated::default(),
+            Action::Put => {
+                let replaced = self.entries.entry(key).or_default().insert(first.into(), place());
+                Outdated { length: length_of(replaced), has_deleted_data: false }
+            }
             Action::Erase => {
-                let Some(entries) = self.entries.get_mut(&key) else { return (0, false) };
+                let Some(entries) = self.entries.get_mut(&key) else { return Outdated::default() };
                 let freed = length_of(remove_range(entries, first, second));
                 if entries.is_empty() {
                     self.entries.remove(&key);
                 }
-                (freed, false)
+                Outdated { length: freed, has_deleted_data: false }
             }
         }
     }

@@ -77,10 +77,10 @@ impl Log {
         let mut sealed = VecDeque::new();
         let mut start = confirmed.start;
         for next in later.filter(|start| *start > confirmed.start) {
-            read_frames(folder, start..next, false, &mut visit)?;
+            read_frames(folder, start..next, SegmentKind::Sealed, &mut visit)?;
             sealed.push_back(std::mem::replace(&mut start, next));
         }
-        let end = read_frames(folder, start..confirmed.end, true, &mut visit)?;
+        let end = read_frames(folder, start..confirmed.end, SegmentKind::Last, &mut visit)?;
         Ok(Self {
             folder: folder.into(),
             sealed,
@@ -122,7 +122,12 @@ impl Log {
         self.writer = Some(writer);
         visit(self.last.end + FRAME_HEAD_LENGTH as u64, &frame[FRAME_HEAD_LENGTH..]);
         self.last.end += frame.len() as u64;
-        self.write_head(self.start(), self.head_synced.is_none_or(|synced| synced.elapsed() >= HEAD_SYNC_PERIOD))
+        let is_sync_due = self.head_synced.is_none_or(|synced| synced.elapsed() >= HEAD_SYNC_PERIOD);
+        self.write_head(self.start())?;
+        if is_sync_due {
+            self.sync_head()?;
+        }
+        Ok(())
     }
 
     /// Reads a part of a frame, and compares it with its own checksum.
@@ -207,12 +212,13 @@ impl Log {
 
     /// Passes each frame of a segment to `visit`.
     pub(super) fn scan(&self, segment: Range<u64>, visit: impl FnMut(u64, &[u8]) -> Option<()>) -> io::Result<()> {
-        read_frames(&self.folder, segment, false, visit).map(drop)
+        read_frames(&self.folder, segment, SegmentKind::Sealed, visit).map(drop)
     }
 
     /// Removes the segment that `removable` has returned.
     pub(super) fn remove(&mut self, segment: Range<u64>) -> io::Result<()> {
-        self.write_head(segment.end, true)?;
+        self.write_head(segment.end)?;
+        self.sync_head()?;
         self.sealed.pop_front();
         self.readers.remove(&segment.start);
         let path = segment_path(&self.folder, segment.start);
@@ -280,13 +286,13 @@ impl Log {
     }
 
     /// Overwrites the head in place, which needs no room. A disk writes its single sector whole or not at all.
-    fn write_head(&mut self, start: u64, syncs: bool) -> io::Result<()> {
-        let failed = |error| at(&self.folder.join(HEAD))(error);
-        write_at(&self.head, &encode_head(start..self.last.end), 0).map_err(failed)?;
-        if syncs {
-            self.head.sync_data().map_err(failed)?;
-            self.head_synced = Some(Instant::now());
-        }
+    fn write_head(&self, start: u64) -> io::Result<()> {
+        write_at(&self.head, &encode_head(start..self.last.end), 0).map_err(|error| at(&self.folder.join(HEAD))(error))
+    }
+
+    fn sync_head(&mut self) -> io::Result<()> {
+        self.head.sync_data().map_err(|error| at(&self.folder.join(HEAD))(error))?;
+        self.head_synced = Some(Instant::now());
         Ok(())
     }
 }
@@ -326,15 +332,23 @@ impl Snapshot {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SegmentKind {
+    /// It is no longer appended to, and ends where the next one starts.
+    Sealed,
+    Last,
+}
+
 /// Visits the frames of the segment that starts at `required.start`, and returns their end.
 ///
 /// They must reach `required.end`. In the last segment, whole frames may follow, and then a torn one.
 fn read_frames(
     folder: &Path,
     required: Range<u64>,
-    is_last: bool,
+    kind: SegmentKind,
     mut visit: impl FnMut(u64, &[u8]) -> Option<()>,
 ) -> io::Result<u64> {
+    let is_last = kind == SegmentKind::Last;
     let mut segment = Segment::open(folder, required.start)?;
     loop {
         let position = segment.position;

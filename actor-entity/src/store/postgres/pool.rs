@@ -45,6 +45,13 @@ pub(super) struct Pool {
     free: Arc<Semaphore>,
 }
 
+/// Whether a statement locks rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    Read,
+    Write,
+}
+
 struct Idle {
     connections: Vec<Connection>,
     /// Counts the connections that have failed. Older ones probably lead to the same dead or silent server.
@@ -59,19 +66,19 @@ impl Pool {
 
     /// Runs a statement that locks no rows.
     pub(super) async fn query(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
-        Ok(self.run(sql, values, false).await?)
+        Ok(self.run(sql, values, Access::Read).await?)
     }
 
     /// Runs a statement that locks rows, and returns its pairs of numbers.
     pub(super) async fn write(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<(i64, i64)>, Failure> {
-        Ok(pairs_of(self.run(sql, values, true).await?.first().ok_or_else(damaged)?)?)
+        Ok(pairs_of(self.run(sql, values, Access::Write).await?.first().ok_or_else(damaged)?)?)
     }
 
     /// Runs a statement, and repeats it if the server has rolled it back because it got in the way of another.
     ///
     /// The statement leaves nothing behind in the session, which a proxy may pass to another client. If the future is
     /// dropped, the statement is cancelled.
-    async fn run(&self, sql: &str, values: &[Value<'_>], writes: bool) -> Result<Vec<Row>, Failure> {
+    async fn run(&self, sql: &str, values: &[Value<'_>], access: Access) -> Result<Vec<Row>, Failure> {
         let mut pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(100));
         loop {
             let permit = self.free.clone().acquire_owned().await.map_err(StoreError::new)?;
@@ -87,7 +94,8 @@ impl Pool {
             let mut running = RunningQuery { pool: self, used: None };
             let (connection, _) = running.used.insert((connection, permit));
             // Behind a proxy, the server may be another one for each statement. So a write also returns its timeline.
-            let checked = (writes && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
+            let checked =
+                (access == Access::Write && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
             let result = connection.client.query_typed(checked.as_deref().unwrap_or(sql), values).await;
             if checked.is_some()
                 && let Ok([row]) = result.as_deref()

@@ -76,8 +76,9 @@ impl<'de> JsonInput<'de> {
             }
             (Token::List, Meaning::Bytes) => {
                 let mut bytes = Vec::new();
+                let is_key = false;
                 while !take_end(reader) {
-                    match self.token(reader, Meaning::Integer, false)? {
+                    match self.token(reader, Meaning::Integer, is_key)? {
                         Token::U64(byte @ ..256) => bytes.push(byte as u8),
                         _ => return Err(Fault::custom("expected bytes: integers from 0 to 255")),
                     }

@@ -6,6 +6,10 @@
 use super::token::{Token, tag, take_end};
 use crate::codec::postcard::Reader;
 
+/// Whether the type of an integer has more than 32 bits.
+const WIDE: bool = true;
+const NARROW: bool = false;
+
 /// A value without parts, or the beginning or the end of one with parts.
 #[derive(Debug, Clone, Copy, PartialEq)]
 #[allow(missing_docs, reason = "the names are those of JSON's and Rust's types")]
@@ -82,7 +86,7 @@ impl<'a> Piece<'a> {
                 out.push(tag::VERBATIM);
                 Self::Text(number).put(out);
             }
-            Self::Unsigned(number @ ..0x80, false) => out.extend([tag::U8, number as u8]),
+            Self::Unsigned(number @ ..0x80, NARROW) => out.extend([tag::U8, number as u8]),
             Self::List => out.push(tag::LIST),
             Self::Object => out.push(tag::MAP),
             Self::End => out.push(tag::END),
@@ -94,16 +98,16 @@ impl<'a> Piece<'a> {
         Some(match Token::read(reader).ok()? {
             Token::Unit | Token::None => Self::Null,
             Token::Bool(value) => Self::Bool(value),
-            Token::U8(value) => Self::Unsigned(value.into(), false),
-            Token::U16(value) => Self::Unsigned(value.into(), false),
-            Token::U32(value) => Self::Unsigned(value.into(), false),
-            Token::U64(value) => Self::Unsigned(value.into(), true),
-            Token::U128(value) => Self::Unsigned(value, true),
-            Token::I8(value) => Self::Signed(value.into(), false),
-            Token::I16(value) => Self::Signed(value.into(), false),
-            Token::I32(value) => Self::Signed(value.into(), false),
-            Token::I64(value) => Self::Signed(value.into(), true),
-            Token::I128(value) => Self::Signed(value, true),
+            Token::U8(value) => Self::Unsigned(value.into(), NARROW),
+            Token::U16(value) => Self::Unsigned(value.into(), NARROW),
+            Token::U32(value) => Self::Unsigned(value.into(), NARROW),
+            Token::U64(value) => Self::Unsigned(value.into(), WIDE),
+            Token::U128(value) => Self::Unsigned(value, WIDE),
+            Token::I8(value) => Self::Signed(value.into(), NARROW),
+            Token::I16(value) => Self::Signed(value.into(), NARROW),
+            Token::I32(value) => Self::Signed(value.into(), NARROW),
+            Token::I64(value) => Self::Signed(value.into(), WIDE),
+            Token::I128(value) => Self::Signed(value, WIDE),
             Token::F32(value) => Self::F32(value),
             Token::F64(value) => Self::F64(value),
             Token::Char(value) => Self::Char(value),

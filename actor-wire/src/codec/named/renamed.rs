@@ -23,7 +23,8 @@ const FIELDS_MAX: usize = 64;
 /// numbers in `unchecked` is the number of bytes left.
 pub(super) fn renamed<'a>(sent: &'a [u8], read: &'a [u8], unchecked: &[usize]) -> Option<[&'a str; 2]> {
     let mut search = Search { whole: [sent, read], sent: Reader::new(sent), unchecked, surplus: None, found: None };
-    search.value(read, false, 0);
+    let is_unchecked = false;
+    search.value(read, is_unchecked, 0);
     search.found
 }
 

@@ -169,7 +169,8 @@ impl Postcard {
         let start = out.position();
         let plan = Plan::of(ty);
         let written = value.serialize(Serializer::new(out, plan));
-        choose(value, ty, written, plan, true, out, start)
+        let wants_names = true;
+        choose(value, ty, written, plan, wants_names, out, start)
     }
 
     /// Takes `count` values that [`encode_named`](Self::encode_named) has written, like [`decode_many`](Self::decode_many).

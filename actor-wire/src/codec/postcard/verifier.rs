@@ -83,7 +83,8 @@ impl<'a> Verifier<'a> {
             if input.len() != PADDING.len() {
                 return Err("its `Deserialize` reads less or more than its `Serialize` writes".into());
             }
-            self.compare(copy, false)
+            let has_names = false;
+            self.compare(copy, has_names)
         })
     }
 
@@ -146,7 +147,8 @@ impl<'a> Verifier<'a> {
             {
                 return Err("a `SocketAddr` loses its scope".into());
             }
-            self.compare(copy, true).inspect_err(|_| {
+            let has_names = true;
+            self.compare(copy, has_names).inspect_err(|_| {
                 // The dialect of JSON loses information by itself.
                 is_converted = dialect != Dialect::Json
                     && write(dialect, &|writer| copy.write(writer)).is_ok_and(|again| {

@@ -103,7 +103,8 @@ impl MethodTypes {
         if let Some(known) = structures().get(&address) {
             return *known;
         }
-        let schema = context.scope(|| (self.describe)(false));
+        let with_defaults = false;
+        let schema = context.scope(|| (self.describe)(with_defaults));
         let results = postcard::to_allocvec(&(&schema.value, &schema.error)).unwrap_or_default();
         let mut bytes = postcard::to_allocvec(&schema).unwrap_or_default();
         let values = schema.parameters().map(|(_, value)| value).chain([&schema.value, &schema.error]);
@@ -133,7 +134,8 @@ impl MethodTypes {
     /// Describes the types, and which of their fields have defaults.
     #[must_use]
     pub fn schema(self, context: &DecodeContext) -> MethodSchema {
-        context.scope(|| (self.describe)(true))
+        let with_defaults = true;
+        context.scope(|| (self.describe)(with_defaults))
     }
 }
 
@@ -238,7 +240,8 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        self.accept_with(caller, false)
+        let reads_names = false;
+        self.accept_with(caller, reads_names)
     }
 
     /// Like [`accept`](Self::accept), for a caller that may read values with names. Version 0.1.0 does not.
@@ -307,9 +310,10 @@ impl MethodSchema {
     /// If this program cannot read it.
     #[doc(hidden)]
     pub fn result_of(&self, callee: &Self, is_value: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
-        match is_value {
-            true => written(&callee.value, &self.value, "the result", Rules::WITH_NAMES),
-            false => written(&callee.error, &self.error, "the error", Rules::WITH_NAMES),
+        if is_value {
+            written(&callee.value, &self.value, "the result", Rules::WITH_NAMES)
+        } else {
+            written(&callee.error, &self.error, "the error", Rules::WITH_NAMES)
         }
     }
 

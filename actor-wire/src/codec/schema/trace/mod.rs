@@ -35,15 +35,21 @@ const RUNS_MAX: usize = 4000;
 const STEPS_MAX: u32 = 200_000;
 const DEPTH_MAX: usize = 64;
 
+/// Whether a trace also finds out which fields a value can do without.
+const WITH_DEFAULTS: bool = true;
+const WITHOUT_DEFAULTS: bool = false;
+
 /// Returns the structure of a type. `with_defaults` also finds out which fields a value can do without, which takes one
 /// more run for each field.
 pub(in crate::codec) fn trace(ty: UserType, with_defaults: bool) -> Schema {
-    trace_with(ty, with_defaults, with_defaults)
+    let with_aliases = with_defaults;
+    trace_with(ty, with_defaults, with_aliases)
 }
 
 /// Returns the structure without defaults, but with the names of the variants that have aliases.
 pub(in crate::codec) fn trace_for_writing(ty: UserType) -> Schema {
-    trace_with(ty, false, true)
+    let with_aliases = true;
+    trace_with(ty, WITHOUT_DEFAULTS, with_aliases)
 }
 
 fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
@@ -55,11 +61,14 @@ fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
         && !tracer.is_json
         && tracer.nodes.iter().any(|node| node.aliases.are_suspected(node.shape.as_ref()))
     {
-        let named = Tracer { finds_aliases: true, ..Tracer::new(true, ty) }.run(ty).0;
+        let named = Tracer { finds_aliases: true, ..Tracer::new(WITH_DEFAULTS, ty) }.run(ty).0;
         // Only a trace with defaults notes the types.
-        let is_same = |node: u32| match with_defaults {
-            true => named.type_name(node) == schema.type_name(node),
-            false => names(named.shape(node)).eq(names(schema.shape(node))),
+        let is_same = |node: u32| {
+            if with_defaults {
+                named.type_name(node) == schema.type_name(node)
+            } else {
+                names(named.shape(node)).eq(names(schema.shape(node)))
+            }
         };
         let found = named.quirks.iter().filter(|(node, quirk)| {
             is_same(*node)
@@ -83,12 +92,12 @@ fn names(shape: &Shape) -> impl Iterator<Item = &str> {
 /// Returns a hash of the structure of a type with structs that read no names, which are given lists to see their fields.
 fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
     first.nameless().next()?;
-    let mut next = Tracer::new(false, ty);
+    let mut next = Tracer::new(WITHOUT_DEFAULTS, ty);
     let mut as_lists = Vec::new();
     let mut schema = next.run(ty).0;
     while next.nameless().any(|ty| !as_lists.contains(&ty)) {
         as_lists.extend(next.nameless());
-        next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(false, ty) };
+        next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(WITHOUT_DEFAULTS, ty) };
         schema = next.run(ty).0;
     }
     (!as_lists.is_empty()).then(|| hash_bytes(&postcard::to_allocvec(&schema).unwrap_or_default()))
@@ -334,7 +343,7 @@ impl Tracer {
         }
         if self.with_defaults {
             // A type that contains itself is wanted until all its defaults are known, and its parts are, too.
-            self.mark(false);
+            self.mark(WITHOUT_DEFAULTS);
             for node in &mut self.nodes {
                 node.is_incomplete = node.is_wanted;
                 node.is_wanted = false;
