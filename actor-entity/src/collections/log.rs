@@ -22,7 +22,7 @@ use super::{
     follower::{Follower, Tail},
     lineage::Lineage,
     plain,
-    scope::{self, Link},
+    scope::{self, Binding},
 };
 
 /// A list that grows at its end. As a part of an entity's state, it writes only its new lines.
@@ -47,7 +47,7 @@ pub struct Log<T> {
     has_run: bool,
     /// The number of lines that a stand-in stands for.
     unread: usize,
-    stored: Mutex<(Option<Link>, Stored)>,
+    stored: Mutex<(Option<Binding>, Stored)>,
     tail: Tail<T>,
 }
 
@@ -258,8 +258,8 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
 impl<T: Serialize + DeserializeOwned> Serialize for Log<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let number = {
-            let (link, stored) = &mut *lock(&self.stored);
-            scope::write(link, |entries, is_new| self.write(entries, stored, is_new))
+            let (binding, stored) = &mut *lock(&self.stored);
+            scope::write(binding, |entries, is_new| self.write(entries, stored, is_new))
         };
         let count = self.len() as u64;
         let Lineage { id, first, .. } = &self.lineage;
@@ -303,7 +303,7 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
         let mut lines = VecDeque::new();
         let end = end.ok_or_else(|| E::custom("the log is damaged"))?;
         let mut lineage = Lineage { id, first, runs: VecDeque::new() };
-        let link = scope::read(marker, |entries, slots| {
+        let binding = scope::read(marker, |entries, slots| {
             lineage.runs = entries.runs();
             lineage.runs.retain(|(start, _)| *start < end);
             for ((slot, line), position) in slots.into_iter().zip(first..) {
@@ -314,10 +314,17 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
             }
             Ok(())
         });
-        let link = link.map_err(E::custom)?;
-        let unread = if link.is_stand_in() { count as usize } else { 0 };
+        let binding = binding.map_err(E::custom)?;
+        let unread = if binding.is_stand_in() { count as usize } else { 0 };
         let stored = Stored { positions: first..end, first_run: lineage.runs.front().map(|(start, _)| *start) };
-        Ok(Log { lines, lineage, has_run: false, unread, stored: Mutex::new((Some(link), stored)), tail: Tail::new() })
+        Ok(Log {
+            lines,
+            lineage,
+            has_run: false,
+            unread,
+            stored: Mutex::new((Some(binding), stored)),
+            tail: Tail::new(),
+        })
     }
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct TableChanges {
 
 /// Says which stored entries a collection stands for.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Link {
+pub(super) struct Binding {
     /// The activation. Anywhere else, the collection is a new one.
     home: u64,
     number: u64,
@@ -174,23 +174,23 @@ pub(super) fn with_stand_ins<R>(read: impl FnOnce() -> R) -> R {
 ///
 /// `write` gets `true` if it has to write all entries.
 pub(super) fn write(
-    link: &mut Option<Link>,
+    binding: &mut Option<Binding>,
     write: impl FnOnce(&mut Entries<'_>, bool) -> Result<(), Box<str>>,
 ) -> Result<Option<u64>, Box<str>> {
     let written = with_scope(|scope| {
-        let own = link.filter(|link| link.home == scope.known.home);
-        if !matches!(scope.mode, Mode::Saving) || own.is_some_and(|link| link.instance.is_none()) {
-            return Ok(own.map(|link| link.number));
+        let own = binding.filter(|binding| binding.home == scope.known.home);
+        if !matches!(scope.mode, Mode::Saving) || own.is_some_and(|binding| binding.instance.is_none()) {
+            return Ok(own.map(|binding| binding.number));
         }
-        let kept = own.filter(|link| match scope.written.get(&link.number) {
-            Some(instance) => *instance == link.instance,
-            None => scope.known.numbers.binary_search(&link.number).is_ok(),
+        let kept = own.filter(|binding| match scope.written.get(&binding.number) {
+            Some(instance) => *instance == binding.instance,
+            None => scope.known.numbers.binary_search(&binding.number).is_ok(),
         });
         if scope.known.home == 0 {
             scope.known.home = unique();
         }
-        let new = || Link { home: scope.known.home, number: random(), instance: Some(unique()) };
-        let Link { number, instance, .. } = *link.insert(kept.unwrap_or_else(new));
+        let new = || Binding { home: scope.known.home, number: random(), instance: Some(unique()) };
+        let Binding { number, instance, .. } = *binding.insert(kept.unwrap_or_else(new));
         scope.written.insert(number, instance);
         let former = scope.heirs.remove(&number);
         let is_new = kept.is_none() || former.is_some();
@@ -204,23 +204,23 @@ pub(super) fn write(
 pub(super) fn read(
     marker: Marker,
     read: impl FnOnce(&mut Entries<'_>, Vec<(u64, Bytes)>) -> Result<(), Box<str>>,
-) -> Result<Link, Box<str>> {
-    let link = with_scope(|scope| {
+) -> Result<Binding, Box<str>> {
+    let binding = with_scope(|scope| {
         let home = scope.known.home;
         let number = marker.number;
-        let Mode::Loading(stored) = &scope.mode else { return Ok(Link { home, number, instance: None }) };
+        let Mode::Loading(stored) = &scope.mode else { return Ok(Binding { home, number, instance: None }) };
         let slots = stored.range((number, 0)..=(number, u64::MAX));
         let slots: Vec<_> = slots.map(|((_, slot), value)| (*slot, value.clone())).collect();
         if slots.len() as u64 != marker.count {
             return Err(format!("it has {} entries, but the store has {} of them", marker.count, slots.len()).into());
         }
         read(&mut Entries { scope, number, former: Former::default() }, slots)?;
-        Ok(Link { home, number, instance: Some(unique()) })
+        Ok(Binding { home, number, instance: Some(unique()) })
     });
-    link.unwrap_or_else(|| Err("its entries are in a store".into()))
+    binding.unwrap_or_else(|| Err("its entries are in a store".into()))
 }
 
-impl Link {
+impl Binding {
     pub(super) fn is_stand_in(self) -> bool {
         self.instance.is_none()
     }

@@ -19,7 +19,7 @@ use serde::{
 
 use super::{
     entry::Marker,
-    scope::{self, Link},
+    scope::{self, Binding},
 };
 
 /// A map that is sorted by its keys. As a part of an entity's state, it writes only the entries that have changed.
@@ -46,7 +46,7 @@ pub struct Table<K, V> {
 
 /// How a table differs from its stored entries. Nothing is noted while there are none.
 struct Changes<K> {
-    link: Option<Link>,
+    binding: Option<Binding>,
     changed: BTreeSet<K>,
     removed: Vec<u64>,
 }
@@ -64,7 +64,7 @@ impl<K, V> Table<K, V> {
     /// Creates an empty table.
     #[must_use]
     pub const fn new() -> Self {
-        let changes = Changes { link: None, changed: BTreeSet::new(), removed: Vec::new() };
+        let changes = Changes { binding: None, changed: BTreeSet::new(), removed: Vec::new() };
         Self { entries: BTreeMap::new(), next_slot: 0, unread: 0, changes: Mutex::new(changes) }
     }
 
@@ -230,7 +230,7 @@ impl<K> Changes<K> {
     }
 
     fn note_removed(&mut self, slot: u64) {
-        if self.link.is_some() {
+        if self.binding.is_some() {
             self.removed.push(slot);
         }
     }
@@ -239,7 +239,7 @@ impl<K> Changes<K> {
     where
         K: Ord + Clone,
     {
-        if self.link.is_some() && !self.changed.contains(key) {
+        if self.binding.is_some() && !self.changed.contains(key) {
             self.changed.insert(key.clone());
         }
     }
@@ -248,8 +248,8 @@ impl<K> Changes<K> {
 impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Serialize for Table<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let number = {
-            let Changes { link, changed, removed } = &mut *lock(&self.changes);
-            scope::write(link, |entries, is_new| {
+            let Changes { binding, changed, removed } = &mut *lock(&self.changes);
+            scope::write(binding, |entries, is_new| {
                 let changed = std::mem::take(changed);
                 let removed = std::mem::take(removed);
                 if !is_new {
@@ -309,7 +309,7 @@ impl<'de, K: Ord + DeserializeOwned, V: DeserializeOwned> Visitor<'de> for Store
             return Err(E::invalid_type(de::Unexpected::Other("a log or a byte string"), &self));
         };
         let mut table = Table::new();
-        let link = scope::read(marker, |entries, slots| {
+        let binding = scope::read(marker, |entries, slots| {
             for (slot, pair) in slots {
                 let (key, value) = entries.read_pair(slot, &pair)?;
                 if table.entries.insert(key, (slot, value)).is_some() {
@@ -320,9 +320,9 @@ impl<'de, K: Ord + DeserializeOwned, V: DeserializeOwned> Visitor<'de> for Store
             }
             Ok(())
         });
-        let link = link.map_err(E::custom)?;
-        table.unread = if link.is_stand_in() { marker.count as usize } else { 0 };
-        Changes::of(&mut table.changes).link = Some(link);
+        let binding = binding.map_err(E::custom)?;
+        table.unread = if binding.is_stand_in() { marker.count as usize } else { 0 };
+        Changes::of(&mut table.changes).binding = Some(binding);
         Ok(table)
     }
 }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     ledger::{
         Ledger,
-        posts::{lane::Unsent, listing::next_method, marks::Marks, outbox::Place, signatures::Values},
+        posts::{lane::Unsent, listing::next_method, marks::Marks, outbox::PostLocation, signatures::Values},
     },
     record::json::Json,
 };
@@ -39,13 +39,13 @@ type Mark = (u128, PostNumber, Vec<(PostNumber, StoredValues)>);
 /// Returns `None` if the entity has no open posts, and has received none.
 pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let get = |values: &Values| ledger.signatures.get(values);
-    let open = ledger.outbox.all().filter_map(|post @ (to, place, call, reply)| {
+    let open = ledger.outbox.all().filter_map(|post @ (to, location, call, reply)| {
         let call = call.and_then(get);
         let reply = reply.and_then(get);
-        let exported = match place {
-            Place::Lane(number) => Exported::Sending { number, call: call?, reply },
-            Place::Replies(number, result) => Exported::Replying { number, reply: reply?, result: get(result)? },
-            Place::Delayed(at, _) => Exported::Delayed { at, call: call?, reply },
+        let exported = match location {
+            PostLocation::Lane(number) => Exported::Sending { number, call: call?, reply },
+            PostLocation::Replies(number, result) => Exported::Replying { number, reply: reply?, result: get(result)? },
+            PostLocation::Delayed(at, _) => Exported::Delayed { at, call: call?, reply },
         };
         let receiver = Json::Text(to.to_string());
         let method = Json::Text(next_method(ledger, post));
@@ -102,9 +102,9 @@ impl Posts {
     /// # Errors
     /// If it lacks one of the posts. It may have sent that since, or may never have had it.
     pub(super) fn merge_into(mut self, ledger: &mut Ledger) -> Result<(), Box<str>> {
-        let own = ledger.outbox.all().map(|(to, place, ..)| match place {
-            Place::Lane(number) | Place::Replies(number, _) => (to, Some((number.0, number.1)), None),
-            Place::Delayed(at, _) => (to, None, Some(at)),
+        let own = ledger.outbox.all().map(|(to, location, ..)| match location {
+            PostLocation::Lane(number) | PostLocation::Replies(number, _) => (to, Some((number.0, number.1)), None),
+            PostLocation::Delayed(at, _) => (to, None, Some(at)),
         });
         let own: HashSet<_> = own.collect();
         let open = std::mem::take(&mut self.open);

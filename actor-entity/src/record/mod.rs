@@ -63,7 +63,7 @@ pub(crate) struct Notes {
 /// The stored tables and logs of a loaded state.
 #[derive(Debug, Default)]
 pub(crate) struct KnownTables {
-    /// Identifies the activation in the links of its collections. It is 0 until there is one.
+    /// Identifies the activation in the bindings of its collections. It is 0 until there is one.
     pub(crate) home: u64,
     /// The numbers of the collections, in order.
     pub(crate) numbers: Vec<u64>,

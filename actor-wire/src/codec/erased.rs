@@ -11,9 +11,9 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::{
     named::{Unwritable, Writer},
-    place::Place,
     postcard::{Deserializer, Fault, Serializer, WrittenKind},
     source::{Source, Type},
+    source_deserializer::SourceDeserializer,
 };
 
 type UseSlot<'a> = &'a mut dyn FnMut(&mut dyn Slot);
@@ -46,7 +46,7 @@ fn with_slot<T: Serialize + DeserializeOwned>(use_slot: UseSlot<'_>) {
 /// Room for a value that is read.
 pub(super) trait Slot {
     fn ty(&self) -> Type;
-    fn read(&mut self, place: Place<'_, '_>) -> Result<(), Fault>;
+    fn read(&mut self, input: SourceDeserializer<'_, '_>) -> Result<(), Fault>;
     fn read_compact(&mut self, input: &mut Deserializer<'_>) -> Result<(), Fault>;
     /// Writes the value that was read.
     fn write(&self, writer: &mut Writer) -> Result<(), Unwritable>;
@@ -56,7 +56,7 @@ impl dyn Slot + '_ {
     /// Reads the whole value of `source`, which is at the place 0.
     pub(super) fn fill(&mut self, source: &mut dyn Source<'_>) -> Result<(), Fault> {
         let entered = source.enter(0, self.ty())?;
-        let read = self.read(Place { source, at: entered.at });
+        let read = self.read(SourceDeserializer { source, at: entered.at });
         source.leave(entered, read.is_ok()).and(read)
     }
 }
@@ -66,8 +66,8 @@ impl<T: Serialize + DeserializeOwned> Slot for Option<T> {
         Type { name: type_name::<T>(), size: const { size_of::<T>() } }
     }
 
-    fn read(&mut self, place: Place<'_, '_>) -> Result<(), Fault> {
-        match T::deserialize(place) {
+    fn read(&mut self, input: SourceDeserializer<'_, '_>) -> Result<(), Fault> {
+        match T::deserialize(input) {
             Ok(value) => *self = Some(value),
             Err(fault) => return Err(fault),
         }

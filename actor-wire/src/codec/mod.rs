@@ -5,12 +5,12 @@ mod context;
 mod erased;
 mod memory;
 mod named;
-mod place;
 mod postcard;
 #[cfg(feature = "protobuf")]
 mod protobuf;
 mod schema;
 mod source;
+mod source_deserializer;
 mod stack;
 mod substitute;
 mod trial;

@@ -1,9 +1,9 @@
 //! The deserializer for a type that asks what comes next, such as a `serde_json::Value` or a tagged enum.
 //!
 //! Only the encoding with names has such values. Few visitors read them, so these use its reader directly, and not as a
-//! `dyn Source`. A part that says what it expects goes on with a [`Place`].
+//! `dyn Source`. A part that says what it expects goes on with a [`SourceDeserializer`].
 
-#![allow(clippy::question_mark, clippy::redundant_pattern_matching, reason = "as in `place.rs`")]
+#![allow(clippy::question_mark, clippy::redundant_pattern_matching, reason = "as in `source_deserializer.rs`")]
 
 use std::any::type_name;
 
@@ -11,9 +11,9 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 
 use super::{
     named::{NamedReader, Token},
-    place::{Place, ended, scalar, type_of},
     postcard::Fault,
     source::{NOWHERE, Parts, Source, Type, Want},
+    source_deserializer::{SourceDeserializer, ended, scalar, type_of},
 };
 
 /// Reads a value of which no structure is known.
@@ -38,7 +38,7 @@ impl<'de> Untyped<'_, 'de> {
 macro_rules! typed {
     ($($deserialize:ident($($argument:ident: $ty:ty),*))*) => {$(
         fn $deserialize<V: Visitor<'de>>(self, $($argument: $ty,)* visitor: V) -> Result<V::Value, Fault> {
-            Place { source: self.0, at: NOWHERE }.$deserialize($($argument,)* visitor)
+            SourceDeserializer { source: self.0, at: NOWHERE }.$deserialize($($argument,)* visitor)
         }
     )*};
 }
@@ -80,7 +80,7 @@ impl<'de> Deserializer<'de> for Untyped<'_, 'de> {
     fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
         match self.0.short_text() {
             Some(text) => visitor.visit_borrowed_str(text),
-            None => Place { source: self.0, at: NOWHERE }.deserialize_str(visitor),
+            None => SourceDeserializer { source: self.0, at: NOWHERE }.deserialize_str(visitor),
         }
     }
 

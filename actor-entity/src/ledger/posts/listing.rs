@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     delivery::post_id,
     failures::{Failures, Way},
-    outbox::{Open, Place},
+    outbox::{Open, PostLocation},
 };
 use crate::{EntityId, ledger::Ledger};
 
@@ -63,11 +63,11 @@ pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> V
             posts.push(OpenPost { id, receiver: to.to_string(), method, stage, due_at, attempts, error });
         }
     };
-    for (id, post @ (to, place, ..)) in with_ids(sender, ledger) {
-        let (stage, due_at) = match place {
-            Place::Lane(_) => (PostStage::Sending, None),
-            Place::Replies(..) => (PostStage::Replying, None),
-            Place::Delayed(at, _) => (PostStage::Delayed, Some(at)),
+    for (id, post @ (to, location, ..)) in with_ids(sender, ledger) {
+        let (stage, due_at) = match location {
+            PostLocation::Lane(_) => (PostStage::Sending, None),
+            PostLocation::Replies(..) => (PostStage::Replying, None),
+            PostLocation::Delayed(at, _) => (PostStage::Delayed, Some(at)),
         };
         add((id, to, next_method(ledger, post)), stage, due_at);
     }
@@ -83,10 +83,10 @@ pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> 
     let mut removed = Vec::new();
     let mut numbered = Vec::new();
     let mut delayed = Vec::new();
-    for (id, (to, place, ..)) in with_ids(sender, ledger).filter(|(id, _)| ids.contains(id)) {
-        match place {
-            Place::Lane(number) | Place::Replies(number, _) => numbered.push((to.clone(), number)),
-            Place::Delayed(at, slot) => delayed.push((at, slot)),
+    for (id, (to, location, ..)) in with_ids(sender, ledger).filter(|(id, _)| ids.contains(id)) {
+        match location {
+            PostLocation::Lane(number) | PostLocation::Replies(number, _) => numbered.push((to.clone(), number)),
+            PostLocation::Delayed(at, slot) => delayed.push((at, slot)),
         }
         removed.push((id, to.clone()));
     }
@@ -122,9 +122,9 @@ pub(crate) fn next_method(ledger: &Ledger, (_, _, call, reply): Open<'_>) -> Str
 fn with_ids<'a>(sender: &EntityId, ledger: &'a Ledger) -> impl Iterator<Item = (String, Open<'a>)> {
     let sender = sender.actor_id().node().to_bits();
     let mut counts = HashMap::<_, usize>::new();
-    ledger.outbox.all().map(move |post @ (to, place, call, reply)| match place {
-        Place::Lane(number) | Place::Replies(number, _) => (post_id(sender, number), post),
-        Place::Delayed(at, _) => {
+    ledger.outbox.all().map(move |post @ (to, location, call, reply)| match location {
+        PostLocation::Lane(number) | PostLocation::Replies(number, _) => (post_id(sender, number), post),
+        PostLocation::Delayed(at, _) => {
             let hash = stable_hash(&[&postcard::to_allocvec(&(at, to, call, reply)).unwrap_or_default()]);
             let count = counts.entry(hash).and_modify(|count| *count += 1).or_insert(1);
             (format!("delayed-{hash:016x}-{count}"), post)

@@ -69,7 +69,7 @@ pub(crate) struct Numbering<'a> {
 
 /// Where an open post is.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Place<'a> {
+pub(crate) enum PostLocation<'a> {
     Lane(PostNumber),
     /// It has run, and has this result.
     Replies(PostNumber, &'a Values),
@@ -77,8 +77,8 @@ pub(crate) enum Place<'a> {
     Delayed(u64, u64),
 }
 
-/// An open post: its receiver, its place, its call unless it has run, and the arguments of its reply method.
-pub(crate) type Open<'a> = (&'a PostAddress, Place<'a>, Option<&'a Values>, Option<&'a Values>);
+/// An open post: its receiver, its location, its call unless it has run, and the arguments of its reply method.
+pub(crate) type Open<'a> = (&'a PostAddress, PostLocation<'a>, Option<&'a Values>, Option<&'a Values>);
 
 impl Outbox {
     /// Called when the posts were read from the store.
@@ -127,21 +127,27 @@ impl Outbox {
     /// Returns all open posts, those of each receiver in order, and the delayed ones last.
     pub(crate) fn all(&self) -> impl Iterator<Item = Open<'_>> {
         let in_lanes = self.lanes.iter().flat_map(|(to, lane)| {
-            let replies =
-                lane.replies.iter().map(move |(it, own, result)| (to, Place::Replies(*it, result), None, Some(own)));
-            let posts =
-                lane.posts.iter().map(move |(it, post)| (to, Place::Lane(*it), Some(&post.call), post.reply.as_ref()));
+            let replies = lane
+                .replies
+                .iter()
+                .map(move |(it, own, result)| (to, PostLocation::Replies(*it, result), None, Some(own)));
+            let posts = lane
+                .posts
+                .iter()
+                .map(move |(it, post)| (to, PostLocation::Lane(*it), Some(&post.call), post.reply.as_ref()));
             replies.chain(posts)
         });
         let delayed = self.delayed.iter();
         in_lanes.chain(
-            delayed.map(|(&(at, slot), (to, it))| (to, Place::Delayed(at, slot), Some(&it.call), it.reply.as_ref())),
+            delayed.map(|(&(at, slot), (to, it))| {
+                (to, PostLocation::Delayed(at, slot), Some(&it.call), it.reply.as_ref())
+            }),
         )
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
-        self.all().flat_map(|(_, place, call, reply)| {
-            let result = if let Place::Replies(_, result) = place { Some(result) } else { None };
+        self.all().flat_map(|(_, location, call, reply)| {
+            let result = if let PostLocation::Replies(_, result) = location { Some(result) } else { None };
             [call, reply, result].into_iter().flatten()
         })
     }

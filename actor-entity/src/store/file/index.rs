@@ -37,13 +37,13 @@ struct KindIndex {
 }
 
 /// The entries of one row, by their keys.
-pub(super) type Entries = BTreeMap<Box<[u8]>, Place>;
+pub(super) type Entries = BTreeMap<Box<[u8]>, Extent>;
 
 /// The latest entry that has replaced a row, and the row's holder since then.
 #[derive(Clone, Copy)]
 pub(super) struct Slot {
     pub(super) holder: Holder,
-    pub(super) place: Place,
+    pub(super) extent: Extent,
     pub(super) content: RecordKind,
     /// `true` if the record may have posts or results of a deleted entity, which must be erased when it is replaced.
     has_remains: bool,
@@ -53,14 +53,14 @@ pub(super) struct Slot {
 
 /// Where an entry of the log is.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct Extent {
     pub(super) position: u64,
     pub(super) length: u32,
     pub(super) checksum: u32,
 }
 
-impl Place {
-    /// The place of a new row that the disk had no room for.
+impl Extent {
+    /// The extent of a new row that the disk had no room for.
     pub(super) const NOWHERE: Self = Self { position: u64::MAX, length: 0, checksum: 0 };
 
     pub(super) fn is_nowhere(self) -> bool {
@@ -94,18 +94,18 @@ impl Index {
     /// Returns `true` if an entry of the log is the latest version of a row, or of one of its entries.
     pub(super) fn is_live(&self, entry: LogEntry<'_>, position: u64) -> bool {
         let latest = match entry.action {
-            Action::Replace => self.slot(entry.id).map(|slot| slot.place),
+            Action::Replace => self.slot(entry.id).map(|slot| slot.extent),
             Action::Put => self.entries(entry.id).zip(entry.parts()).and_then(|(all, (key, _))| all.get(key).copied()),
             _ => None,
         };
         latest.is_some_and(|latest| latest.position == position)
     }
 
-    /// Returns the places of all that is live in a range of the log. Looks at the whole index.
-    pub(super) fn live_in(&self, range: &Range<u64>) -> Vec<Place> {
-        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|slot| slot.place);
+    /// Returns the extents of all that is live in a range of the log. Looks at the whole index.
+    pub(super) fn live_in(&self, range: &Range<u64>) -> Vec<Extent> {
+        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|slot| slot.extent);
         let entries = self.kinds.values().flat_map(|kind| kind.entries.values()).flat_map(Entries::values).copied();
-        rows.chain(entries).filter(|place| range.contains(&place.position)).collect()
+        rows.chain(entries).filter(|extent| range.contains(&extent.position)).collect()
     }
 
     pub(super) fn slot(&self, id: &[u8]) -> Option<Slot> {
@@ -122,7 +122,7 @@ impl Index {
     /// Applies a frame of the log. Returns `None` if it cannot be read.
     pub(super) fn apply(&mut self, position: u64, frame: &[u8]) -> Option<()> {
         LogEntry::each(position, frame, |entry, position, bytes| {
-            self.apply_entry(entry, position, || Place {
+            self.apply_entry(entry, position, || Extent {
                 position,
                 length: bytes.len() as u32,
                 checksum: crc32fast::hash(bytes),
@@ -133,14 +133,14 @@ impl Index {
     /// Applies a claim or a release that is not in the log. A row that is there stays, so that both have the same data.
     pub(super) fn apply_unwritten(&mut self, bytes: &[u8]) {
         LogEntry::each(0, bytes, |mut entry, _, _| {
-            if self.slot(entry.id).is_some_and(|slot| !slot.place.is_nowhere()) {
+            if self.slot(entry.id).is_some_and(|slot| !slot.extent.is_nowhere()) {
                 entry.action = Action::Hand;
             }
-            self.apply_entry(entry, 0, || Place::NOWHERE);
+            self.apply_entry(entry, 0, || Extent::NOWHERE);
         });
     }
 
-    fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, place: impl FnOnce() -> Place) {
+    fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, extent: impl FnOnce() -> Extent) {
         if matches!(entry.action, Action::Remove | Action::Floor) {
             self.removed = self.removed.max(entry.holder.row().epoch);
         }
@@ -161,9 +161,9 @@ impl Index {
         }
         let mut added = 0;
         let outdated = kind.apply(entry, key, || {
-            let place = place();
-            added = u64::from(place.length);
-            place
+            let extent = extent();
+            added = u64::from(extent.length);
+            extent
         });
         self.live_length = self.live_length + added - outdated.length;
         if outdated.has_deleted_data {
@@ -244,13 +244,13 @@ struct Outdated {
 }
 
 impl KindIndex {
-    fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> Outdated {
+    fn apply(&mut self, entry: LogEntry<'_>, key: Key, extent: impl FnOnce() -> Extent) -> Outdated {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {
             Action::Replace => {
                 let content = entry.content();
                 let remind_at = entry.remind_at().unwrap_or(NEVER);
-                let new = Slot { holder: entry.holder, place: place(), content, has_remains: false, remind_at };
+                let new = Slot { holder: entry.holder, extent: extent(), content, has_remains: false, remind_at };
                 let (index, old) = self.rows.insert_full(key, new);
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
                 let had_remains = old.is_some_and(|old| old.has_remains);
@@ -258,7 +258,7 @@ impl KindIndex {
                 self.rows[index].has_remains = content == RecordKind::Rest || (had_remains && remind_at != NEVER);
                 let had_state = old.is_some_and(|old| old.content == RecordKind::State);
                 let has_deleted_data = had_remains || (had_state && content != RecordKind::State);
-                Outdated { length: length_of(old.map(|old| old.place)), has_deleted_data }
+                Outdated { length: length_of(old.map(|old| old.extent)), has_deleted_data }
             }
             Action::Hand => {
                 // A row that is missing was copied from a removed segment, with this holder, and follows.
@@ -271,11 +271,11 @@ impl KindIndex {
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
                 // The key of an entity that was only read is not worth erasing.
                 let has_deleted_data = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
-                Outdated { length: length_of(entries.into_values().chain(old.map(|old| old.place))), has_deleted_data }
+                Outdated { length: length_of(entries.into_values().chain(old.map(|old| old.extent))), has_deleted_data }
             }
             Action::Floor => Outdated::default(),
             Action::Put => {
-                let replaced = self.entries.entry(key).or_default().insert(first.into(), place());
+                let replaced = self.entries.entry(key).or_default().insert(first.into(), extent());
                 Outdated { length: length_of(replaced), has_deleted_data: false }
             }
             Action::Erase => {
@@ -299,8 +299,8 @@ impl KindIndex {
     }
 }
 
-fn length_of(places: impl IntoIterator<Item = Place>) -> u64 {
-    places.into_iter().map(|place| u64::from(place.length)).sum()
+fn length_of(extents: impl IntoIterator<Item = Extent>) -> u64 {
+    extents.into_iter().map(|extent| u64::from(extent.length)).sum()
 }
 
 fn split(id: &[u8]) -> (&[u8], Key) {

@@ -184,7 +184,7 @@ impl Survey {
     }
 
     fn is_lost(&self, id: &[u8]) -> bool {
-        self.named.get(id).is_some_and(|gap| self.index.slot(id).is_none_or(|slot| slot.place.position < *gap))
+        self.named.get(id).is_some_and(|gap| self.index.slot(id).is_none_or(|slot| slot.extent.position < *gap))
     }
 }
 

@@ -16,7 +16,7 @@ use super::{
     disk::{Damage, Fields, is_damage, is_full, optional, sync_folder},
     entry::{Action, Holder, LogEntry, STATE_LENGTH_MAX},
     erasure::Deletions,
-    index::{Index, Place, Slot},
+    index::{Extent, Index, Slot},
     log::Log,
     reserve::Reserve,
 };
@@ -99,8 +99,8 @@ impl Table {
             let mut claimed = row.claim(owner, replaces, removed);
             let Claimed::Won { record, .. } = &mut claimed else { return Ok((claimed, None)) };
             let mut action = Action::Replace;
-            if let Some(slot) = slot.filter(|slot| !slot.place.is_nowhere()) {
-                let bytes = read(log, slot.place)?;
+            if let Some(slot) = slot.filter(|slot| !slot.extent.is_nowhere()) {
+                let bytes = read(log, slot.extent)?;
                 *record = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record);
                 action = Action::Hand;
             }
@@ -154,9 +154,9 @@ impl Table {
         if holder(self.index.find([&*id].into_iter()).pop().flatten()).row().epoch != Some(epoch) {
             return Ok(None);
         }
-        let places = self.index.entries(&id).into_iter().flat_map(|all| page(all, after, |at| at.length as usize));
-        let entries = places.map(|(_, place)| {
-            let bytes = Bytes::from(read(&mut self.log, *place)?);
+        let extents = self.index.entries(&id).into_iter().flat_map(|all| page(all, after, |at| at.length as usize));
+        let entries = extents.map(|(_, extent)| {
+            let bytes = Bytes::from(read(&mut self.log, *extent)?);
             let parts = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::parts);
             let (key, value) = parts.ok_or_else(unreadable)?;
             Ok((bytes.slice_ref(key), bytes.slice_ref(value)))
@@ -422,7 +422,7 @@ impl Table {
             })?;
             for (&(entry, position), slot) in rows.iter().zip(self.index.find(rows.iter().map(|(entry, _)| entry.id))) {
                 if let Some(slot) = slot
-                    && slot.place.position == position
+                    && slot.extent.position == position
                 {
                     live.push(LogEntry { holder: slot.holder, ..entry }.encode());
                 }
@@ -438,8 +438,8 @@ impl Table {
     /// Returns the entries that are still needed of a damaged segment, if each matches its own checksum.
     fn read_live(&mut self, segment: &Range<u64>) -> io::Result<Vec<Vec<u8>>> {
         let mut live = vec![LogEntry::floor(self.index.removed())];
-        for place in self.index.live_in(segment) {
-            let bytes = read(&mut self.log, place)?;
+        for extent in self.index.live_in(segment) {
+            let bytes = read(&mut self.log, extent)?;
             let entry = LogEntry::decode(&mut Fields(&bytes)).ok_or_else(unreadable)?;
             live.push(LogEntry { holder: holder(self.index.slot(entry.id)), ..entry }.encode());
         }
@@ -451,8 +451,8 @@ fn unreadable() -> io::Error {
     io::Error::other("an entry of the log cannot be read")
 }
 
-fn read(log: &mut Log, place: Place) -> io::Result<Vec<u8>> {
-    log.read(place.position, place.length, place.checksum)
+fn read(log: &mut Log, extent: Extent) -> io::Result<Vec<u8>> {
+    log.read(extent.position, extent.length, extent.checksum)
 }
 
 fn holder(slot: Option<Slot>) -> Holder {

@@ -65,7 +65,8 @@ impl Dialer {
             LoadBalanceHosts::Random => RandomState::new().hash_one(()) as usize % hosts.len(),
             _ => self.latest().host,
         };
-        let found = first_of(hosts.len(), |turn| Box::pin(self.clone().try_host((first + turn) % hosts.len()))).await;
+        let found =
+            first_of(hosts.len(), |position| Box::pin(self.clone().try_host((first + position) % hosts.len()))).await;
         let (connection, latest) = found.map_err(|why| StoreError::new(format_args!("cannot connect to {why}")))?;
         let mut known = self.latest();
         let timeline =
@@ -91,7 +92,7 @@ impl Dialer {
         let limit = self.address.connect_timeout;
         let connecting = async {
             let ips = ips_of(host).await?;
-            first_of(ips.len(), |turn| Box::pin(self.clone().try_ip(number, ips[turn]))).await
+            first_of(ips.len(), |position| Box::pin(self.clone().try_ip(number, ips[position]))).await
         };
         let late = |_| Err(StoreError::new(format_args!("it has not answered within {} s", limit.as_secs())));
         let connected = timeout(limit, connecting).await.unwrap_or_else(late);
@@ -189,26 +190,26 @@ async fn first_of<T: Send + 'static>(
 ) -> Result<T, StoreError> {
     let mut running = JoinSet::new();
     let mut errors = vec![None; count];
-    let begin = |running: &mut JoinSet<_>, turn: usize, pause: Option<Duration>| {
-        let attempt = attempt(turn);
+    let begin = |running: &mut JoinSet<_>, position: usize, pause: Option<Duration>| {
+        let attempt = attempt(position);
         running.spawn(async move {
             if let Some(pause) = pause {
                 sleep(pause).await;
             }
-            (turn, attempt.await)
+            (position, attempt.await)
         });
     };
     let mut later = 0..count;
     while errors.contains(&None) {
-        if let Some(turn) = later.next() {
-            begin(&mut running, turn, None);
+        if let Some(position) = later.next() {
+            begin(&mut running, position, None);
         }
         let Ok(Some(ended)) = timeout(HEAD_START, running.join_next()).await else { continue };
         match ended.map_err(StoreError::new)? {
             (_, Ok(value)) => return Ok(value),
-            (turn, Err(error)) => {
-                errors[turn] = Some(error.to_string());
-                begin(&mut running, turn, Some(AGAIN_PAUSE));
+            (position, Err(error)) => {
+                errors[position] = Some(error.to_string());
+                begin(&mut running, position, Some(AGAIN_PAUSE));
             }
         }
     }

@@ -33,7 +33,7 @@ use self::{
     dialer::Dialer,
     edits::EditColumns,
     parameters::bad,
-    pool::{Failure, Pool, Value},
+    pool::{ConnectionPool, Failure, Value},
     schema::{Schema, no_floor},
     statements::{
         ADD_FLOOR, CLAIM, CLAIM_ABOVE_FLOOR, CLAIMS_MAX, DUE, DUE_OF_KIND, KEYS, KINDS, LOAD, LOCKED, READ, RELEASE,
@@ -108,7 +108,7 @@ const REMOVAL_LOCK_WAIT: Duration = Duration::from_millis(200);
 /// `synchronous_commit = local` as it is, and cannot make up for `fsync = off`.
 #[derive(Clone)]
 pub struct PostgresStore {
-    pool: Arc<Pool>,
+    pool: Arc<ConnectionPool>,
     schema: Arc<Schema>,
 }
 
@@ -181,7 +181,7 @@ impl PostgresStore {
             first.cancel().await;
             return Err(StoreError::new("the database has not answered; is `distributed_actor_entities` locked?"));
         };
-        Ok(Self { schema: Arc::new(schema?), pool: Arc::new(Pool::new(dialer, first)) })
+        Ok(Self { schema: Arc::new(schema?), pool: Arc::new(ConnectionPool::new(dialer, first)) })
     }
 
     /// Runs a statement that locks the rows of `ids`. `others` are its parameters from the fourth on.

@@ -39,7 +39,7 @@ pub(super) enum Failure {
     Other(StoreError),
 }
 
-pub(super) struct Pool {
+pub(super) struct ConnectionPool {
     dialer: Arc<Dialer>,
     idle: Mutex<Idle>,
     free: Arc<Semaphore>,
@@ -58,7 +58,7 @@ struct Idle {
     failures: u64,
 }
 
-impl Pool {
+impl ConnectionPool {
     pub(super) fn new(dialer: Arc<Dialer>, first: Connection) -> Self {
         let idle = Mutex::new(Idle { connections: vec![first], failures: 0 });
         Self { dialer, idle, free: Arc::new(Semaphore::new(CONNECTIONS_MAX)) }
@@ -164,7 +164,7 @@ impl From<Failure> for StoreError {
 
 /// A statement without an answer. It is cancelled if this is dropped.
 struct RunningQuery<'a> {
-    pool: &'a Pool,
+    pool: &'a ConnectionPool,
     used: Option<(Connection, OwnedSemaphorePermit)>,
 }
 

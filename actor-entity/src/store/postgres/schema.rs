@@ -7,7 +7,7 @@ use tokio_postgres::error::SqlState;
 
 use super::{
     connection::{Connection, failed},
-    pool::Pool,
+    pool::ConnectionPool,
     statements::ADD_FLOOR,
 };
 use crate::StoreError;
@@ -81,7 +81,7 @@ impl Schema {
     }
 
     /// Looks for the additions again, if there were no entries. A state that was just loaded may have some.
-    pub(super) async fn refresh(&self, pool: &Pool) {
+    pub(super) async fn refresh(&self, pool: &ConnectionPool) {
         if !self.has_entries() && is_met(pool, HAS_ENTRIES).await {
             self.removes_rows.fetch_or(is_met(pool, REMOVES).await, Ordering::AcqRel);
             self.has_entries.store(true, Ordering::Release);
@@ -89,7 +89,7 @@ impl Schema {
     }
 }
 
-async fn is_met(pool: &Pool, check: &str) -> bool {
+async fn is_met(pool: &ConnectionPool, check: &str) -> bool {
     pool.query(check, &[]).await.is_ok_and(|rows| rows.first().is_some_and(|row| row.try_get(0).unwrap_or(false)))
 }
 

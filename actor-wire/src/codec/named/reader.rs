@@ -9,10 +9,10 @@ use super::{
 };
 use crate::codec::{
     CodecError, DecodeContext, Member, Schema, Shape,
-    place::unexpected,
     postcard::{Budget, Fault, Reader},
     schema::Finding,
     source::{Entered, Following, Form, NOWHERE, Name, Parts, Source, Type, Want},
+    source_deserializer::unexpected,
 };
 
 /// The number of options and newtypes around a value that are followed in a peer's schema, which may have a cycle.

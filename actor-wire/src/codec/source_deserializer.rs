@@ -43,12 +43,12 @@ pub(super) use ended;
 pub(super) use type_of;
 
 /// Reads the value at one place.
-pub(super) struct Place<'a, 'de> {
+pub(super) struct SourceDeserializer<'a, 'de> {
     pub(super) source: &'a mut dyn Source<'de>,
     pub(super) at: u32,
 }
 
-impl<'de> Place<'_, 'de> {
+impl<'de> SourceDeserializer<'_, 'de> {
     fn list<V: Visitor<'de>>(self, want: Want, length: usize, visitor: V) -> Result<V::Value, Fault> {
         let source = self.source;
         let parts = &mut Parts::new(want, type_of!(V::Value));
@@ -89,7 +89,7 @@ macro_rules! scalars {
     )*};
 }
 
-impl<'de> Deserializer<'de> for Place<'_, 'de> {
+impl<'de> Deserializer<'de> for SourceDeserializer<'_, 'de> {
     type Error = Fault;
 
     scalars!(deserialize_u8 U8 deserialize_u16 U16 deserialize_u32 U32 deserialize_u64 U64 deserialize_u128 U128);
@@ -148,7 +148,7 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
             Following::Nothing => visitor.visit_unit(),
             Following::Written(schema) => visitor.visit_bytes(&schema),
             Following::MadeUp(entered) => {
-                let value = visitor.visit_newtype_struct(Place { source: self.source, at: entered.at });
+                let value = visitor.visit_newtype_struct(SourceDeserializer { source: self.source, at: entered.at });
                 ended!(self.source, leave(entered), value)
             }
         }
@@ -158,7 +158,7 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
         let source = self.source;
         let parts = &mut Parts::new(Want::Option, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
-            Ok(Token::Some) => visitor.visit_some(Place { source, at: parts.inner.at }),
+            Ok(Token::Some) => visitor.visit_some(SourceDeserializer { source, at: parts.inner.at }),
             Ok(_) => return visitor.visit_none(),
             Err(fault) => return Err(fault),
         };
@@ -170,7 +170,7 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
         let parts = &mut Parts::new(Want::Newtype, type_of!(V::Value));
         parts.name = name;
         let value = match source.open(self.at, parts) {
-            Ok(Token::Some) => visitor.visit_newtype_struct(Place { source, at: parts.inner.at }),
+            Ok(Token::Some) => visitor.visit_newtype_struct(SourceDeserializer { source, at: parts.inner.at }),
             Ok(Token::Map) => visitor.visit_map(Elements { source, parts }),
             other => return Err(unexpected(other, &visitor)),
         };
@@ -288,7 +288,7 @@ fn read<'de, S: DeserializeSeed<'de>>(
     {
         return seed.deserialize(compact);
     }
-    let value = seed.deserialize(Place { source, at: entered.at });
+    let value = seed.deserialize(SourceDeserializer { source, at: entered.at });
     ended!(source, leave(entered), value)
 }
 
@@ -400,14 +400,14 @@ impl<'de> VariantAccess<'de> for Fields<'_, 'de> {
 
     fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Fault> {
         match self.source.content(self.parts) {
-            Ok(at) => Place { source: self.source, at }.list(Want::TupleStruct, length, visitor),
+            Ok(at) => SourceDeserializer { source: self.source, at }.list(Want::TupleStruct, length, visitor),
             Err(fault) => Err(fault),
         }
     }
 
     fn struct_variant<V: Visitor<'de>>(self, members: &'static [&'static str], visitor: V) -> Result<V::Value, Fault> {
         match self.source.content(self.parts) {
-            Ok(at) => Place { source: self.source, at }.fields(Want::StructVariant, "", members, visitor),
+            Ok(at) => SourceDeserializer { source: self.source, at }.fields(Want::StructVariant, "", members, visitor),
             Err(fault) => Err(fault),
         }
     }
@@ -445,7 +445,7 @@ macro_rules! keys {
         match $key.name {
             Name::Text(name) => StrDeserializer::new(name).$deserialize($($argument),*),
             Name::Index(index) => U32Deserializer::new(index).$deserialize($($argument),*),
-            Name::Next => Place { source: $key.source, at: NOWHERE }.$deserialize($($argument),*),
+            Name::Next => SourceDeserializer { source: $key.source, at: NOWHERE }.$deserialize($($argument),*),
         }
     };
 }
