@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome, yield_now};
+use actor_core::{ActorSystem, BoxFuture, NodeId, OneLine, yield_now};
 use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
@@ -21,11 +21,11 @@ use crate::{
     commit::{
         batches::{Batch, Batches, LENGTH_MAX},
         kinds::OWN_KINDS,
-        queue::{Claiming, LOCKED_PAUSE, Postponed, Queue, Saving},
+        queue::{Claiming, LOCKED_PAUSE, Queue},
         task::{Running, run},
     },
     host::{activation::Activation, report::StoreMeter},
-    ledger::{open_ledger::Write, reminders::Alarm},
+    ledger::reminders::Alarm,
     live::subscribers::Watched,
     store::{
         lock_wait::waiting_at_most,
@@ -51,12 +51,12 @@ pub(crate) struct Committer<S: ActorSystem> {
     /// `None` once the node has closed, so that the store can be opened again.
     store: Mutex<Option<Arc<dyn StateStore>>>,
     owner: NodeId,
-    system: S,
+    pub(super) system: S,
     placement: Arc<dyn Placement>,
     pub(crate) meter: StoreMeter,
     pub(crate) watched: Watched,
     /// Time limit for each request to the store.
-    timeout: Duration,
+    pub(super) timeout: Duration,
     queue: Mutex<Queue<S>>,
     /// Set for the reminders that are saved.
     alarm: Arc<Alarm>,
@@ -219,7 +219,12 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     /// Returns `false` if the row has gone back in time. The activation then saves nothing more.
-    fn has_version(&self, activation: &Activation<S>, expected: Option<RowVersion>, found: Option<RowVersion>) -> bool {
+    pub(super) fn has_version(
+        &self,
+        activation: &Activation<S>,
+        expected: Option<RowVersion>,
+        found: Option<RowVersion>,
+    ) -> bool {
         let agrees = expected.zip(found).is_none_or(|(expected, found)| expected == found);
         if !agrees && !activation.is_lost() {
             activation.set_lost();
@@ -230,7 +235,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     /// Returns `true` if the answer to a claim that replaces nothing shows that the activation is still the owner.
-    fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
+    pub(super) fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
         match claimed {
             Claimed::Held { epoch, owner } => {
                 if *owner != self.owner {
@@ -258,7 +263,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     /// Returns `true` if the activation is still the owner.
-    async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
+    pub(super) async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
         for claimed in self.claim_now(vec![Claim { id: activation.id.clone(), replaces: None }]).await? {
             if !self.still_owns(activation, &claimed) {
                 self.lock().saved = Weak::new();
@@ -396,110 +401,6 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    pub(super) async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>, postponed: &mut Postponed<S>) {
-        let mut saving = Vec::with_capacity(changed.len());
-        let mut unchanged = Vec::new();
-        for activation in changed {
-            let (write, replies) = activation.take();
-            match write {
-                Some(Write { record, edits, removed, revision, next_time }) => {
-                    let change = Change { id: activation.id.clone(), epoch: activation.epoch(), record };
-                    saving.push(Saving {
-                        change,
-                        edits,
-                        removed,
-                        revision,
-                        next_time,
-                        activation,
-                        replies,
-                        locked_since: None,
-                    });
-                }
-                None => unchanged.push((activation, replies)),
-            }
-        }
-        // Their earlier changes were part of earlier batches.
-        let mut unconfirmed = Vec::new();
-        for (activation, replies) in unchanged {
-            if let Some(replies) = activation.reply_unwritten(replies) {
-                unconfirmed.push((activation, replies));
-            }
-        }
-        if let Some(row) = saving.last() {
-            self.lock().saved = Arc::downgrade(&row.activation);
-        }
-        self.write_all(saving, postponed).await;
-        self.confirm_all(unconfirmed).await;
-    }
-
-    pub(super) async fn write_all(self: &Arc<Self>, saving: Vec<Saving<S>>, postponed: &mut Postponed<S>) {
-        let mut fenced = None;
-        let mut batches = Batches::new(saving, Saving::length, self.timeout);
-        while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
-            if let Some(error) = given_up {
-                self.lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
-                continue;
-            }
-            let changes = rows.iter().map(|row| (row.change.clone(), row.edits.clone())).collect();
-            let removed = rows.iter().map(|row| row.removed).sum();
-            let bases: Vec<_> = rows.iter().map(|row| (row.change.id.clone(), row.activation.version())).collect();
-            let request = waiting_at_most(self.lock_wait(), self.write(changes, removed));
-            let (results, versions) = with_versions(bases, request).await;
-            match one_each(results, rows.len()) {
-                Ok(results) => {
-                    for (row, version) in rows.iter().zip(versions) {
-                        row.activation.set_version(version);
-                    }
-                    let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
-                    fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
-                    let mut written = self.reply(rows, results, was_sent);
-                    written.retain(|row| was_sent || (!row.edits.is_empty() && row.activation.version().is_none()));
-                    self.renew(written).await;
-                    batches.succeeded();
-                }
-                Err(error) => {
-                    let Some(locked) = error.locked() else {
-                        self.lose_all(batches.failed(rows, &error), &error, Outcome::Unknown);
-                        continue;
-                    };
-                    let locked = batches.met_lock(Batch { rows, was_sent }, locked, |row| &row.change.id);
-                    if was_sent {
-                        self.lose_all(locked, &error, Outcome::Unknown);
-                    } else {
-                        self.lose_all(postponed.add(locked, self.timeout), &error, Outcome::NotExecuted);
-                    }
-                }
-            }
-        }
-        // Only to report the new owner, or that there is none.
-        if let Some(activation) = fenced
-            && waiting_at_most(self.lock_wait(), self.ask_for_owner(&activation)).await == Ok(true)
-        {
-            self.meter.not_saved(1, WENT_BACK);
-        }
-    }
-
-    /// Sends the replies of methods that could have changed their states and have not, if the store still has those.
-    async fn confirm_all(self: &Arc<Self>, unchanged: Vec<(Arc<Activation<S>>, Vec<HeldReply>)>) {
-        if unchanged.is_empty() {
-            return;
-        }
-        let claims = unchanged.iter().map(|(activation, _)| Claim { id: activation.id.clone(), replaces: None });
-        let ids = unchanged.iter().map(|(activation, _)| (activation.id.clone(), None)).collect();
-        let (results, versions) = with_versions(ids, self.claim_each(claims.collect())).await;
-        for (((activation, replies), claimed), found) in unchanged.into_iter().zip(results).zip(versions) {
-            let has_version = || self.has_version(&activation, activation.version(), found);
-            match claimed.map(|claimed| self.still_owns(&activation, &claimed) && has_version()) {
-                Err(error) if error.locked().is_some() => {
-                    let me = self.clone();
-                    let waiting = async move { finish_unchanged(&activation, replies, me.confirm(&activation).await) };
-                    drop(self.system.execute(Box::pin(waiting)));
-                }
-                confirmed => finish_unchanged(&activation, replies, confirmed),
-            }
-        }
-    }
-
     /// Claims entities in one request. One whose row is locked fails alone.
     pub(crate) async fn claim_each(&self, claims: Vec<Claim>) -> Vec<Result<Claimed, StoreError>> {
         let mut results = Vec::with_capacity(claims.len());
@@ -519,56 +420,6 @@ impl<S: ActorSystem> Committer<S> {
         }
         results.sort_by_key(|(at, _)| *at);
         results.into_iter().map(|(_, result)| result).collect()
-    }
-
-    /// Sends the replies that have waited for a batch. Returns the rows that were written.
-    fn reply(&self, rows: Vec<Saving<S>>, results: Vec<Saved>, was_sent: bool) -> Vec<Saving<S>> {
-        let mut written = Vec::with_capacity(rows.len());
-        for (row, saved) in rows.into_iter().zip(results) {
-            match saved {
-                Saved::Written => written.push(row),
-                Saved::Fenced => {
-                    let outcome = if was_sent { Outcome::Unknown } else { Outcome::NotExecuted };
-                    row.activation.lose(row.replies, FENCED, outcome);
-                    self.watched.doubt(row.change.id.key());
-                }
-            }
-        }
-        self.alarm.set(written.iter().map(|row| (&row.change.id, row.next_time)));
-        for row in &mut written {
-            row.activation.was_saved(row.revision);
-            self.watched.saved(&row.change);
-            for reply in mem::take(&mut row.replies) {
-                reply.finish_confirmed();
-            }
-        }
-        written
-    }
-
-    /// Gives new epochs to entities whose change was sent twice. The failed request may still arrive at the store, and
-    /// must not overwrite a later change.
-    ///
-    /// A store without versions needs this after each change of entries. If it goes back to a time before that change,
-    /// it has an earlier epoch, and so fences the next one.
-    async fn renew(self: &Arc<Self>, written: Vec<Saving<S>>) {
-        if written.is_empty() {
-            return;
-        }
-        let claim = |Saving { change, .. }: &Saving<S>| Claim { id: change.id.clone(), replaces: Some(change.epoch) };
-        let results = self.claim_each(written.iter().map(claim).collect()).await;
-        for (row, claimed) in written.into_iter().zip(results) {
-            match claimed {
-                // Another node may have had the entity in between, and then the state may be another.
-                Ok(Claimed::Won { epoch, record }) if record.as_ref() == Some(&row.change.record) => {
-                    if !row.activation.renew(epoch) {
-                        // Its own release has named the former epoch.
-                        self.release(row.change.id, epoch);
-                    }
-                }
-                Ok(_) => row.activation.lose(row.replies, FENCED, Outcome::NotExecuted),
-                Err(error) => self.lose_all(vec![row], &error, Outcome::NotExecuted),
-            }
-        }
     }
 
     pub(super) async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
@@ -634,7 +485,7 @@ impl<S: ActorSystem> Committer<S> {
         fitting.min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
     }
 
-    fn lock_wait(&self) -> Duration {
+    pub(super) fn lock_wait(&self) -> Duration {
         LOCK_WAIT.min(self.timeout / 10)
     }
 
@@ -668,44 +519,18 @@ impl<S: ActorSystem> Committer<S> {
         result
     }
 
-    fn lose_all(&self, rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
-        if rows.is_empty() {
-            return;
-        }
-        let why = error.to_string();
-        self.meter.not_saved(rows.len(), &why);
-        for Saving { activation, replies, .. } in rows {
-            activation.lose(replies, &why, outcome);
-            // The store may have written the change.
-            self.watched.doubt(activation.id.key());
-        }
-    }
-
     pub(super) fn lock(&self) -> MutexGuard<'_, Queue<S>> {
         actor_wire::lock(&self.queue)
     }
 }
 
 const TAKEN_OVER: &str = "another node has taken the entity over";
-const FENCED: &str = "another node has taken the entity over, or the store has gone back to an earlier state of it";
-const WENT_BACK: &str =
+pub(super) const WENT_BACK: &str =
     "the store has lost confirmed changes, as after a restore or the promotion of a standby that lags";
 const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
                           `StateStore::entries` on";
 
-fn finish_unchanged<S: ActorSystem>(
-    activation: &Activation<S>,
-    replies: Vec<HeldReply>,
-    confirmed: Result<bool, StoreError>,
-) {
-    match confirmed {
-        Ok(true) => replies.into_iter().for_each(HeldReply::finish_confirmed),
-        Ok(false) => activation.lose(replies, FENCED, Outcome::NotExecuted),
-        Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
-    }
-}
-
-fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
+pub(super) fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
     match results? {
         results if results.len() == count => Ok(results),
         _ => Err(StoreError::new("the store has not answered for each entity")),

@@ -5,5 +5,6 @@ pub(crate) mod committer;
 pub(crate) mod kinds;
 pub(crate) mod probe;
 mod queue;
+mod saving;
 pub(crate) mod sweep;
 mod task;

@@ -15,6 +15,7 @@ mod fault_path;
 mod json_input;
 mod packed;
 mod piece;
+mod read_log;
 mod reader;
 mod renamed;
 mod serializer;
@@ -26,7 +27,8 @@ pub(super) use self::{
     deserializer::deserialize,
     difference::{difference, is_conversion},
     packed::pack,
-    reader::{JSON_VALUE, Log, NamedReader},
+    read_log::Log,
+    reader::{JSON_VALUE, NamedReader},
     serializer::{Unwritable, Writer},
     token::{Dialect, MARK, Token},
 };

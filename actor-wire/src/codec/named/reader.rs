@@ -5,6 +5,7 @@ use serde::de::Error as _;
 use super::{
     fault_path::{FaultPath, refusal},
     json_input::{JsonInput, Kept, Meaning, RAW_VALUE, integer},
+    read_log::Log,
     token::{Dialect, MARK, Token, skip_value, tag, take_end},
 };
 use crate::codec::{
@@ -21,17 +22,6 @@ const WRAPPERS_MAX: usize = 64;
 /// The type that comes back whatever it holds, although it asks what comes next.
 pub(in crate::codec) const JSON_VALUE: &str = "serde_json::value::Value";
 const OPTIONAL_JSON_VALUE: &str = "core::option::Option<serde_json::value::Value>";
-
-/// How a type has read the parts of a value. Each is given by the number of bytes left where it begins, in falling order.
-#[derive(Default)]
-pub(in crate::codec) struct Log {
-    /// The parts that it has passed over, or has read without saying as what.
-    pub(super) untyped: Vec<usize>,
-    /// The lists of bytes for which it would have taken a byte string.
-    pub(super) byte_strings: Vec<usize>,
-    /// `true` if it has failed because a field is not written.
-    pub(in crate::codec) lacks_field: bool,
-}
 
 pub(in crate::codec) struct NamedReader<'de> {
     pub(super) reader: Reader<'de>,

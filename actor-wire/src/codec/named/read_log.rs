@@ -1,0 +1,12 @@
+//! What the sender of a value learns when it reads that value back.
+
+/// How a type has read the parts of a value. Each is given by the number of bytes left where it begins, in falling order.
+#[derive(Default)]
+pub(in crate::codec) struct Log {
+    /// The parts that it has passed over, or has read without saying as what.
+    pub(super) untyped: Vec<usize>,
+    /// The lists of bytes for which it would have taken a byte string.
+    pub(super) byte_strings: Vec<usize>,
+    /// `true` if it has failed because a field is not written.
+    pub(in crate::codec) lacks_field: bool,
+}
