@@ -2,6 +2,7 @@
 
 mod address;
 mod cancel;
+mod channel_binding;
 mod columns;
 mod connection;
 mod connector;
