@@ -13,13 +13,13 @@ pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     swaps.into_iter().enumerate().for_each(|(place, other)| items.swap(place, other));
 }
 
-/// Returns for each place the one to swap it with, in this order.
+/// Returns for each position the one to swap it with. The swaps sort the items if they are made from first to last.
 #[inline(never)]
 fn swaps(length: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
     let mut from: Vec<_> = (0..length).collect();
     from.sort_unstable_by(|one, other| compare(*one, *other).then(one.cmp(other)));
     for place in 0..length {
-        // An item before this place was swapped away.
+        // If the wanted item stood before this position, an earlier swap has moved it. This follows it there.
         while from[place] < place {
             from[place] = from[from[place]];
         }

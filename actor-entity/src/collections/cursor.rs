@@ -65,11 +65,13 @@ pub(crate) fn random_id() -> u64 {
 
 /// Returns an id whose hex digits are all letters, so that each can spell a bit of a mark.
 pub(super) fn id_from(number: u64) -> u64 {
+    // The digits of `number` in base 6 become the letters a to f.
     (0..16).fold(0, |id, digit| id << 4 | (0xa + number / 6_u64.pow(digit) % 6))
 }
 
 /// Returns a mark other than 0 that the cursors of this log can spell.
 pub(crate) fn random_mark(id: u64) -> u32 {
+    // A mark has one bit for each letter of the id. Each numeral is made up for by a bit that is spelled as zeros.
     let letters = (0..16).filter(|digit| id >> (4 * digit) & 0xf >= 0xa).fold(0_u32, |bits, digit| bits | 1 << digit);
     let zeros = (1 << (16 - letters.count_ones()).min(ZERO_BITS_MAX)) - 1;
     loop {
@@ -103,6 +105,7 @@ impl FromStr for Cursor {
         }
         let (log, position) = text.split_once('-').ok_or(CursorError::Malformed)?;
         let capitals = log.bytes().fold(0_u16, |bits, digit| bits << 1 | u16::from(digit.is_ascii_uppercase()));
+        // The position 0 keeps one zero as its own digit.
         let zeros = position.len().saturating_sub(position.trim_start_matches('0').len().max(1));
         Ok(Self {
             mark: (zeros.min(1 << ZERO_BITS_MAX) as u32) << 16 | u32::from(capitals),

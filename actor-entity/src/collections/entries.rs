@@ -32,7 +32,7 @@ pub(super) struct Entries<'a> {
 /// Stored entries that have lost their slots, and whose unknown fields may belong to new entries.
 #[derive(Default)]
 pub(super) struct Former {
-    /// Each follows its slot.
+    /// The slot and the bytes of each.
     pub(super) entries: Vec<(u64, Bytes)>,
     /// How many more there were, without unknown fields.
     pub(super) others: usize,
@@ -94,7 +94,7 @@ impl Entries<'_> {
         if entries.is_empty() {
             return Ok(found);
         }
-        // Those before `first` were probably truncated.
+        // Lines before `first` were probably truncated, so they are matched last.
         entries.sort_by_key(|(position, _)| *position < first);
         let mut by_print = HashMap::<_, VecDeque<_>>::new();
         for (position, line) in entries {
@@ -197,6 +197,7 @@ impl Entries<'_> {
             return;
         }
         let Scope { known, removed, migrates, .. } = &mut *self.scope;
+        // A search in the bytes may also find the name in a value. That only causes a needless write.
         let has = |name: &str| !name.is_empty() && entry.windows(name.len()).any(|bytes| bytes == name.as_bytes());
         if *migrates || removed.iter().any(|name| has(name)) {
             known.stale.entry(self.number).or_default().insert(slot);
@@ -211,6 +212,7 @@ impl Entries<'_> {
         let unread = &mut self.scope.known.unread;
         let place = (self.number, slot);
         let stored = if has_unknown { unread.insert(place, value.clone()) } else { unread.remove(&place) };
+        // Only an entry that is kept in `unread` is known to be unchanged.
         if stored.as_ref() != Some(&value) {
             self.scope.edits.push((self.number, Edit::Put { key: entry::key(self.number, slot), value }));
         }
@@ -229,7 +231,7 @@ impl Entries<'_> {
         let (record, mut note) = plain::writing(|| record::encode(value, &mut notes, removed, &context));
         let record = record?;
         if note.is_some() {
-            // A value is written several times while it is checked.
+            // The check has written the value several times, so the note repeats its logs. This writes it once.
             note = plain::writing(|| record::unchecked(value)).1;
         }
         match &unknown {

@@ -34,7 +34,7 @@ pub(super) struct Tail<T>(OnceLock<(watch::Sender<Lines>, Encode<T>)>);
 type Encode<T> = fn(Cursor, &T, Option<PendingChange>) -> Arc<Line>;
 
 struct Lines {
-    /// The position in the log of the first of them.
+    /// The position in the log of the first line.
     first: u64,
     lines: VecDeque<Arc<Line>>,
     is_unloaded: bool,
@@ -82,6 +82,7 @@ impl<T> Tail<T> {
         let (tail, encode) = self.0.get_or_init(|| (empty(), Line::new::<T>));
         let next = saved.map(|saved| {
             let next = end - saved.len() as u64;
+            // The tail gets the older lines that only this follower needs. That is no news for the others.
             tail.send_if_modified(|tail| {
                 for (cursor, line) in saved.take(tail.first.saturating_sub(next) as usize).rev() {
                     tail.lines.push_front(encode(cursor, line, None));
@@ -114,9 +115,9 @@ impl Line {
             Postcard::encode(line, &mut buffer).map(|()| buffer.into_bytes())
         };
         let (bytes, context) = Trial::run(|| (encode(), Trial::context()));
-        // A trial does not ask for names.
+        // A trial does not collect the names of entities, so a line with references is encoded again for them.
         let references = context.map(|context| Box::new((context, EntityNames::collect(encode).1.to_table())));
-        // A buffer has room for more.
+        // Copied, so that the line does not keep the spare capacity of the buffer.
         Arc::new(Self { cursor, bytes: bytes.map(|bytes| Bytes::copy_from_slice(&bytes)), references, change })
     }
 
@@ -146,6 +147,7 @@ impl<T: Serialize + DeserializeOwned + 'static> Follower<T> {
         let refused =
             |why: CursorError| SystemError::BadArguments { method: "Log::follow".into(), why: why.to_string().into() };
         let next = self.next.map_err(refused)?;
+        // The wait also ends when the log is dropped. The line is then missing below.
         drop(self.tail.wait_for(|tail| tail.first + tail.lines.len() as u64 > next).await);
         let line = {
             let tail = self.tail.borrow();

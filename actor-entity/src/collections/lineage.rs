@@ -1,4 +1,4 @@
-//! What a log makes its cursors of.
+//! The id of a log and the marks of its lines, from which it makes its cursors.
 //!
 //! After a restore, a log gives the positions of its lost lines to new ones. So the lines that are pushed between a load
 //! and an unload form a *run* with a random mark, and a cursor has the mark of the line before it.
@@ -12,7 +12,7 @@ use super::{
     plain,
 };
 
-/// It is stored as postcard, so **the order of its fields is a stored format**.
+/// The id and the runs of a log. It is stored as postcard, so **the order of its fields is a stored format**.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lineage {
     /// Tells the log's cursors from those of other logs. It is 0 until there is a line.
@@ -48,6 +48,7 @@ impl Lineage {
 
     pub(super) fn remove_lines(&mut self, count: u64) {
         self.first += count;
+        // The run of the last removed line stays, because the cursor before the first line has its mark.
         self.runs.drain(..self.runs_before(self.first).saturating_sub(1));
     }
 

@@ -45,7 +45,7 @@ pub struct Log<T> {
     lineage: Lineage,
     /// `true` if the next line belongs to the latest run.
     has_run: bool,
-    /// The number of lines that a stand-in stands for.
+    /// The number of stored lines, if the log was read as a [stand-in](scope::with_stand_ins) without them.
     unread: usize,
     stored: Mutex<(Option<Binding>, Stored)>,
     tail: Tail<T>,

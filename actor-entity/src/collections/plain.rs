@@ -17,14 +17,14 @@ thread_local! {
     static WRITTEN: RefCell<Option<Lineages>> = const { RefCell::new(None) };
 }
 
-/// Each lineage follows the number of its log's lines.
+/// The number of lines and the lineage of each log.
 type Lineages = VecDeque<(u64, Lineage)>;
 
 struct Reading {
     source: Bytes,
     /// The record that may have a note.
     carrier: Bytes,
-    /// Both are found with the first log. Most entries have none.
+    /// This and `noted` are set when the first log needs them. Most entries have no log.
     hash: Option<Sha256>,
     noted: Option<Lineages>,
 }
@@ -48,6 +48,7 @@ pub(super) fn is_reading() -> bool {
 pub(super) fn next_id() -> Option<u64> {
     with(&READING, |Reading { source, hash, .. }| {
         let hash = hash.get_or_insert_with(|| Sha256::new_with_prefix(record::state_in(source).unwrap_or(source)));
+        // Each further log of the same value gets another id.
         hash.update([0]);
         id_from(hash.clone().finalize().first_chunk().copied().map_or(0, u64::from_be_bytes))
     })

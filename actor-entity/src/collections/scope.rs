@@ -38,7 +38,7 @@ pub(crate) struct TableChanges {
 /// Says which stored entries a collection stands for.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Binding {
-    /// The activation. Anywhere else, the collection is a new one.
+    /// The activation that has the entries. In the state of any other one, the collection counts as new.
     home: u64,
     number: u64,
     /// Tells apart collections that were read from the same entries. `None` for the empty stand-in with which a record
@@ -68,7 +68,7 @@ pub(super) struct Scope {
     written: HashMap<u64, Option<u64>>,
     /// The new collections that have to be written again, with the entries whose place they have taken.
     heirs: HashMap<u64, Former>,
-    /// The prints of the values under new keys, each behind the number of its table.
+    /// For each value under a new key: the number of its table, and the value's [`print`](record::print).
     pub(super) added: Vec<(u64, u64)>,
     /// The prints of the removed values that have unknown fields, with the name of one.
     pub(super) forgotten: HashMap<u64, String>,
@@ -125,7 +125,8 @@ pub(crate) fn saving(
 ) -> Result<(Bytes, Option<TableChanges>), Box<str>> {
     let known = notes.tables.take().map(|known| *known).unwrap_or_default();
     let (mut bytes, mut scope) = Scope::new(known, removed, Mode::Saving).run(|| write(notes));
-    // The place of a collection is known only when the state is written.
+    // Only the written state shows what a new collection has replaced. If that may have unknown fields, the state is
+    // written again, so that the collection takes them over.
     if let Ok(first) = &bytes
         && let Some(again) = scope.take_if(|scope| scope.find_heirs(first))
     {
@@ -140,6 +141,7 @@ pub(crate) fn saving(
     let bytes = bytes?;
     let before = std::mem::take(&mut known.numbers);
     let is_known = |number: &u64| written.contains_key(number) || before.binary_search(number).is_ok();
+    // The bytes are searched, because a marker may also stand in a field that this program does not know.
     let mut numbers: Vec<_> = Marker::numbers_in(&bytes).filter(is_known).collect();
     numbers.sort_unstable();
     numbers.dedup();
@@ -182,6 +184,8 @@ pub(super) fn write(
         if !matches!(scope.mode, Mode::Saving) || own.is_some_and(|binding| binding.instance.is_none()) {
             return Ok(own.map(|binding| binding.number));
         }
+        // A collection keeps its entries, unless another instance has just taken them, or an earlier change has removed
+        // them.
         let kept = own.filter(|binding| match scope.written.get(&binding.number) {
             Some(instance) => *instance == binding.instance,
             None => scope.known.numbers.binary_search(&binding.number).is_ok(),
@@ -282,7 +286,7 @@ impl Scope {
     }
 }
 
-/// Calls `run` with the scope, which is closed meanwhile.
+/// Calls `run` with the current scope. No scope is open meanwhile, so collections within an entry are plain.
 fn with_scope<R>(run: impl FnOnce(&mut Scope) -> R) -> Option<R> {
     let mut taken = Restore(Some(CURRENT.try_with(RefCell::take).ok()??));
     taken.0.as_mut().map(run)

@@ -39,7 +39,7 @@ pub struct Table<K, V> {
     /// Each value with the slot in which it is stored.
     entries: BTreeMap<K, (u64, V)>,
     next_slot: u64,
-    /// The number of entries that a stand-in stands for.
+    /// The number of stored entries, if the table was read as a [stand-in](scope::with_stand_ins) without them.
     unread: usize,
     changes: Mutex<Changes<K>>,
 }

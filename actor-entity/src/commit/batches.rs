@@ -8,7 +8,8 @@ use crate::{EntityId, StoreError};
 
 /// Maximum length of the states in one request, unless it has a single one.
 pub(crate) const LENGTH_MAX: usize = 8 << 20;
-/// A store that fails this many requests and serves none is at fault itself. One bad row fails at most 13.
+/// A store that fails this many requests and serves none is at fault itself. One bad row fails at most 13 requests,
+/// because a batch of 4,096 rows can be halved 12 times.
 const FAILURES_MAX: usize = 64;
 
 /// Rows on their way to a store. A batch that fails is sent again in halves.

@@ -1,4 +1,6 @@
-//! Sends what many entities want of a store in shared batches.
+//! Collects the requests of many entities, and sends them to their store in shared batches.
+//!
+//! `task.rs` decides the order of the batches, and `saving.rs` writes those with changes.
 
 use std::{
     mem,
@@ -38,8 +40,9 @@ pub(crate) const BATCH_MAX: usize = 4096;
 /// The least and the greatest number of entities that are loaded at once. The length of their states is not known
 /// before, so the number begins low, and rises while they turn out to be short.
 pub(super) const CLAIMS: RangeInclusive<usize> = 64..=1024;
-/// After a commit of so many entities, the next one waits for other tasks, at most this often.
+/// After a commit of so many entities, the next one waits for other tasks: see [`Committer::gather`].
 const GATHERED_MIN: usize = 64;
+/// How often it yields to them at most.
 const YIELDS_MAX: usize = 20;
 /// How long a batch waits for a locked row, and with it all that is queued. Then the row is tried again by itself.
 const LOCK_WAIT: Duration = Duration::from_millis(50);
@@ -292,6 +295,7 @@ impl<S: ActorSystem> Committer<S> {
     ) -> Result<(), StoreError> {
         let id = EntityId::new(OWN_KINDS, key);
         let mut replaces = None;
+        // The first claim may only learn the epoch that the second one has to replace.
         for _ in 0..2 {
             match one_each(self.claim_now(vec![Claim { id: id.clone(), replaces }]).await, 1)?.remove(0) {
                 Claimed::Held { epoch, .. } => replaces = Some(epoch),
@@ -305,7 +309,8 @@ impl<S: ActorSystem> Committer<S> {
         Ok(())
     }
 
-    /// Returns what a request holds that no entity waits for, or `None` if the node shuts down.
+    /// Returns a guard for a background request, or `None` if the node shuts down. [`end_checks`](Self::end_checks)
+    /// waits for these guards.
     pub(crate) async fn unless_ending(&self) -> Option<RwLockReadGuard<'_, bool>> {
         let is_ending = self.is_ending.read().await;
         if *is_ending { None } else { Some(is_ending) }
@@ -344,7 +349,8 @@ impl<S: ActorSystem> Committer<S> {
         let Some(_running) = self.unless_ending().await else {
             return Ok(DuePage::default());
         };
-        // Looks for reminders never pause, and must not put off the check.
+        // This does not count as a sign of life. It is asked so regularly that the store would never be checked as
+        // idle.
         self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
     }
 
@@ -390,8 +396,8 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Lets the work that a large commit has released run, so that its changes share the next one. Otherwise that would
-    /// write the rows that have changed meanwhile, and most of them again soon after.
+    /// Yields after a large commit, so that the callers who got their replies can make their next changes. Otherwise
+    /// the next commit would write the few rows that have changed so far, and most of them again soon after.
     pub(super) async fn gather(&self, saved: usize) {
         for _ in 0..YIELDS_MAX {
             if saved < GATHERED_MIN || self.lock().changed.len() >= saved {
@@ -439,7 +445,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Returns how many entities may be claimed next.
+    /// Claims entities, and sends each its result. Returns how many may be claimed next, by the length of these states.
     pub(super) async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
         let count = claims.len();
         let mut length = 0;
@@ -485,10 +491,12 @@ impl<S: ActorSystem> Committer<S> {
         fitting.min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
     }
 
+    /// Returns how long a batch waits for a locked row.
     pub(super) fn lock_wait(&self) -> Duration {
         LOCK_WAIT.min(self.timeout / 10)
     }
 
+    /// Sends a request with the usual time limit. Its success counts as a sign of the store's life.
     async fn within_limit<T>(
         &self,
         request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
@@ -530,6 +538,7 @@ pub(super) const WENT_BACK: &str =
 const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
                           `StateStore::entries` on";
 
+/// Fails unless the store has returned `count` results, one for each entity of the request.
 pub(super) fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
     match results? {
         results if results.len() == count => Ok(results),

@@ -81,6 +81,7 @@ impl<S: ActorSystem> StoreProbe<S> {
         sleep(FIRST_PAUSE).await;
         let silent =
             || StoreError::new(format_args!("the store has not answered within {} ms", PROBE_TIME_MAX.as_millis()));
+        // The successes that are still needed. One will do, unless a probe fails.
         let mut missing = 1;
         while let Some(committer) = self.open() {
             let probed = timeout(PROBE_TIME_MAX, committer.probe()).await.unwrap_or_else(|_| Err(silent()));

@@ -1,4 +1,4 @@
-//! What waits for a committer: for its turn, or for a row that another transaction has locked.
+//! The requests that are queued at a committer, and those that wait for a row that another transaction has locked.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -104,6 +104,7 @@ impl<S: ActorSystem> Postponed<S> {
         let now = Instant::now();
         let mut given_up = Vec::new();
         for mut row in rows {
+            // The time that the row will have waited by its next attempt.
             if now + LOCKED_PAUSE - *row.locked_since.get_or_insert(now) < patience {
                 self.due.get_or_insert(now + LOCKED_PAUSE);
                 given_up.extend(self.rows.insert(row.change.id.clone(), row));

@@ -19,6 +19,7 @@ use crate::{
 const FENCED: &str = "another node has taken the entity over, or the store has gone back to an earlier state of it";
 
 impl<S: ActorSystem> Committer<S> {
+    /// Takes the changes and the waiting replies of these activations, writes the changes, and sends the replies.
     pub(super) async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>, postponed: &mut Postponed<S>) {
         let mut saving = Vec::with_capacity(changed.len());
         let mut unchanged = Vec::new();
@@ -41,7 +42,7 @@ impl<S: ActorSystem> Committer<S> {
                 None => unchanged.push((activation, replies)),
             }
         }
-        // Their earlier changes were part of earlier batches.
+        // These replies wait for no write: the earlier changes of their entities were part of earlier batches.
         let mut unconfirmed = Vec::new();
         for (activation, replies) in unchanged {
             if let Some(replies) = activation.reply_unwritten(replies) {
@@ -55,6 +56,7 @@ impl<S: ActorSystem> Committer<S> {
         self.confirm_all(unconfirmed).await;
     }
 
+    /// Writes changes in as many requests as they need. Those whose rows are locked go to `postponed`.
     pub(super) async fn write_all(self: &Arc<Self>, saving: Vec<Saving<S>>, postponed: &mut Postponed<S>) {
         let mut fenced = None;
         let mut batches = Batches::new(saving, Saving::length, self.timeout);
@@ -94,7 +96,7 @@ impl<S: ActorSystem> Committer<S> {
                 }
             }
         }
-        // Only to report the new owner, or that there is none.
+        // The replies have failed already. This only reports the cause: a new owner, or a store that has gone back.
         if let Some(activation) = fenced
             && waiting_at_most(self.lock_wait(), self.ask_for_owner(&activation)).await == Ok(true)
         {
@@ -102,7 +104,8 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Sends the replies of methods that could have changed their states and have not, if the store still has those.
+    /// Sends the replies of methods that have left their states unchanged, once the store confirms that it still has
+    /// them.
     async fn confirm_all(self: &Arc<Self>, unchanged: Vec<(Arc<Activation<S>>, Vec<HeldReply>)>) {
         if unchanged.is_empty() {
             return;
@@ -163,7 +166,8 @@ impl<S: ActorSystem> Committer<S> {
                 // Another node may have had the entity in between, and then the state may be another.
                 Ok(Claimed::Won { epoch, record }) if record.as_ref() == Some(&row.change.record) => {
                     if !row.activation.renew(epoch) {
-                        // Its own release has named the former epoch.
+                        // The entity was unloaded meanwhile. Its release has named the former epoch, and so has no
+                        // effect.
                         self.release(row.change.id, epoch);
                     }
                 }

@@ -28,7 +28,7 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
         sleep(pause).await;
         let Some(committer) = committer.upgrade().filter(|committer| committer.is_open()) else { return };
         let Some(placement) = placement.upgrade() else { return };
-        // This node may get the job at any time, and then because another one has ended.
+        // Check again soon. This node gets the job when another one ends, which may have left vacant rows.
         pause = FIRST_PAUSE;
         if !placement.is_here(&EntityId::new(&kind, "")) {
             continue;

@@ -27,7 +27,7 @@ pub(crate) struct Activation<S: ActorSystem> {
     pub(crate) id: EntityId,
     actor: WeakAnyLocal<S>,
     unsaved: Mutex<Unsaved>,
-    /// `None` while there are none, as most entities have.
+    /// `None` while the notes are empty, as those of most entities are.
     notes: Mutex<Option<Box<Notes>>>,
 }
 
@@ -41,7 +41,8 @@ struct Unsaved {
     length: u32,
     /// Set while the committer has this activation in its queue. Boxed, because most entities are idle.
     next: Option<Box<Commit>>,
-    /// `None` until the entity has one. From then on, it provides what is written.
+    /// `None` until the entity needs a ledger. From then on, the ledger builds each record, and `next` has only
+    /// replies.
     ledger: Option<Box<OpenLedger>>,
     /// The result of the method that has just returned, until its change is added.
     result: Option<Box<NewResult>>,
@@ -208,6 +209,7 @@ impl<S: ActorSystem> Activation<S> {
             reply.finish(Err(self.error("an earlier change could not be saved", Outcome::NotExecuted)));
             return false;
         }
+        // A new entity counts as changed even if it has its initial state, because that is not stored yet.
         let is_other = latest.is_some_and(|(digest, _)| !unsaved.has_state || digest != unsaved.latest);
         let mut record = None;
         match update {
@@ -218,7 +220,9 @@ impl<S: ActorSystem> Activation<S> {
                 let is_first = before.is_none();
                 let mut open = before.unwrap_or_else(|| OpenLedger::new(Ledger::default(), None, rules));
                 open.set_may_be_long(rules.may_be_long);
+                // A new ledger has no state yet, so it has to write this one even if it is unchanged.
                 let updated = open.update(&self.id, update, is_other || is_first, (epoch, stamp_of));
+                // An update that fails changes nothing, so it must not leave a new, empty ledger behind.
                 unsaved.ledger = (updated.is_ok() || !is_first).then_some(open);
                 if let Err(error) = updated {
                     drop(unsaved);
@@ -259,8 +263,8 @@ impl<S: ActorSystem> Activation<S> {
         self.lock().flush(revision)
     }
 
-    /// Returns `None` if a revision of the ledger is durable. Otherwise returns what learns of it, and `true` if the
-    /// activation has to be queued.
+    /// Returns `None` if a revision of the ledger is durable. Otherwise returns a channel that reports when it is, and
+    /// `true` if the activation has to be queued.
     pub(crate) fn wait_for(&self, revision: u64) -> Option<(oneshot::Receiver<()>, bool)> {
         let unsaved = &mut *self.lock();
         let open = unsaved.ledger.as_mut()?;
@@ -283,13 +287,16 @@ impl<S: ActorSystem> Activation<S> {
 
     /// Called when a write is durable, before its replies leave.
     pub(crate) fn was_saved(&self, revision: u64) {
+        // The revision is 0 for a write without a ledger.
         if revision > 0 {
             self.with_ledger(|open| open.was_saved(revision));
         }
     }
 
-    /// Sends replies for which nothing had to be written, or nothing could be. Returns them instead if the store has to
-    /// confirm the owner first: a method that sets what this node has already may not have set what the store has.
+    /// Sends replies for which nothing had to be written, or nothing could be.
+    ///
+    /// Returns them instead if the store has to confirm the owner first. A method may have set a value that this node
+    /// had already, while a new owner has stored another one.
     pub(crate) fn reply_unwritten(&self, replies: Vec<HeldReply>) -> Option<Vec<HeldReply>> {
         let is_lost = self.is_lost();
         if !is_lost && replies.iter().any(HeldReply::reports_change) {

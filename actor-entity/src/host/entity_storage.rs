@@ -152,7 +152,7 @@ impl<S: ActorSystem> HostCore<S> {
             open.check_time(record.remind_at);
         }
         let has_state = state.is_some();
-        // The entity stays new while it has this state. Its default may differ each time.
+        // The entity stays new while it keeps this state. It is recorded now, because `Default` may differ each time.
         if !has_state {
             state = self.plain(&*actor);
         }
@@ -196,10 +196,12 @@ impl<S: ActorSystem> Entity<S> {
     async fn activate(self: Arc<Self>, actor: AnyLocal<S>) -> Result<AnyState, SystemError> {
         let host = &self.host;
         let id = &self.id;
-        // Set first: an operator either sees this load and waits for it, or has added the gate before.
+        // Set before the gate is looked up: an operator either sees this load and waits for it, or has added the gate
+        // before.
         self.is_loading.store(true, Ordering::SeqCst);
         let mut _turn = None;
         if let Some(gate) = host.gates.find(id.key()) {
+            // The operator who holds the gate waits until no load runs.
             self.is_loading.store(false, Ordering::SeqCst);
             _turn = Some(gate.lock_owned().await);
             self.is_loading.store(true, Ordering::SeqCst);
@@ -290,7 +292,9 @@ impl<S: ActorSystem> Entity<S> {
         }
         let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
         let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
-        // A method or a hook may post only while `is_new`, and must not do so twice. The post of a read creates nothing.
+        // A post or an expiry creates the entity. Otherwise, code that posts `if is_new` would post again with each
+        // call.
+        // The post of a read creates nothing.
         let has_acted =
             effects.as_ref().is_some_and(|it| it.expires_at.is_some() || !(it.posts.is_empty() || reply.is_reading()));
         let stays_new = !has_acted
@@ -412,6 +416,7 @@ impl<S: ActorSystem> Entity<S> {
             }
             self.host.committer().release(activation.id.clone(), activation.release());
             let has_entries = |open: &mut OpenLedger| open.ledger.is_long() || open.ledger.tables.are_outside();
+            // If the host has not asked for the unload, a failure has caused it. The next load can reuse the entries.
             if !self.is_unloading.swap(false, Ordering::Relaxed)
                 && activation.with_ledger(has_entries) == Some(true)
                 && let mut failed = lock(&self.host.failed)
@@ -439,7 +444,8 @@ impl<S: ActorSystem> Receiving<S> for (Arc<Entity<S>>, AnyLocal<S>) {
     fn load(&self) -> BoxFuture<'_, Result<Arc<Activation<S>>, SystemError>> {
         let (entity, actor) = self;
         Box::pin(async move {
-            // The posts are checked at their turn, even if this activation has ended by then.
+            // The activation may end before the posts run. That does no harm, because each is checked again when it
+            // begins.
             let (sender, loaded) = tokio::sync::oneshot::channel();
             let ty = &entity.host.ty;
             let entity = entity.clone();

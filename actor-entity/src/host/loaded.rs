@@ -33,6 +33,7 @@ impl<E: Listed> LoadedEntities<E> {
 
     /// Returns the entity to unload next: one that was not used for a while, if possible.
     pub(crate) fn next_victim(&mut self) -> Option<Arc<E>> {
+        // An entity that was called moves to the back, and loses its flag. So one step more than a full pass finds one.
         for _ in 0..=self.order.len() {
             let entity = self.order.pop_front()?;
             if !entity.is_loaded() {

@@ -180,6 +180,7 @@ impl<S: ActorSystem> HostCore<S> {
                 (Claimed::Won { epoch, record }, version) => return Ok((epoch, record, version)),
                 (Claimed::Held { epoch, owner }, _) => (epoch, owner),
             };
+            // If this node holds the row itself, an earlier activation has left it, and no other node has to be asked.
             let lets_go = owner == self.node || self.placement.lets_go(id, owner).await;
             replaces = (lets_go || Instant::now() >= patience_ends).then_some(epoch);
             if replaces.is_none() {
@@ -201,6 +202,7 @@ impl<S: ActorSystem> HostCore<S> {
         if let Some(known) = self.known(key) {
             return Some(known);
         }
+        // The host knows the entity only while a reference to it exists.
         let _actor = self.find(key)?;
         self.known(key)
     }
@@ -294,7 +296,8 @@ impl<S: ActorSystem> HostCore<S> {
 
     async fn unload_all(&self) {
         let actors: Vec<_> = lock(&self.known).values().map(|known| known.actor.clone()).collect();
-        // All marks are queued first, so that calls which keep coming do not add up.
+        // The first poll of `drained` marks the end of an entity's queue. All are polled before any is awaited, so that
+        // calls which keep coming do not prolong the wait with each entity.
         let mut draining = Vec::new();
         for actor in actors.iter().filter_map(WeakAnyLocal::upgrade) {
             let mut drained = self.ty.drained(&actor);

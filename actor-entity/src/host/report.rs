@@ -110,6 +110,7 @@ impl StoreMeter {
     pub(crate) fn report(&self) -> StoreReport {
         let state = self.lock();
         let recent = state.unreadable.iter().filter(|(.., at)| at.elapsed() < UNREADABLE_TIME);
+        // The list has the latest failure first, so all are recent if this one is.
         let unloaded = state.unloaded.get(UNLOADED_MAX - 1).filter(|(.., at)| at.elapsed() < UNLOADED_TIME);
         let unloaded = unloaded.map(|(id, why, _)| {
             StoreError::new(format_args!("it has failed to load {UNLOADED_MAX} entities in a row, such as {id}: {why}"))

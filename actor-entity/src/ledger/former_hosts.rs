@@ -11,15 +11,16 @@ use std::{
 use actor_wire::lock;
 use tokio::time::Instant;
 
-/// How long such a member counts after it has left the view. It may restart, or only be cut off. Or this node has left.
+/// How long such a member counts after it has left this node's view. It may be restarting, or one of the two may only
+/// be cut off from the cluster.
 const ABSENCE_MAX: Duration = Duration::from_secs(5 * 60);
-/// One that is seen so soon after this node has started was there before it.
+/// Such a member was there before this node, if it is seen so soon after this node has started.
 const JOIN_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct FormerHosts {
     were_seen: AtomicBool,
-    /// `None` while one is a member.
+    /// Since when the cluster has had no such member; `None` while it has one.
     gone_since: Mutex<Option<Instant>>,
     has_returned: AtomicBool,
 }
@@ -29,7 +30,7 @@ impl FormerHosts {
         Self { were_seen: false.into(), gone_since: Some(Instant::now()).into(), has_returned: false.into() }
     }
 
-    /// Notes whether one is a member now.
+    /// Notes whether the cluster has such a member now.
     pub(crate) fn note(&self, is_member: bool) {
         let mut gone_since = lock(&self.gone_since);
         if !is_member {
@@ -42,11 +43,12 @@ impl FormerHosts {
         }
     }
 
+    /// Returns `true` if the cluster has such a member, or has had one within [`ABSENCE_MAX`].
     pub(crate) fn are_near(&self) -> bool {
         self.were_seen.load(Ordering::Relaxed) && lock(&self.gone_since).is_none_or(|at| at.elapsed() < ABSENCE_MAX)
     }
 
-    /// Returns `true` once after one has joined a cluster that may have written long ledgers.
+    /// Returns `true` once after such a member has joined a cluster that may have written long ledgers.
     pub(crate) fn take_return(&self) -> bool {
         self.has_returned.swap(false, Ordering::Relaxed)
     }

@@ -79,7 +79,7 @@ pub(crate) struct Ledger {
     pub(crate) expiry: Option<Expiry>,
     pub(crate) results: KeptResults,
     pub(crate) tables: Tables,
-    /// Set for a long ledger: the number of its entries, and the number that changes with them.
+    /// Set for a long ledger: the count of its entries, and a random number that is replaced whenever they change.
     entries: Option<(u64, u64)>,
 }
 
@@ -168,6 +168,7 @@ impl Ledger {
         let own = entries.partition_point(|(key, _)| Entry::is_key(key));
         let mut receivers = HashMap::new();
         let mut is_whole = true;
+        // Results that were inherited from an earlier activation are not among the entries.
         let found = own + self.results.len();
         for (key, value) in entries.drain(..own) {
             let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
@@ -211,7 +212,8 @@ impl Ledger {
         self.read_entries(&mut entries).map(|()| true)
     }
 
-    /// Returns `false` if the method of some values is missing.
+    /// Computes what is not stored, after the parts were read. Returns `false` if the signature of some values is
+    /// missing.
     fn loaded(&mut self) -> bool {
         self.outbox.loaded();
         self.marks.loaded();
@@ -234,6 +236,7 @@ impl Ledger {
         let bytes_max = if was_long { RETURNING_BYTES_MAX } else { SHORT_BYTES_MAX };
         let is_long = may_be_long && self.weighs_more_than(bytes_max);
         if was_long {
+            // An edit that clears the collections must not remove the ledger's entries with them.
             edits.iter_mut().for_each(journal::spare);
         }
         if is_long != was_long {
@@ -275,6 +278,7 @@ impl Ledger {
         });
         let mut results = results.to_list();
         let mut with_results = None;
+        // A state that has only results beside it needs no ledger: they go into a section of its own record.
         let is_plain = outbox.is_empty() && marks.is_empty() && expiry.is_none() && tables.numbers.is_empty();
         if let Some(state) = state
             && !results.is_empty()
@@ -343,8 +347,10 @@ impl Ledger {
         [own, self.outbox.next_time(), self.expires_at(lifetime), results].into_iter().flatten()
     }
 
-    /// Returns `true` if the entity is loaded to remove its results. A few without keys beside a state wait for its next load,
-    /// because most entities have such a result, and its caller's next call removes it.
+    /// Returns `true` if the entity has to be woken when its results end, to remove them.
+    ///
+    /// That is not worth it for a few results without keys beside a state. Most entities have such a result, and its
+    /// caller's next call removes it.
     pub(crate) fn waits_for_results(&self, state: Option<&Record>) -> bool {
         state.is_none() || self.is_long() || self.results.has_keys()
     }

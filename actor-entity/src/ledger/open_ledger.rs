@@ -27,7 +27,7 @@ use crate::{
 
 /// For so long after the store has confirmed the owner, a row that is due only for its posts needs no further check.
 const CONFIRMED_TIME: Duration = Duration::from_secs(2);
-/// That time while this owner has open posts, which explain why the row is due.
+/// Replaces [`CONFIRMED_TIME`] while this owner has open posts, which explain why the row is due.
 const POSTING_TIME: Duration = Duration::from_secs(60);
 /// For how many milliseconds after a write an owner may send posts: see [posts](super::posts).
 const SENDING_TIME: u64 = 60 * 60 * 1000;
@@ -48,20 +48,22 @@ pub(crate) struct OpenLedger {
     was_deleted: bool,
     /// Rises with each change.
     revision: u64,
-    /// The latest revisions that a commit has taken, and that is durable.
+    /// The latest revision that a commit has taken.
     taken: u64,
+    /// The latest revision that is durable.
     saved: u64,
     /// Each is sent to when its revision is durable.
     waiters: Vec<(u64, oneshot::Sender<()>)>,
     confirmed_at: Instant,
-    /// When the latest write began, and the latest that is durable. On the calendar, which goes on while a machine sleeps.
+    /// When the latest write began. On the calendar, which goes on while a machine sleeps.
     taken_at: u64,
+    /// When the latest write began that is durable.
     written_at: u64,
     /// A copy of the entries of the tables, kept by an entity whose methods have failed before.
     pub(crate) table_entries: Option<BTreeMap<Bytes, Bytes>>,
 }
 
-/// What a host says about all its ledgers.
+/// The settings that a host applies to all its ledgers.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rules {
     /// For how many milliseconds an entity is kept that does not change.
@@ -122,7 +124,8 @@ impl Update {
 impl OpenLedger {
     /// Opens a ledger as it is stored.
     pub(crate) fn new(mut ledger: Ledger, state: Option<Record>, rules: Rules) -> Box<Self> {
-        // The store may keep entries since the record was written.
+        // If the store has got entries since the record was written, those inside the record move there with the next
+        // write.
         let inside = if rules.has_entry_store { ledger.tables.inside.take() } else { None };
         let edits = inside.into_iter().flatten().map(|(key, value)| Edit::Put { key, value }).collect();
         let waiters = Vec::new();
@@ -249,6 +252,7 @@ impl OpenLedger {
         self.removed += self.entry_count();
         self.was_deleted = true;
         let clear = self.ledger.delete(id, self.revision);
+        // Edits that no commit has taken yet are replaced, too.
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
         self.state = None;
         self.edits = clear.into_iter().collect();
@@ -277,7 +281,7 @@ impl OpenLedger {
         let may_remove = self.ledger.waits_for_results(self.state.as_ref()) || self.ledger.signatures.entry_count() > 0;
         let has_removed = may_remove && self.ledger.results.remove_ended(usize::MAX);
         let have_marks_changed = self.ledger.marks.tend(self.state.is_some(), numbering.now);
-        // The store reports a row as due that is not, so it may have been restored. Only a write shows that.
+        // If the store reports the row as due although nothing is, it may have been restored. Only a write shows that.
         let is_doubted = !self.is_confirmed()
             && self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime).is_none_or(|at| at > numbering.now);
         if self.ledger.outbox.release_due(&numbering) || has_removed || have_marks_changed || is_doubted {
@@ -424,7 +428,7 @@ impl OpenLedger {
         })
     }
 
-    /// Returns `None` if a revision is durable. Otherwise returns what learns of it.
+    /// Returns `None` if a revision is durable. Otherwise returns a channel that reports when it is.
     pub(crate) fn wait_for(&mut self, revision: u64) -> Option<oneshot::Receiver<()>> {
         if revision <= self.saved {
             return None;

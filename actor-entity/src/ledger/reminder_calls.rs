@@ -144,7 +144,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
     /// Begins to call the reminders of those entities that this node runs.
     fn begin(self: &Arc<Self>, ids: Vec<EntityId>, awaited: Option<Awaited>) {
         let Some(host) = self.open() else { return };
-        // Only what the store reports waits for the end of a pause. This node's own alarms are news.
+        // Entities that the store reports come with `awaited`, and are skipped while they pause. Those of this node's
+        // own alarm have new work, so they are called at once.
         let stuck = &host.alarm().stuck;
         let now = host.alarm().now();
         let is_paused = |id: &EntityId| awaited.is_some() && stuck.is_paused(id, now);
@@ -166,7 +167,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
     async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
         let tried = Tried::default();
         let mut pauses = AGAIN;
-        // When those that have failed are called again. Others are called in time.
+        // When the reminders that have failed are called again. Other reminders of the entity do not wait for that.
         let mut again_at = None;
         while let Some(host) = self.open().filter(|host| host.placement().is_here(&id)) {
             let count = lock(&tried).len();

@@ -167,6 +167,7 @@ impl KeptResults {
 
     /// Returns the result of a call. It is empty for a late attempt of a call that is over.
     pub(crate) fn get(&self, call: OnceId) -> Option<Bytes> {
+        // A call with a key has the key as its caller, and a hash of its method and arguments as its number.
         let of_caller = || self.of_caller(call.caller).filter(|(_, kept)| !(call.has_key() && kept.ends_at() <= now()));
         match of_caller().find(|((_, number), _)| *number == call.number) {
             Some((_, kept)) => Some(kept.result.clone()),
@@ -182,6 +183,7 @@ impl KeptResults {
             return true;
         }
         while count(self) >= count_max && self.remove_ended(1) {}
+        // The call also fits if it lets `add` remove an earlier result of its caller.
         count(self) < count_max || self.of_caller(call.caller).any(|((_, number), _)| *number < call.oldest)
     }
 
@@ -193,6 +195,7 @@ impl KeptResults {
             self.remove(id);
         }
         let kept = Kept { oldest: call.oldest, at: now(), user, result, order: 0 };
+        // Makes room: the user with the most bytes loses the data of the result that ends first.
         while kept.long_bytes() > 0
             && self.bytes + kept.long_bytes() > bytes_max
             && let Some(&(_, most)) = self.by_bytes.last()
@@ -280,6 +283,7 @@ impl KeptResults {
         self.by_id.range((caller, 0)..=(caller, u64::MAX))
     }
 
+    /// Removes the data of a result, and keeps its id.
     fn empty(&mut self, id: Id) {
         if let Some(kept) = self.remove(id) {
             self.insert(id, Kept { result: Bytes::new(), ..kept });

@@ -66,6 +66,7 @@ impl Stuck {
         for (id, at) in saved {
             let Some(pause) = all.get_mut(id) else { continue };
             let at = at.unwrap_or(u64::MAX);
+            // If nothing is due that early any more, the reminder without a method is gone.
             if pause.reminder.is_some() && at > pause.began_at {
                 all.remove(id);
             } else {

@@ -1,4 +1,4 @@
-//! What the subscribers of an entity learn of it. They hang on its key, so they do not keep its state loaded.
+//! Notifies the subscribers of an entity. They are listed by its key, so they do not keep its state loaded.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -64,7 +64,7 @@ impl Watched {
         let Some(watchers) = self.get(change.id.key()) else { return };
         watchers.count(|progress| {
             progress.commits += 1;
-            // Those who follow a log would take the end of the state for an unload.
+            // Without a doubt, the followers of a log would take a deletion for an unload.
             if change.record.as_deleted().is_some() {
                 progress.doubts += 1;
             }

@@ -22,6 +22,7 @@ impl<S: ActorSystem> HostCore<S> {
         let is_shared = self.settings.stale_max != Duration::MAX;
         let check = move || -> BoxFuture<'static, ()> {
             let entity = entity.clone();
+            // The closure owns the actor, which keeps the entity known to its host.
             let _known = &actor;
             Box::pin(async move {
                 if is_shared {
@@ -38,7 +39,7 @@ async fn check<S: ActorSystem>(entity: &Entity<S>) {
     let committer = entity.host.committer();
     let id = &entity.id;
     let Some(watchers) = committer.watched.get(id.key()) else { return };
-    // One claim would find the row held by another.
+    // One check at a time. Otherwise the claim of one would find the row held by the claim of the other.
     let _turn = watchers.checking.lock().await;
     if entity.activation().is_some() {
         if entity.confirm().await != Ok(true) {

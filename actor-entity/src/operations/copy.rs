@@ -48,7 +48,7 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
         if after.is_none() {
             return Ok(count);
         }
-        // The row with which nodes test their store.
+        // The library's own rows, such as the one with which nodes test their store, are no entities.
         ids.retain(|id| id.kind() != OWN_KINDS);
         for ids in ids.chunks(ROWS_MAX) {
             let originals = take_over(from, owner, ids).await?;
@@ -79,6 +79,7 @@ pub(super) struct Row {
 pub(super) async fn take_over(store: &dyn StateStore, owner: NodeId, ids: &[EntityId]) -> Result<Vec<Row>, StoreError> {
     let mut claims: Vec<_> = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     let mut rows = Vec::with_capacity(ids.len());
+    // The first claim of a row with an owner only learns the epoch that the second one has to replace.
     for _ in 0..2 {
         let results = store.claim(owner, claims.clone()).await?;
         for (Claim { id, .. }, claimed) in std::mem::take(&mut claims).into_iter().zip(results) {

@@ -18,7 +18,7 @@ use crate::{
 };
 
 const PASSES: u8 = 2;
-/// The pauses before these. A type without a lifetime has only the second.
+/// The pause before each pass. A type without a lifetime has only the second pass.
 const PASS_PAUSES: [Duration; PASSES as usize] = [Duration::from_secs(2), Duration::from_secs(3600)];
 /// How often a member looks whether the job has become its own, and the pauses after errors.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -76,6 +76,7 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
             }
             return result;
         }
+        // The store has just turned out to be large, so it may have a note that this pass is done.
         if was_small && count > SMALL_MAX {
             let mut is_done = false;
             let read = |noted: &[u8]| {

@@ -92,7 +92,7 @@ impl<S: ActorSystem> HostCore<S> {
         if self.rules().has_expired(&contents.ledger) {
             contents.ledger.delete(&row.id, 0);
             contents.state = None;
-            // Loading it deletes it.
+            // The entity is woken, because its load deletes the expired state from the store.
             self.alarm().set_again(row.id.clone());
         }
         let json = to_json(key, contents).map_err(|why| failed(&why))?;
@@ -124,7 +124,7 @@ impl<S: ActorSystem> HostCore<S> {
                 return Err(bad("it has only posts, which need their own key and a new entity".into()));
             }
             Some(posts) if posts.sender == key => posts.merge_into(&mut ledger).map_err(bad)?,
-            // A copy must not send them again.
+            // An import under another key is a copy, which must not send the posts of its original again.
             Some(posts) if posts.count() > 0 => {
                 let entity = OneLine(&row.id);
                 let count = posts.count();

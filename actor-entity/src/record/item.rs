@@ -63,6 +63,7 @@ impl<'a> Item<'a> {
 
     /// Returns the print of the first field, which is taken to identify an element of a list.
     pub(super) fn anchor(&self) -> Option<Print> {
+        // The tag of an enum does not count as a field. If the only field is a struct, the first field of that counts.
         let (key, value) = self.entries().nth(self.mark.has_tag.into())?;
         let is_wrapper = self.parts.len() == 2 + 2 * usize::from(self.mark.has_tag) && value.entries().next().is_some();
         Some(mix(mix(self.mark.kind, key.print), if is_wrapper { value.anchor()? } else { value.print }))

@@ -108,6 +108,7 @@ pub(crate) fn encode<A: Serialize + DeserializeOwned>(
         }
     }
     let mut last = last.unwrap_or_else(|| Fault::new("no dialect fits"));
+    // If the state could be written without its unknown fields, the error names one of them as the cause.
     if let Some(name) = notes.kept.as_ref().and_then(|kept| kept.name())
         && !last.why().contains(&name)
         && context.scope(|| encode_in(Dialect::Readable, state, &mut Notes::default(), removed)).is_ok()

@@ -71,6 +71,7 @@ impl Patch {
         state.visit(&mut |item| {
             dropped.entry(item.print).and_modify(|(_, count)| *count += 1);
         });
+        // If the state has as many equal values as before, the one that has lost its patch has only moved.
         match dropped.values().find(|(map, count)| counts.get(&map.print).is_some_and(|before| count >= before)) {
             Some((map, _)) => Err(would_lose(&map.name(), "the value that has it was moved")),
             None => Ok(patching.out),
@@ -200,6 +201,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
             is_taken[position] = true;
         }
     }
+    // An element may simply be gone. That is unclear if an equal one with other unknown fields remains, or if a new
+    // element may be the same one after a change.
     let has_new = found.iter().any(Option::is_none);
     let remaining: HashMap<_, _> = found.iter().flatten().map(|element| (element.print, *element)).collect();
     for (gone, _) in before.iter().zip(is_taken).filter(|(_, is_taken)| !is_taken) {

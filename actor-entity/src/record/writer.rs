@@ -494,7 +494,7 @@ impl ser::SerializeMap for Compound<'_, '_> {
 
     #[inline]
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Fault> {
-        // The keys of collections are passed as references to references.
+        // Only the name of a flattened field arrives as a `str`. A map passes its keys as references to references.
         self.key_name = (type_name::<T>() == "str").then_some(self.writer.out.len());
         self.key = self.writer.nested(key)?;
         Ok(())

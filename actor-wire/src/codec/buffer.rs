@@ -151,8 +151,8 @@ impl EncodeBuffer {
 
     /// Appends a varint of at least two bytes. A stream carries 1.3 times as many numbers with this inlined.
     ///
-    /// What calls other functions has a function of its own. This one then needs no registers that it has to save, which
-    /// would take as long as all the rest.
+    /// The cases that call other functions are moved to functions of their own. So this one has no registers to save,
+    /// which would take as long as all its other work.
     #[inline]
     fn put_long_varint(&mut self, value: u64) {
         if self.bytes.capacity().wrapping_sub(self.bytes.len()) < 4 {

@@ -1,7 +1,8 @@
 //! What a type's `Deserialize` reads from, unless that is the compact encoding of its own version.
 //!
 //! There are three sources: the encoding with names, the compact encoding of another version, and made-up values. All
-//! stand behind one deserializer, [`SourceDeserializer`](super::source_deserializer::SourceDeserializer), so that each type is compiled once for them.
+//! stand behind one deserializer, [`SourceDeserializer`](super::source_deserializer::SourceDeserializer), so that each
+//! type is compiled once for them.
 
 use super::{
     Shape,

@@ -114,7 +114,7 @@ impl<S: ActorSystem> Courier<S> {
         lock(&self.receivers).get(to).map(|receiver| *lock(&receiver.stamp)).unwrap_or_default()
     }
 
-    /// Returns `true` if an entity has open posts, and none of them gets on.
+    /// Returns `true` if an entity has open posts, and the latest attempt has failed for each of their receivers.
     pub(crate) fn is_stuck(&self, activation: &Activation<S>) -> bool {
         let fails = |to: &PostAddress| {
             self.failures.latest(&Way::of_posts(&activation.id, to)).is_some()
@@ -191,13 +191,16 @@ impl<S: ActorSystem> Courier<S> {
                     return Some(());
                 }
             };
-            // A lane with a mark must not wait for a turn: those that have one may wait for room for their marks.
+            // A lane that owes a confirmation must not wait for a turn. The lanes that have the turns may be waiting
+            // for the room that this confirmation frees at the receiver. Without a turn, the lane sends only the
+            // confirmation.
             turn = match turn.take() {
                 _ if !has_posts => None,
                 Some(kept) => Some(kept),
                 None if owes_confirmation => receiver.turns.try_acquire().ok(),
                 None => receiver.turns.acquire().await.ok(),
             };
+            // A service keeps no marks, so it gets one post at a time.
             let count = match turn {
                 None => 0,
                 Some(_) if is_to_service => 1,
@@ -232,6 +235,7 @@ impl<S: ActorSystem> Courier<S> {
                 self.failures.succeeded(way);
             }
             let refusal = receipt.refusal.clone();
+            // After a stale stamp the lane keeps its turn, and sends again with the new one.
             if !matches!(refusal, Some(Refusal::Stale)) {
                 turn = None;
             }
@@ -243,6 +247,7 @@ impl<S: ActorSystem> Courier<S> {
                 None => self.failures.succeeded(way),
                 Some(Refusal::Stale) => {}
                 Some(Refusal::Failed { why, is_passing }) => self.failures.failed(way, &method(), &why, is_passing),
+                // The receiver has made progress, so the lane needs no pause.
                 Some(Refusal::Busy) if receipt.ran >= first => {}
                 Some(Refusal::Busy) => {
                     let (since, pauses) = busy.get_or_insert((Instant::now(), BUSY_PAUSES));
@@ -263,9 +268,11 @@ impl<S: ActorSystem> Courier<S> {
                 }
             }
             busy = None;
+            // The activation has ended meanwhile, so the next one has to take the receipt.
             if taken.is_none() {
                 receipt.refusal = None;
-                // The store that has refused a change may have been restored, and the receiver's with it.
+                // If a change was lost, the store may have been restored, and an entity may have lost what the receipt
+                // reports.
                 if !activation.is_lost() || is_to_service {
                     self.keep_late(way, receipt);
                 }
@@ -349,7 +356,8 @@ impl<S: ActorSystem> Courier<S> {
                 self.leave_out(activation, way, &lost).await?;
                 continue;
             }
-            // A caller that the full queue refuses ends the activation, and may be ahead of this task in each one.
+            // The reply methods are queued even if the activation has ended, and then run in the next one. Otherwise a
+            // caller that finds no room for its post could end each activation before this task gets to run.
             let _entered = if activation.is_running() {
                 None
             } else {
@@ -407,7 +415,7 @@ impl<S: ActorSystem> Courier<S> {
             }
             open.rewrite()
         })?;
-        // A former owner also finds results missing.
+        // Reported only once the removal is durable, because a former owner also finds results missing.
         if !self.committer.saved(activation, revision).await {
             return None;
         }

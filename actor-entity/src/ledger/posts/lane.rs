@@ -108,7 +108,8 @@ impl Lane {
         Step::Rest(self.revision)
     }
 
-    /// Ends the rest that began at this revision, unless a post has. Returns `true` if the lane needs a task now.
+    /// Ends the rest that began at this revision, unless a new post has ended it. Returns `true` if the lane needs a
+    /// task now.
     pub(crate) fn ends_rest(&mut self, revision: u64) -> bool {
         if self.sending != Sending::Rests(revision) {
             return false;

@@ -161,6 +161,7 @@ impl Marks {
     }
 
     pub(crate) fn verdict(&self, post: &PostMark) -> Verdict {
+        // `None` compares as less than any number, so a post with a predecessor is early if the sender has no mark.
         match self.last(post.sender) {
             Some(last) if post.number <= last => Verdict::HasRun,
             None if post.stamp < self.recent.forgotten => Verdict::Stale,

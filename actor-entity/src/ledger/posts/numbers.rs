@@ -43,11 +43,13 @@ impl Numbers {
         PostNumber(last.0, self.last)
     }
 
-    /// Returns `true` if a post was made after the one that its receiver has run last, although its number is lower. The
-    /// sender does not know that other post.
+    /// Returns `true` if `post` was made after `ran`, although its number is lower. `ran` is the last post that the
+    /// receiver has run, and the sender does not know it.
     ///
-    /// Then the sender's store was restored in between, and the post has not run. A post from before the backup has: it
-    /// went ahead of the other one. A former owner also meets unknown posts, but it cannot save what it concludes.
+    /// That happens after a restore of the sender's store, which has lost `ran`. A post that was made after the restore
+    /// has not run. A post that is in the backup has run, because it was ahead of `ran` in the same lane.
+    ///
+    /// A former owner also meets posts that it does not know, but it cannot save what it concludes.
     pub(super) fn is_newer(&self, post: PostNumber, ran: PostNumber) -> bool {
         self.start.is_some_and(|start| post.1 > start) || (ran.1 >= TIMED_MIN && post.1 > ran.1)
     }

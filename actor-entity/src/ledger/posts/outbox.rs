@@ -15,8 +15,8 @@ use crate::ledger::journal::{Entry, Journal, Part};
 
 /// Maximum number of open posts, and of the bytes of their arguments.
 const LIMITS: Room = Room { count: 1000, bytes: 1 << 20 };
-/// The limits for a method that a post or its result has called. Its end makes room, here or at the post's sender, so
-/// these only stop a program that posts without end.
+/// The limits for a method that runs as a post, or as the reply method of one. Such a method removes an open post when
+/// it ends, here or at the post's sender. So these limits only stop a program that posts without end.
 const POSTED_LIMITS: Room = Room { count: 1_000_000, bytes: 256 << 20 };
 /// What a lane or a post takes in a row beside its address and its values.
 const OVERHEAD: usize = 32;
@@ -95,6 +95,7 @@ impl Outbox {
             for number in lane.numbers() {
                 self.numbers.note(number);
             }
+            // A short ledger does not store the slots of its lanes.
             if lane.slot == 0 {
                 self.slot += 1;
                 lane.slot = self.slot;
@@ -190,7 +191,8 @@ impl Outbox {
         self.stir(to);
     }
 
-    /// Adds a post of an export, which has its number.
+    /// Adds a post of an export, which has its number. `Err` is a post that has run: the arguments of its reply method,
+    /// and its result.
     pub(crate) fn adopt(&mut self, to: &PostAddress, number: PostNumber, post: Result<Unsent, (Values, Values)>) {
         self.open_lane(to, &|_| PostNumber::default());
         self.count_in(post.as_ref().map_or_else(|(own, _)| own.bytes.len(), Unsent::length));
@@ -225,6 +227,7 @@ impl Outbox {
             while let Some(&(number, _)) = lane.posts.front()
                 && number <= ran
             {
+                // After a restore, the receiver would take these posts for repetitions, unless they get higher numbers.
                 if !is_known && numbers.is_newer(number, ran) {
                     lane.renumber(ran, numbers, journal);
                     has_changed = true;
@@ -232,6 +235,7 @@ impl Outbox {
                 }
                 let Some(Unsent { call, reply }) = lane.remove_post(number, journal) else { break };
                 used.bytes -= call.bytes.len();
+                // A post with a reply method stays open until that has run.
                 let Some(own) = reply else {
                     used.count -= 1;
                     continue;
@@ -242,8 +246,10 @@ impl Outbox {
                 };
                 lane.push_reply(number, own, result, journal);
             }
-            // The results of posts that this sender does not know take room, too.
+            // The receiver keeps its mark and its results until they are confirmed, even those of posts that this
+            // sender does not know.
             if lane.posts.len() < count || (!receipt.results.is_empty() && lane.done < Some(ran)) {
+                // Only an entity keeps marks. A service needs no confirmation.
                 if to.kind().is_some() {
                     lane.done = lane.done.max(Some(ran));
                 }

@@ -37,13 +37,14 @@ pub(crate) async fn receive<S: ActorSystem>(
     let mut activation = active(entity).await?;
     let confirmed =
         delivery.done.and_then(|done| activation.change_ledger(|open, epoch| open.confirm(sender, done, epoch))?);
-    // The store may have been restored to a time before that post, and only a write shows that.
+    // If the first post has run before, the row is written again before the receipt says so. The store may have been
+    // restored to a time before that post, and only a write shows that.
     let is_repeated = marks(delivery).next().is_some_and(|first| activation.verdict(&first) == Verdict::HasRun);
     let rewritten = if is_repeated { activation.change_ledger(|open, _| open.rewrite()) } else { None };
     let awaited = rewritten.or(confirmed);
     let (runs, mut error) = begin(&activation, delivery, run);
     for ran in runs.into_iter().rev() {
-        // The posts behind one that has failed are cancelled.
+        // The posts behind one that has failed are cancelled. In reverse order, the earliest real error is kept.
         if let Ok(Err(failed)) = ran.await
             && failed != SystemError::Cancelled
         {
@@ -52,7 +53,7 @@ pub(crate) async fn receive<S: ActorSystem>(
     }
     match awaited {
         Some(revision) if !committer.saved(&activation, revision).await => return Err(error.unwrap_or_else(ended)),
-        // A former owner may not know the mark.
+        // A confirmation alone has found no mark. That proves nothing at a former owner, which may not know the mark.
         None if delivery.posts.is_empty() => {
             entity.check_owned().await?;
             if !activation.is_running() {

@@ -198,7 +198,7 @@ impl EtcdStore {
     async fn list(&self, what: u8, range: &KeyRange, limit: usize) -> Result<RangeResponse, StoreError> {
         let key_for = |key: &str| self.key(what, &key_of(&EntityId::new(&range.kind, key)));
         let first = key_for(&range.prefix);
-        // No text has this byte.
+        // UTF-8 never has the byte `ff`, so this is behind all keys with the prefix.
         let range_end = [&*first, &[u8::MAX]].concat();
         let key = first.max(range.after.as_ref().map(|after| successor(&key_for(after))).unwrap_or_default());
         if key >= range_end {
@@ -289,6 +289,7 @@ impl StateStore for EtcdStore {
         Box::pin(async move {
             let rows = claims.iter().map(|Claim { id, replaces }| {
                 let [holder, state] = [OWNER, STATE].map(|kind| self.key(kind, &key_of(id)));
+                // The claim wins if the owner's key has the replaced epoch, or does not exist. Otherwise it only reads.
                 let look = vec![RequestOp::get_revision(state.clone()), RequestOp::get(holder.clone())];
                 let take =
                     vec![RequestOp::put(holder.clone(), owner.to_bits().to_be_bytes().into()), RequestOp::get(state)];
@@ -320,6 +321,7 @@ impl StateStore for EtcdStore {
             let versions = Versions::current();
             let rows = changes.iter().map(|Change { id, epoch, record }| {
                 let base = versions.base(id);
+                // The mark of the former time is deleted, unless the time stays the same.
                 let former = lock(&self.marks).get(id).map(|(_, at)| *at).filter(|at| Some(*at) != record.remind_at);
                 let id = key_of(id);
                 let mut value = Vec::new();
@@ -329,6 +331,7 @@ impl StateStore for EtcdStore {
                 writes.extend(former.map(|at| RequestOp::delete(self.mark(at, &id))));
                 if let Some(base) = base {
                     let state = self.key(STATE, &id);
+                    // The inverse of `version`.
                     let written_in = base.get() - 1;
                     writes =
                         vec![RequestOp::if_written_in(state.clone(), written_in, writes, vec![RequestOp::get(state)])];

@@ -159,7 +159,7 @@ impl<'a> LogEntry<'a> {
             let state = vec![0; length - HEAD_LENGTH - size_of::<Holder>()];
             return LogEntry { action: Action::Floor, id: &[], holder: self.holder, state: &state }.encode();
         }
-        // A range that ends before it begins.
+        // The blank erases a range that ends before it begins, and so nothing: its first part takes all the room.
         let mut state = vec![0; length - HEAD_LENGTH];
         let first_length = (state.len() - size_of::<u32>()) as u32;
         state[..size_of::<u32>()].copy_from_slice(&first_length.to_be_bytes());

@@ -259,6 +259,7 @@ fn read_journal(path: &Path, mut visit: impl FnMut(u64, Vec<RowVersion<'_>>) -> 
     while !fields.0.is_empty() {
         let rest = fields.0;
         // A wrong length also runs out of bytes, but then the end of a batch follows.
+        // An end has 13 bytes: its tag, a checksum of 8, and the version.
         let has_an_end = || rest.windows(13).any(|end| end[0] == END && end.ends_with(VERSION));
         match decode_batch(&mut fields) {
             Some(Ok((sequence, items))) => visit(sequence, items)?,

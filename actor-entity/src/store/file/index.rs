@@ -261,7 +261,8 @@ impl KindIndex {
                 Outdated { length: length_of(old.map(|old| old.extent)), has_deleted_data }
             }
             Action::Hand => {
-                // A row that is missing was copied from a removed segment, with this holder, and follows.
+                // If the row is missing, cleaning has removed its segment. Its copy follows later in the log, with its
+                // holder.
                 self.rows.entry(key).and_modify(|slot| slot.holder = entry.holder);
                 Outdated::default()
             }

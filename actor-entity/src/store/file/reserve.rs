@@ -28,6 +28,7 @@ impl Reserve {
         if cfg!(target_vendor = "apple") && self.0.set_len(0).is_ok() {
             held = 0;
         }
+        // On a disk that is nearly full, ever smaller steps take what is left.
         let mut step = length - held;
         while step >= BLOCK_LENGTH {
             if FileExt::allocate(&self.0, held + step).is_ok() {

@@ -263,6 +263,7 @@ fn mend(position: u64, frame: &[u8]) -> Option<Vec<u8>> {
     let (frame_head, content) = frame.split_first_chunk()?;
     let difference = u64::from_be_bytes(*frame_head) ^ u64::from_be_bytes(encode_frame_head(position, content));
     let mut content = content.to_vec();
+    // If only one bit differs, the head has the flipped bit, and the content is whole.
     if difference.count_ones() != 1 {
         // A flipped bit changes a CRC by a value that depends only on its distance from the end.
         let difference = u32::try_from(difference).ok()?;

@@ -101,7 +101,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Encrypted<S> {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // The last message has said goodbye. PgBouncer takes that of TLS for the end of a request to cancel.
+        // This skips the `close_notify` of TLS, which PgBouncer takes for the end of a request to cancel. The last
+        // message of the protocol has said goodbye already.
         ready!(self.as_mut().poll_flush(cx))?;
         Pin::new(self.0.get_mut().0).poll_shutdown(cx)
     }

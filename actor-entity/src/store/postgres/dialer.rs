@@ -113,6 +113,7 @@ impl Dialer {
         let timeline = ask(&format!("SELECT {TIMELINE}")).await?.as_deref().and_then(timeline_of);
         let system = ask(SYSTEM).await?.and_then(|text| text.parse().ok());
         let latest = *self.latest();
+        // Timelines cannot be compared if another database system has taken the place of the latest one.
         let is_replaced = number == latest.host && system.zip(latest.system).is_some_and(|(new, old)| new != old);
         if !is_replaced && timeline.is_some() && timeline < latest.timeline {
             return Err(StoreError::new(FORMER_PRIMARY));

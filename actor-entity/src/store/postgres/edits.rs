@@ -38,6 +38,7 @@ impl<'a> EditColumns<'a> {
                 continue;
             }
             let from = from.max(std::mem::replace(&mut covered, to));
+            // The range is split around each key that is put in it.
             let mut first = Cow::Borrowed(from);
             for (&key, _) in put.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to))) {
                 self.removed.extend([(number, std::mem::replace(&mut first, successor(key).into()), key)]);

@@ -217,6 +217,7 @@ impl PostgresStore {
         let statement = if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM };
         let wait = wait();
         let mut won = self.write(statement, wait, &ids, &values).await;
+        // The epoch of a new row is null if the row of the floor is missing.
         if removes_rows && matches!(won, Err(Failure::Null(_))) {
             self.pool.query(ADD_FLOOR, &[]).await.map_err(|error| no_floor(&error))?;
             won = self.write(statement, wait, &ids, &values).await;
@@ -234,6 +235,7 @@ impl PostgresStore {
         claims: &[(usize, Claim)],
         results: &mut [Option<Claimed>],
     ) -> Result<(), StoreError> {
+        // The epoch that each claim has won, or 0 if it has lost. It is negative if the row has no state to read.
         let mut won = vec![0; claims.len()];
         for (number, epoch) in self.take(owner, claims).await? {
             won[position_of(number, claims.len())?] = epoch;
@@ -481,6 +483,7 @@ impl EntryStore for PostgresStore {
                 (&put.1 as _, Type::BYTEA_ARRAY),
                 (&put.2 as _, Type::BYTEA_ARRAY),
             ];
+            // The first five values describe the rows, and the others their edits.
             let (statement, values) = if edits.is_empty() { (SAVE, &values[..5]) } else { (SAVE_WITH, &values[..]) };
             let written = match self.write(statement, wait(), &ids, values).await {
                 Ok(words) => words,

@@ -169,6 +169,7 @@ struct RunningQuery<'a> {
 }
 
 impl RunningQuery<'_> {
+    /// Returns the connection to the pool, unless it is not sound, or another one has failed since the statement began.
     fn end(mut self, is_sound: bool, failures_before: u64) {
         let Some((connection, _permit)) = self.used.take() else { return };
         if !is_sound {

@@ -35,6 +35,7 @@ pub(in crate::codec) fn pack(marked: &[u8]) -> Option<Vec<u8>> {
         let data = before.get(1..before.len().saturating_sub(reader.left()))?;
         packer.add(*first, token, data, tokens.len().saturating_sub(before.len()));
         count = count.saturating_add(1);
+        // A phrase also ends at an `END` that no other one follows, so that the next row begins a phrase of its own.
         if count >= TOKENS_MAX || token.is_none() && reader.rest().first() != Some(&tag::END) || reader.left() == 0 {
             packer.end_phrase();
             count = 0;
@@ -84,6 +85,7 @@ impl<'a> Packer<'a> {
             return self.phrase.extend_from_slice(text.as_bytes());
         }
         self.phrase.push(tag::TEXT);
+        // An odd number is the position of an earlier text, and an even one the length of the text that follows.
         if let Some(earlier) = earlier
             && text.len() > 2
         {
@@ -102,6 +104,7 @@ impl<'a> Packer<'a> {
 
     fn end_phrase(&mut self) {
         let number = self.phrases.get(&self.phrase).copied();
+        // Phrases are numbered from 1. The number 0 announces a new one.
         put_length(number.unwrap_or(0), &mut self.out);
         if number.is_none() {
             put_length(self.phrase.len(), &mut self.out);

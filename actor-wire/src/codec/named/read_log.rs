@@ -1,6 +1,8 @@
 //! What the sender of a value learns when it reads that value back.
 
-/// How a type has read the parts of a value. Each is given by the number of bytes left where it begins, in falling order.
+/// How a type has read the parts of a value.
+///
+/// A part is identified by the number of bytes that are left where it begins. So the lists are in falling order.
 #[derive(Default)]
 pub(in crate::codec) struct Log {
     /// The parts that it has passed over, or has read without saying as what.

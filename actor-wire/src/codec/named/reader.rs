@@ -23,14 +23,17 @@ const WRAPPERS_MAX: usize = 64;
 pub(in crate::codec) const JSON_VALUE: &str = "serde_json::value::Value";
 const OPTIONAL_JSON_VALUE: &str = "core::option::Option<serde_json::value::Value>";
 
+/// The [`Source`] for values with names, and for a gateway's JSON.
+///
+/// It identifies a position in the input by the number of bytes that are left there.
 pub(in crate::codec) struct NamedReader<'de> {
     pub(super) reader: Reader<'de>,
     pub(super) budget: Budget<'de>,
     pub(super) dialect: Dialect,
-    /// The writer's types, if it has another version of them. Places are their nodes.
+    /// The writer's schema, if it has another version of the type. The numbers of places are then its nodes.
     written: Option<&'de Schema>,
-    /// The open values whose type asks what comes next, and their limit. serde buffers most of them, and then walks the
-    /// buffer on a stack that is not measured.
+    /// The number of open values whose type asks what comes next. It has a limit of its own, because serde buffers most
+    /// such values, and then walks the buffer on a stack that is not measured.
     untyped: u32,
     untyped_max: u32,
     /// The number of bytes that were left where the latest key of a map began.

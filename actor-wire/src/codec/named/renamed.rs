@@ -99,7 +99,8 @@ impl<'a> Search<'a, '_> {
             }
             kept.is_none()
         });
-        // A set has another order after it was read, so these may be two different elements.
+        // A set has another order after it was read, so the two maps may be different elements of it. So a name counts
+        // as lost only if the whole value has it less often than before, and as gained only if it has it more often.
         let surplus = self.surplus.get_or_insert_with(|| surplus(self.whole));
         let surplus = |key| Some((text(key)?, surplus.get(text(key)?).copied().unwrap_or(-1)));
         self.found = lost.iter().find_map(|(key, value)| {
@@ -119,7 +120,7 @@ fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
     let texts = |value| {
         let mut value = take(&mut Reader::new(value)).unwrap_or_default();
         let pieces = std::iter::from_fn(move || {
-            // A piece has another meaning for this tag.
+            // Skipped here, because `Piece` would read this tag as `VERBATIM`.
             while let [tag::SOME, rest @ ..] = value {
                 value = rest;
             }
@@ -171,8 +172,8 @@ fn is_equal(sent: Tokens<'_>, read: Tokens<'_>) -> bool {
 
 /// Returns a hash of all parts of a value but its keys and its `None`s. The width of an integer does not count.
 fn data(value: Tokens<'_>) -> Option<u64> {
-    // For each open value: `None` for a list or a tuple, and for a map whether a key comes next.
     let mut reader = Reader::new(value);
+    // For each open value: `None` for a list or a tuple, and for a map whether a key comes next.
     let mut open = Vec::<Option<bool>>::new();
     let mut sum = 0_u64;
     while reader.left() > 0 {

@@ -24,8 +24,8 @@ use crate::{
     },
 };
 
-/// Values are packed in a message that would be longer, and so would not fit the default limit with its header. Others keep
-/// a form that all readers of names know, because their message may be stored or passed on.
+/// A longer message would not fit the default limit together with its header, so its values are packed. Those of a
+/// shorter one keep a form that all readers of names know, because the message may be stored or passed on.
 const PLAIN_LENGTH_MAX: usize = 4 * 1024 * 1024 - 16 * 1024;
 
 /// Replaces what `out` has from `start` on with an encoding in which `value` comes back.
@@ -73,6 +73,7 @@ pub(super) fn choose(
         match (named, failure) {
             // The first attempt may not have reached all references and streams.
             (Ok(Ok(_)), Some(error)) if Trial::has_met_any() => return Err(error),
+            // The value takes no bytes.
             (Ok(Ok(None)), _) => {}
             (Ok(Ok(_)), _) if out.reads == Reads::Compact => {
                 return Err(no_names(format_args!("this `{}`", ty.name())));

@@ -138,7 +138,7 @@ impl Plan {
     /// Returns `true` if fields with this signature are read correctly, although it is not the expected one.
     pub(super) fn accepts(&self, signature: u64) -> bool {
         let is_possible = self.signatures.contains(&signature);
-        // Each socket address has to come here.
+        // That of a socket address is not remembered, so that each such value is checked for a scope.
         if is_possible && !self.is_socket_address {
             self.signature.store(signature, Ordering::Relaxed);
         }

@@ -404,6 +404,7 @@ impl ElementWriter<'_> {
     fn finish(self, kind: Kind) -> WrittenKind {
         let [keys, values] = self.kinds;
         let [key, value] = self.plans;
+        // Each kind is one bit, so any bit that the plan lacks is an element of another kind.
         if self.left != 0 || keys & !key.kind != 0 || values & !value.kind != 0 {
             doubt(self.out);
         }

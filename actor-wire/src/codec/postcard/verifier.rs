@@ -88,10 +88,12 @@ impl<'a> Verifier<'a> {
         })
     }
 
-    /// Returns the value with names, or why the human-readable dialect does not carry it. If no dialect carries it
-    /// unchanged and the type `may_convert` it, the first one counts in which the type alone has changed it.
+    /// Returns the value with names, or why the human-readable dialect does not carry it.
     ///
-    /// The binary one comes first, because its forms are those of the type's schema, by which gateways read it.
+    /// If no dialect carries it unchanged, `may_convert` accepts the first dialect in which only the type's own
+    /// `Deserialize` has changed the value.
+    ///
+    /// The binary dialect is tried first, because its forms are those of the type's schema, by which gateways read it.
     pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
         let mut why = String::new();
         let mut converted = None;
@@ -185,7 +187,7 @@ impl<'a> Verifier<'a> {
         let mut verdict = Ok(());
         let is_same_variant = self.value.is_variant_of_copy(&mut |copy| verdict = check(copy));
         verdict?;
-        // What is borrowed arrives owned.
+        // A `Cow` that is borrowed arrives owned, which is another variant.
         if is_same_variant || self.ty.name().contains("Cow<") {
             return Ok(());
         }

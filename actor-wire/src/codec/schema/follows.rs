@@ -14,7 +14,7 @@ use crate::codec::{
     postcard::{DecodeLimits, deserialize},
 };
 
-/// The name by which the deserializer of `source_deserializer.rs` knows this type.
+/// The name by which `SourceDeserializer` recognizes this type.
 pub(in crate::codec) const FOLLOWS: &str = "actor_core::Follows";
 
 /// Stands for values of type `T` that are not in the message, but follow it, such as the items of a stream.

@@ -270,6 +270,7 @@ impl MethodSchema {
         caller: &Self,
     ) -> Result<Option<Arc<Schema>>, Mismatch> {
         let has = |schema: &Self, name: &str| schema.parameters.iter().any(|(known, _)| **known == *name);
+        // For a parameter that the caller does not send, a schema without nodes reads as `None`.
         let Some((their_name, theirs)) = caller.parameters.get(index) else {
             return match ours.shape(0) {
                 Shape::Option(_) => Ok(Some(Arc::new(Schema::of(Vec::new())))),

@@ -299,6 +299,8 @@ impl Schema {
     pub(in crate::codec) fn encode_part(&self, root: u32) -> Vec<u8> {
         let mut nodes = self.nodes.clone();
         let mut findings = self.findings.clone();
+        // The part becomes the whole value, which is node 0. So the two nodes swap places, and all references to them,
+        // too.
         nodes.swap(0, root as usize);
         if !findings.is_empty() {
             findings.swap(0, root as usize);

@@ -421,6 +421,7 @@ impl Tracer {
         self.at(at).own_names.push(name);
         if let Some(Shape::Struct(_, fields)) = &mut self.at(at).shape {
             let same = fields.iter().position(|field| field.has_name(name)).filter(|same| *same != alias);
+            // Without another field of that name, the alias belongs to its neighbour.
             let into = same.unwrap_or(if alias > 0 { alias - 1 } else { 1 });
             let names = fields[alias].names.clone();
             fields[into].names.extend(names);
