@@ -32,7 +32,7 @@ pub(super) struct Entries<'a> {
 /// Stored entries that have lost their slots, and whose unknown fields may belong to new entries.
 #[derive(Default)]
 pub(super) struct Former {
-    /// Each follows its slot.
+    /// The slot and the bytes of each.
     pub(super) entries: Vec<(u64, Bytes)>,
     /// How many more there were, without unknown fields.
     pub(super) others: usize,
@@ -89,16 +89,17 @@ impl Entries<'_> {
         lines: &VecDeque<T>,
         first: u64,
     ) -> Result<HashMap<u64, Bytes>, Box<str>> {
-        let (Former { mut entries, others }, mut found) = (std::mem::take(&mut self.former), HashMap::new());
+        let Former { mut entries, others } = std::mem::take(&mut self.former);
+        let mut found = HashMap::new();
         if entries.is_empty() {
             return Ok(found);
         }
-        // Those before `first` were probably truncated.
+        // Lines before `first` were probably truncated, so they are matched last.
         entries.sort_by_key(|(position, _)| *position < first);
         let mut by_print = HashMap::<_, VecDeque<_>>::new();
         for (position, line) in entries {
             if let Ok((read, notes)) = reread::<T>(&line, &self.scope.removed) {
-                let unknown = notes.unknown_field().filter(|_| position >= first);
+                let unknown = if position >= first { notes.unknown_field() } else { None };
                 by_print.entry(print(&read)).or_default().push_back((line, unknown));
             }
         }
@@ -140,10 +141,14 @@ impl Entries<'_> {
     {
         let before = self.scope.known.unread.get(&(self.number, slot)).cloned().or(former);
         let (key_before, value_before) = before.as_deref().and_then(entry::split_pair).unzip();
-        if before.is_none() && self.scope.known.record.is_some() {
-            self.scope.added.extend(print(value).map(|print| (self.number, print)));
+        if before.is_none()
+            && self.scope.known.record.is_some()
+            && let Some(print) = print(value)
+        {
+            self.scope.added.push((self.number, print));
         }
-        let (key, value) = (self.encode(key, key_before)?, self.encode(value, value_before)?);
+        let key = self.encode(key, key_before)?;
+        let value = self.encode(value, value_before)?;
         let pair = entry::pair(&record::with_note(key.record, value.note.as_deref()), &value.record);
         self.put(slot, pair, key.has_unknown || value.has_unknown);
         Ok(())
@@ -155,7 +160,9 @@ impl Entries<'_> {
 
     /// Removes an entry of a table. It becomes a former one.
     pub(super) fn remove_pair(&mut self, slot: u64) {
-        self.former.entries.extend(self.scope.known.unread.remove(&(self.number, slot)).map(|pair| (slot, pair)));
+        if let Some(pair) = self.scope.known.unread.remove(&(self.number, slot)) {
+            self.former.entries.push((slot, pair));
+        }
         self.scope.edits.push((self.number, entry::remove(self.number, slot..slot + 1)));
     }
 
@@ -163,8 +170,9 @@ impl Entries<'_> {
     pub(super) fn forget_pair<V: Serialize + DeserializeOwned>(&mut self, pair: &[u8]) {
         if let Some(Ok((value, notes))) = entry::split_pair(pair).map(|(_, it)| reread::<V>(it, &self.scope.removed))
             && let Some(name) = notes.unknown_field()
+            && let Some(print) = print(&value)
         {
-            self.scope.forgotten.extend(print(&value).map(|print| (print, name)));
+            self.scope.forgotten.insert(print, name);
         }
     }
 
@@ -189,6 +197,7 @@ impl Entries<'_> {
             return;
         }
         let Scope { known, removed, migrates, .. } = &mut *self.scope;
+        // A search in the bytes may also find the name in a value. That only causes a needless write.
         let has = |name: &str| !name.is_empty() && entry.windows(name.len()).any(|bytes| bytes == name.as_bytes());
         if *migrates || removed.iter().any(|name| has(name)) {
             known.stale.entry(self.number).or_default().insert(slot);
@@ -200,8 +209,10 @@ impl Entries<'_> {
     }
 
     fn put(&mut self, slot: u64, value: Bytes, has_unknown: bool) {
-        let (unread, place) = (&mut self.scope.known.unread, (self.number, slot));
+        let unread = &mut self.scope.known.unread;
+        let place = (self.number, slot);
         let stored = if has_unknown { unread.insert(place, value.clone()) } else { unread.remove(&place) };
+        // Only an entry that is kept in `unread` is known to be unchanged.
         if stored.as_ref() != Some(&value) {
             self.scope.edits.push((self.number, Edit::Put { key: entry::key(self.number, slot), value }));
         }
@@ -209,7 +220,8 @@ impl Entries<'_> {
 
     /// Encodes a key, a value or a line, with the unknown fields of the record that it had `before`.
     fn encode<T: Serialize + DeserializeOwned>(&self, value: &T, before: Option<&[u8]>) -> Result<Encoded, Box<str>> {
-        let (removed, context) = (&self.scope.removed, context());
+        let removed = &self.scope.removed;
+        let context = context();
         // A record that cannot be read is from a collection of another type.
         let mut notes = match before.map(|before| reread::<T>(before, removed)) {
             Some(Ok((_, notes))) => notes,
@@ -219,7 +231,7 @@ impl Entries<'_> {
         let (record, mut note) = plain::writing(|| record::encode(value, &mut notes, removed, &context));
         let record = record?;
         if note.is_some() {
-            // A value is written several times while it is checked.
+            // The check has written the value several times, so the note repeats its logs. This writes it once.
             note = plain::writing(|| record::unchecked(value)).1;
         }
         match &unknown {

@@ -22,7 +22,7 @@ use super::{
     follower::{Follower, Tail},
     lineage::Lineage,
     plain,
-    scope::{self, Link},
+    scope::{self, Binding},
 };
 
 /// A list that grows at its end. As a part of an entity's state, it writes only its new lines.
@@ -45,9 +45,9 @@ pub struct Log<T> {
     lineage: Lineage,
     /// `true` if the next line belongs to the latest run.
     has_run: bool,
-    /// The number of lines that a stand-in stands for.
+    /// The number of stored lines, if the log was read as a [stand-in](scope::with_stand_ins) without them.
     unread: usize,
-    stored: Mutex<(Option<Link>, Stored)>,
+    stored: Mutex<(Option<Binding>, Stored)>,
     tail: Tail<T>,
 }
 
@@ -69,7 +69,9 @@ impl<T> Log<T> {
     /// Appends a line, and returns the cursor behind it.
     pub fn push(&mut self, line: T) -> Cursor {
         let end = self.positions().end;
-        self.has_run = self.has_run || self.lineage.begin_run(end);
+        if !self.has_run {
+            self.has_run = self.lineage.begin_run(end);
+        }
         let cursor = self.lineage.cursor(end + 1);
         self.tail.push(cursor, &line, self.lines.len() + 1);
         self.lines.push_back(line);
@@ -225,7 +227,8 @@ impl<T> Log<T> {
 impl<T: Serialize + DeserializeOwned> Log<T> {
     /// Hands over what differs from the stored entries, or everything if the log `is_new`.
     fn write(&self, entries: &mut Entries<'_>, stored: &mut Stored, is_new: bool) -> Result<(), Box<str>> {
-        let (now, runs) = (self.positions(), &self.lineage.runs);
+        let now = self.positions();
+        let runs = &self.lineage.runs;
         let first_run = runs.front().map(|(start, _)| *start);
         let mut before = std::mem::replace(stored, Stored { positions: now.clone(), first_run });
         if is_new {
@@ -234,13 +237,16 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         if before.positions.start < now.start.min(before.positions.end) {
             entries.remove_lines(before.positions.start..now.start);
         }
-        if let Some(start) = first_run.filter(|start| before.first_run.is_some_and(|before| before < *start)) {
+        if let Some(start) = first_run
+            && before.first_run.is_some_and(|before| before < start)
+        {
             entries.remove_runs_before(start);
         }
         for (start, mark) in runs.range(self.lineage.runs_before(before.positions.end)..) {
             entries.put_run(*start, *mark);
         }
-        let (start, stale) = (before.positions.end.max(now.start), entries.take_stale());
+        let start = before.positions.end.max(now.start);
+        let stale = entries.take_stale();
         let mut former = entries.take_former_lines(&self.lines, now.start)?;
         for position in stale.range(now.start..start).copied().chain(start..now.end) {
             entries.put_line(position, &self.lines[(position - now.start) as usize], former.remove(&position))?;
@@ -252,10 +258,11 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
 impl<T: Serialize + DeserializeOwned> Serialize for Log<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let number = {
-            let (link, stored) = &mut *lock(&self.stored);
-            scope::write(link, |entries, is_new| self.write(entries, stored, is_new))
+            let (binding, stored) = &mut *lock(&self.stored);
+            scope::write(binding, |entries, is_new| self.write(entries, stored, is_new))
         };
-        let (count, Lineage { id, first, .. }) = (self.len() as u64, &self.lineage);
+        let count = self.len() as u64;
+        let Lineage { id, first, .. } = &self.lineage;
         let Some(number) = number.map_err(ser::Error::custom)? else {
             return self.lines.serialize(serializer).inspect(|_| plain::was_written(count, &self.lineage));
         };
@@ -293,24 +300,31 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
             return Err(E::invalid_type(de::Unexpected::Other("a table or a byte string"), &self));
         };
         let end = first.checked_add(count).filter(|end| *end <= i64::MAX as u64);
-        let (mut lines, end) = (VecDeque::new(), end.ok_or_else(|| E::custom("the log is damaged"))?);
+        let mut lines = VecDeque::new();
+        let end = end.ok_or_else(|| E::custom("the log is damaged"))?;
         let mut lineage = Lineage { id, first, runs: VecDeque::new() };
-        let link = scope::read(marker, |entries, slots| {
+        let binding = scope::read(marker, |entries, slots| {
             lineage.runs = entries.runs();
             lineage.runs.retain(|(start, _)| *start < end);
             for ((slot, line), position) in slots.into_iter().zip(first..) {
-                lines.push_back(if slot == position {
-                    entries.read_line(slot, &line)
-                } else {
-                    Err("a line is missing".into())
-                }?);
+                if slot != position {
+                    return Err("a line is missing".into());
+                }
+                lines.push_back(entries.read_line(slot, &line)?);
             }
             Ok(())
         });
-        let link = link.map_err(E::custom)?;
-        let unread = if link.is_stand_in() { count as usize } else { 0 };
+        let binding = binding.map_err(E::custom)?;
+        let unread = if binding.is_stand_in() { count as usize } else { 0 };
         let stored = Stored { positions: first..end, first_run: lineage.runs.front().map(|(start, _)| *start) };
-        Ok(Log { lines, lineage, has_run: false, unread, stored: Mutex::new((Some(link), stored)), tail: Tail::new() })
+        Ok(Log {
+            lines,
+            lineage,
+            has_run: false,
+            unread,
+            stored: Mutex::new((Some(binding), stored)),
+            tail: Tail::new(),
+        })
     }
 }
 

@@ -37,8 +37,8 @@ pub(crate) struct TableChanges {
 
 /// Says which stored entries a collection stands for.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Link {
-    /// The activation. Anywhere else, the collection is a new one.
+pub(super) struct Binding {
+    /// The activation that has the entries. In the state of any other one, the collection counts as new.
     home: u64,
     number: u64,
     /// Tells apart collections that were read from the same entries. `None` for the empty stand-in with which a record
@@ -68,7 +68,7 @@ pub(super) struct Scope {
     written: HashMap<u64, Option<u64>>,
     /// The new collections that have to be written again, with the entries whose place they have taken.
     heirs: HashMap<u64, Former>,
-    /// The prints of the values under new keys, each behind the number of its table.
+    /// For each value under a new key: the number of its table, and the value's [`print`](record::print).
     pub(super) added: Vec<(u64, u64)>,
     /// The prints of the removed values that have unknown fields, with the name of one.
     pub(super) forgotten: HashMap<u64, String>,
@@ -100,7 +100,8 @@ pub(crate) fn loading<A>(
         numbers: numbers.into(),
         ..KnownTables::default()
     };
-    let (mut stored, mut runs) = (Vec::new(), BTreeMap::new());
+    let mut stored = Vec::new();
+    let mut runs = BTreeMap::new();
     for (key, value) in entries {
         runs.extend(entry::parse_run(&key, &value));
         stored.extend(entry::parse_key(&key).map(|key| (key, value)));
@@ -124,16 +125,23 @@ pub(crate) fn saving(
 ) -> Result<(Bytes, Option<TableChanges>), Box<str>> {
     let known = notes.tables.take().map(|known| *known).unwrap_or_default();
     let (mut bytes, mut scope) = Scope::new(known, removed, Mode::Saving).run(|| write(notes));
-    // The place of a collection is known only when the state is written.
-    if let Some(again) = scope.take_if(|scope| bytes.as_ref().is_ok_and(|bytes| scope.find_heirs(bytes))) {
+    // Only the written state shows what a new collection has replaced. If that may have unknown fields, the state is
+    // written again, so that the collection takes them over.
+    if let Ok(first) = &bytes
+        && let Some(again) = scope.take_if(|scope| scope.find_heirs(first))
+    {
         (bytes, scope) = again.run(|| write(notes));
     }
     let Some(scope) = scope.filter(|scope| scope.known.home != 0) else { return Ok((bytes?, None)) };
     scope.check_moves()?;
     let Scope { mut known, written, edits, error, .. } = scope;
-    let bytes = error.map_or(bytes, Err)?;
+    if let Some(error) = error {
+        return Err(error);
+    }
+    let bytes = bytes?;
     let before = std::mem::take(&mut known.numbers);
     let is_known = |number: &u64| written.contains_key(number) || before.binary_search(number).is_ok();
+    // The bytes are searched, because a marker may also stand in a field that this program does not know.
     let mut numbers: Vec<_> = Marker::numbers_in(&bytes).filter(is_known).collect();
     numbers.sort_unstable();
     numbers.dedup();
@@ -168,23 +176,25 @@ pub(super) fn with_stand_ins<R>(read: impl FnOnce() -> R) -> R {
 ///
 /// `write` gets `true` if it has to write all entries.
 pub(super) fn write(
-    link: &mut Option<Link>,
+    binding: &mut Option<Binding>,
     write: impl FnOnce(&mut Entries<'_>, bool) -> Result<(), Box<str>>,
 ) -> Result<Option<u64>, Box<str>> {
     let written = with_scope(|scope| {
-        let own = link.filter(|link| link.home == scope.known.home);
-        if !matches!(scope.mode, Mode::Saving) || own.is_some_and(|link| link.instance.is_none()) {
-            return Ok(own.map(|link| link.number));
+        let own = binding.filter(|binding| binding.home == scope.known.home);
+        if !matches!(scope.mode, Mode::Saving) || own.is_some_and(|binding| binding.instance.is_none()) {
+            return Ok(own.map(|binding| binding.number));
         }
-        let kept = own.filter(|link| match scope.written.get(&link.number) {
-            Some(instance) => *instance == link.instance,
-            None => scope.known.numbers.binary_search(&link.number).is_ok(),
+        // A collection keeps its entries, unless another instance has just taken them, or an earlier change has removed
+        // them.
+        let kept = own.filter(|binding| match scope.written.get(&binding.number) {
+            Some(instance) => *instance == binding.instance,
+            None => scope.known.numbers.binary_search(&binding.number).is_ok(),
         });
         if scope.known.home == 0 {
             scope.known.home = unique();
         }
-        let new = || Link { home: scope.known.home, number: random(), instance: Some(unique()) };
-        let Link { number, instance, .. } = *link.insert(kept.unwrap_or_else(new));
+        let new = || Binding { home: scope.known.home, number: random(), instance: Some(unique()) };
+        let Binding { number, instance, .. } = *binding.insert(kept.unwrap_or_else(new));
         scope.written.insert(number, instance);
         let former = scope.heirs.remove(&number);
         let is_new = kept.is_none() || former.is_some();
@@ -198,22 +208,23 @@ pub(super) fn write(
 pub(super) fn read(
     marker: Marker,
     read: impl FnOnce(&mut Entries<'_>, Vec<(u64, Bytes)>) -> Result<(), Box<str>>,
-) -> Result<Link, Box<str>> {
-    let link = with_scope(|scope| {
-        let (home, number) = (scope.known.home, marker.number);
-        let Mode::Loading(stored) = &scope.mode else { return Ok(Link { home, number, instance: None }) };
+) -> Result<Binding, Box<str>> {
+    let binding = with_scope(|scope| {
+        let home = scope.known.home;
+        let number = marker.number;
+        let Mode::Loading(stored) = &scope.mode else { return Ok(Binding { home, number, instance: None }) };
         let slots = stored.range((number, 0)..=(number, u64::MAX));
         let slots: Vec<_> = slots.map(|((_, slot), value)| (*slot, value.clone())).collect();
         if slots.len() as u64 != marker.count {
             return Err(format!("it has {} entries, but the store has {} of them", marker.count, slots.len()).into());
         }
         read(&mut Entries { scope, number, former: Former::default() }, slots)?;
-        Ok(Link { home, number, instance: Some(unique()) })
+        Ok(Binding { home, number, instance: Some(unique()) })
     });
-    link.unwrap_or_else(|| Err("its entries are in a store".into()))
+    binding.unwrap_or_else(|| Err("its entries are in a store".into()))
 }
 
-impl Link {
+impl Binding {
     pub(super) fn is_stand_in(self) -> bool {
         self.instance.is_none()
     }
@@ -228,7 +239,10 @@ impl Scope {
     fn find_heirs(&mut self, record: &[u8]) -> bool {
         let Self { known, written, heirs, edits, added, .. } = self;
         let is_new = |number: &u64| written.contains_key(number) && known.numbers.binary_search(number).is_err();
-        let Some(before) = known.record.as_ref().filter(|_| written.keys().any(is_new)) else { return false };
+        let Some(before) = &known.record else { return false };
+        if !written.keys().any(is_new) {
+            return false;
+        }
         for (marker, replaced) in record::replaced(before, record) {
             let Some(new) = Marker::parse(marker).filter(|marker| is_new(&marker.number)) else { continue };
             let former = match (replaced, new.log.is_some()) {
@@ -246,7 +260,9 @@ impl Scope {
                 }
                 _ => continue,
             };
-            heirs.extend((!former.entries.is_empty()).then_some((new.number, former)));
+            if !former.entries.is_empty() {
+                heirs.insert(new.number, former);
+            }
         }
         edits.retain(|(number, _)| !heirs.contains_key(number));
         added.retain(|(number, _)| !heirs.contains_key(number));
@@ -255,19 +271,22 @@ impl Scope {
 
     /// Returns the error for a value with unknown fields that has moved to another key, which would lose them.
     fn check_moves(&self) -> Result<(), Box<str>> {
-        let moved = self.added.iter().find_map(|(_, print)| self.forgotten.get(print));
-        moved.map_or(Ok(()), |name| Err(record::lost(name, "the value that has it was moved")))
+        match self.added.iter().find_map(|(_, print)| self.forgotten.get(print)) {
+            Some(name) => Err(record::lost(name, "the value that has it was moved")),
+            None => Ok(()),
+        }
     }
 
     fn run<R>(self, run: impl FnOnce() -> R) -> (R, Option<Self>) {
         let outer = Restore(CURRENT.replace(Some(self)));
-        let (result, scope) = (run(), CURRENT.take());
+        let result = run();
+        let scope = CURRENT.take();
         drop(outer);
         (result, scope)
     }
 }
 
-/// Calls `run` with the scope, which is closed meanwhile.
+/// Calls `run` with the current scope. No scope is open meanwhile, so collections within an entry are plain.
 fn with_scope<R>(run: impl FnOnce(&mut Scope) -> R) -> Option<R> {
     let mut taken = Restore(Some(CURRENT.try_with(RefCell::take).ok()??));
     taken.0.as_mut().map(run)

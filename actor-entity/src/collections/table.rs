@@ -19,7 +19,7 @@ use serde::{
 
 use super::{
     entry::Marker,
-    scope::{self, Link},
+    scope::{self, Binding},
 };
 
 /// A map that is sorted by its keys. As a part of an entity's state, it writes only the entries that have changed.
@@ -39,14 +39,14 @@ pub struct Table<K, V> {
     /// Each value with the slot in which it is stored.
     entries: BTreeMap<K, (u64, V)>,
     next_slot: u64,
-    /// The number of entries that a stand-in stands for.
+    /// The number of stored entries, if the table was read as a [stand-in](scope::with_stand_ins) without them.
     unread: usize,
     changes: Mutex<Changes<K>>,
 }
 
 /// How a table differs from its stored entries. Nothing is noted while there are none.
 struct Changes<K> {
-    link: Option<Link>,
+    binding: Option<Binding>,
     changed: BTreeSet<K>,
     removed: Vec<u64>,
 }
@@ -64,7 +64,7 @@ impl<K, V> Table<K, V> {
     /// Creates an empty table.
     #[must_use]
     pub const fn new() -> Self {
-        let changes = Changes { link: None, changed: BTreeSet::new(), removed: Vec::new() };
+        let changes = Changes { binding: None, changed: BTreeSet::new(), removed: Vec::new() };
         Self { entries: BTreeMap::new(), next_slot: 0, unread: 0, changes: Mutex::new(changes) }
     }
 
@@ -217,7 +217,9 @@ impl<'a, K: Ord + Clone, V> TableEntry<'a, K, V> {
     /// Changes the value, if there is one.
     #[must_use]
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
-        self.table.get_mut(&self.key).map(change);
+        if let Some(value) = self.table.get_mut(&self.key) {
+            change(value);
+        }
         self
     }
 }
@@ -228,14 +230,16 @@ impl<K> Changes<K> {
     }
 
     fn note_removed(&mut self, slot: u64) {
-        self.removed.extend(self.link.map(|_| slot));
+        if self.binding.is_some() {
+            self.removed.push(slot);
+        }
     }
 
     fn note_changed(&mut self, key: &K)
     where
         K: Ord + Clone,
     {
-        if self.link.is_some() && !self.changed.contains(key) {
+        if self.binding.is_some() && !self.changed.contains(key) {
             self.changed.insert(key.clone());
         }
     }
@@ -244,13 +248,17 @@ impl<K> Changes<K> {
 impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Serialize for Table<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let number = {
-            let Changes { link, changed, removed } = &mut *lock(&self.changes);
-            scope::write(link, |entries, is_new| {
-                let (changed, removed) = (std::mem::take(changed), std::mem::take(removed));
-                for slot in removed.into_iter().filter(|_| !is_new) {
-                    entries.remove_pair(slot);
+            let Changes { binding, changed, removed } = &mut *lock(&self.changes);
+            scope::write(binding, |entries, is_new| {
+                let changed = std::mem::take(changed);
+                let removed = std::mem::take(removed);
+                if !is_new {
+                    for slot in removed {
+                        entries.remove_pair(slot);
+                    }
                 }
-                let (mut former, stale) = (entries.take_former_pairs::<K>(), entries.take_stale());
+                let mut former = entries.take_former_pairs::<K>();
+                let stale = entries.take_stale();
                 let mut put =
                     |(key, (slot, value)): (&K, &(u64, V))| entries.put_pair(*slot, key, value, former.remove(key));
                 if is_new || !stale.is_empty() {
@@ -260,7 +268,9 @@ impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Ser
                 } else {
                     changed.iter().filter_map(|key| self.entries.get_key_value(key)).try_for_each(&mut put)?;
                 }
-                former.values().for_each(|pair| entries.forget_pair::<V>(pair));
+                for pair in former.values() {
+                    entries.forget_pair::<V>(pair);
+                }
                 Ok(())
             })
         };
@@ -299,7 +309,7 @@ impl<'de, K: Ord + DeserializeOwned, V: DeserializeOwned> Visitor<'de> for Store
             return Err(E::invalid_type(de::Unexpected::Other("a log or a byte string"), &self));
         };
         let mut table = Table::new();
-        let link = scope::read(marker, |entries, slots| {
+        let binding = scope::read(marker, |entries, slots| {
             for (slot, pair) in slots {
                 let (key, value) = entries.read_pair(slot, &pair)?;
                 if table.entries.insert(key, (slot, value)).is_some() {
@@ -310,9 +320,9 @@ impl<'de, K: Ord + DeserializeOwned, V: DeserializeOwned> Visitor<'de> for Store
             }
             Ok(())
         });
-        let link = link.map_err(E::custom)?;
-        table.unread = if link.is_stand_in() { marker.count as usize } else { 0 };
-        Changes::of(&mut table.changes).link = Some(link);
+        let binding = binding.map_err(E::custom)?;
+        table.unread = if binding.is_stand_in() { marker.count as usize } else { 0 };
+        Changes::of(&mut table.changes).binding = Some(binding);
         Ok(table)
     }
 }
@@ -355,7 +365,9 @@ impl<K: Ord + Borrow<Q>, Q: Ord + ?Sized, V> Index<&Q> for Table<K, V> {
 
 impl<K: Ord + Clone, V> Extend<(K, V)> for Table<K, V> {
     fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
-        entries.into_iter().for_each(|(key, value)| drop(self.insert(key, value)));
+        for (key, value) in entries {
+            self.insert(key, value);
+        }
     }
 }
 

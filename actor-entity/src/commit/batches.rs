@@ -8,7 +8,8 @@ use crate::{EntityId, StoreError};
 
 /// Maximum length of the states in one request, unless it has a single one.
 pub(crate) const LENGTH_MAX: usize = 8 << 20;
-/// A store that fails this many requests and serves none is at fault itself. One bad row fails at most 13.
+/// A store that fails this many requests and serves none is at fault itself. One bad row fails at most 13 requests,
+/// because a batch of 4,096 rows can be halved 12 times.
 const FAILURES_MAX: usize = 64;
 
 /// Rows on their way to a store. A batch that fails is sent again in halves.
@@ -51,7 +52,8 @@ impl<T> Batches<T> {
         if !rows.is_empty() {
             waiting.push(Batch { rows, was_sent: false });
         }
-        let (succeeded_at, failures_left) = (Instant::now(), Some(FAILURES_MAX));
+        let succeeded_at = Instant::now();
+        let failures_left = Some(FAILURES_MAX);
         Self { waiting, length_of, patience, succeeded_at, failures_left, error: None }
     }
 
@@ -61,7 +63,8 @@ impl<T> Batches<T> {
     }
 
     pub(crate) fn succeeded(&mut self) {
-        (self.succeeded_at, self.failures_left) = (Instant::now(), None);
+        self.succeeded_at = Instant::now();
+        self.failures_left = None;
     }
 
     /// Takes the rows of a failed request back. Returns those that are not sent again.
@@ -74,27 +77,30 @@ impl<T> Batches<T> {
         if rows.len() == 1 {
             return rows;
         }
-        self.halve(rows, true);
+        self.halve(Batch { rows, was_sent: true });
         Vec::new()
     }
 
     /// Takes back a request that has had no effect, because rows were `locked`. Returns the rows that have to wait.
     pub(crate) fn met_lock(&mut self, batch: Batch<T>, locked: &[EntityId], id_of: fn(&T) -> &EntityId) -> Vec<T> {
-        let (Batch { rows, was_sent }, locked) = (batch, locked.iter().collect::<HashSet<_>>());
+        let Batch { rows, was_sent } = batch;
+        let locked = locked.iter().collect::<HashSet<_>>();
         let (locked, rows): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| locked.contains(id_of(row)));
         if !locked.is_empty() {
-            self.waiting.extend((!rows.is_empty()).then_some(Batch { rows, was_sent }));
+            if !rows.is_empty() {
+                self.waiting.push(Batch { rows, was_sent });
+            }
             return locked;
         }
         // The store does not know which rows are locked. If no half succeeds for long, all are.
         if rows.len() == 1 || self.succeeded_at.elapsed() >= self.patience / 4 {
             return rows;
         }
-        self.halve(rows, was_sent);
+        self.halve(Batch { rows, was_sent });
         Vec::new()
     }
 
-    fn halve(&mut self, mut rows: Vec<T>, was_sent: bool) {
+    fn halve(&mut self, Batch { mut rows, was_sent }: Batch<T>) {
         rows.sort_by_key(self.length_of);
         let longer = rows.split_off(rows.len() / 2);
         self.waiting.extend([longer, rows].map(|rows| Batch { rows, was_sent }));

@@ -1,4 +1,6 @@
-//! Sends what many entities want of a store in shared batches.
+//! Collects the requests of many entities, and sends them to their store in shared batches.
+//!
+//! `task.rs` decides the order of the batches, and `saving.rs` writes those with changes.
 
 use std::{
     mem,
@@ -8,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorSystem, BoxFuture, HeldReply, NodeId, OneLine, Outcome, yield_now};
+use actor_core::{ActorSystem, BoxFuture, NodeId, OneLine, yield_now};
 use actor_wire::lock;
 use bytes::Bytes;
 use tokio::{
@@ -21,11 +23,11 @@ use crate::{
     commit::{
         batches::{Batch, Batches, LENGTH_MAX},
         kinds::OWN_KINDS,
-        queue::{Claiming, LOCKED_PAUSE, Postponed, Queue, Saving},
+        queue::{Claiming, LOCKED_PAUSE, Queue},
         task::{Running, run},
     },
     host::{activation::Activation, report::StoreMeter},
-    ledger::{open_ledger::Write, reminders::Alarm},
+    ledger::reminders::Alarm,
     live::subscribers::Watched,
     store::{
         lock_wait::waiting_at_most,
@@ -38,8 +40,9 @@ pub(crate) const BATCH_MAX: usize = 4096;
 /// The least and the greatest number of entities that are loaded at once. The length of their states is not known
 /// before, so the number begins low, and rises while they turn out to be short.
 pub(super) const CLAIMS: RangeInclusive<usize> = 64..=1024;
-/// After a commit of so many entities, the next one waits for other tasks, at most this often.
+/// After a commit of so many entities, the next one waits for other tasks: see [`Committer::gather`].
 const GATHERED_MIN: usize = 64;
+/// How often it yields to them at most.
 const YIELDS_MAX: usize = 20;
 /// How long a batch waits for a locked row, and with it all that is queued. Then the row is tried again by itself.
 const LOCK_WAIT: Duration = Duration::from_millis(50);
@@ -51,12 +54,12 @@ pub(crate) struct Committer<S: ActorSystem> {
     /// `None` once the node has closed, so that the store can be opened again.
     store: Mutex<Option<Arc<dyn StateStore>>>,
     owner: NodeId,
-    system: S,
+    pub(super) system: S,
     placement: Arc<dyn Placement>,
     pub(crate) meter: StoreMeter,
     pub(crate) watched: Watched,
     /// Time limit for each request to the store.
-    timeout: Duration,
+    pub(super) timeout: Duration,
     queue: Mutex<Queue<S>>,
     /// Set for the reminders that are saved.
     alarm: Arc<Alarm>,
@@ -126,7 +129,8 @@ impl<S: ActorSystem> Committer<S> {
     ) -> Result<Vec<(Bytes, Bytes)>, StoreError> {
         let mut entries = Vec::<(Bytes, Bytes)>::new();
         loop {
-            let (id, after) = (id.clone(), entries.last().map(|(key, _)| key).or(start.as_ref()).cloned());
+            let id = id.clone();
+            let after = entries.last().map(|(key, _)| key).or(start.as_ref()).cloned();
             let page = self.within_limit(|store| match store.entries() {
                 Some(store) => store.read(id, epoch, after),
                 None => Box::pin(std::future::ready(Err(StoreError::new(NO_ENTRIES)))),
@@ -213,12 +217,17 @@ impl<S: ActorSystem> Committer<S> {
         let before = activation.version();
         let (claimed, found) = self.claim_with_version(Claim { id: activation.id.clone(), replaces: None }).await?;
         // A commit in between has checked the version itself.
-        let expected = before.filter(|_| activation.version() == before);
+        let expected = if activation.version() == before { before } else { None };
         Ok(self.still_owns(activation, &claimed) && self.has_version(activation, expected, found))
     }
 
     /// Returns `false` if the row has gone back in time. The activation then saves nothing more.
-    fn has_version(&self, activation: &Activation<S>, expected: Option<RowVersion>, found: Option<RowVersion>) -> bool {
+    pub(super) fn has_version(
+        &self,
+        activation: &Activation<S>,
+        expected: Option<RowVersion>,
+        found: Option<RowVersion>,
+    ) -> bool {
         let agrees = expected.zip(found).is_none_or(|(expected, found)| expected == found);
         if !agrees && !activation.is_lost() {
             activation.set_lost();
@@ -229,7 +238,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     /// Returns `true` if the answer to a claim that replaces nothing shows that the activation is still the owner.
-    fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
+    pub(super) fn still_owns(self: &Arc<Self>, activation: &Activation<S>, claimed: &Claimed) -> bool {
         match claimed {
             Claimed::Held { epoch, owner } => {
                 if *owner != self.owner {
@@ -257,7 +266,7 @@ impl<S: ActorSystem> Committer<S> {
     }
 
     /// Returns `true` if the activation is still the owner.
-    async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
+    pub(super) async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
         for claimed in self.claim_now(vec![Claim { id: activation.id.clone(), replaces: None }]).await? {
             if !self.still_owns(activation, &claimed) {
                 self.lock().saved = Weak::new();
@@ -272,7 +281,10 @@ impl<S: ActorSystem> Committer<S> {
         let Some(_running) = self.unless_ending().await else { return Ok(()) };
         let probed = self.write_own("probe", |_| Some(Bytes::from_static(b"probe"))).await;
         // A store that names a locked row works.
-        probed.or_else(|error| error.locked().filter(|rows| !rows.is_empty()).map(drop).ok_or(error))
+        match probed {
+            Err(error) if error.locked().is_some_and(|rows| !rows.is_empty()) => Ok(()),
+            probed => probed,
+        }
     }
 
     /// Reads a row of the library itself, and writes what `change` returns. Does nothing if another node uses it just now.
@@ -281,7 +293,9 @@ impl<S: ActorSystem> Committer<S> {
         key: &str,
         change: impl FnOnce(&[u8]) -> Option<Bytes>,
     ) -> Result<(), StoreError> {
-        let (id, mut replaces) = (EntityId::new(OWN_KINDS, key), None);
+        let id = EntityId::new(OWN_KINDS, key);
+        let mut replaces = None;
+        // The first claim may only learn the epoch that the second one has to replace.
         for _ in 0..2 {
             match one_each(self.claim_now(vec![Claim { id: id.clone(), replaces }]).await, 1)?.remove(0) {
                 Claimed::Held { epoch, .. } => replaces = Some(epoch),
@@ -295,9 +309,11 @@ impl<S: ActorSystem> Committer<S> {
         Ok(())
     }
 
-    /// Returns what a request holds that no entity waits for, or `None` if the node shuts down.
+    /// Returns a guard for a background request, or `None` if the node shuts down. [`end_checks`](Self::end_checks)
+    /// waits for these guards.
     pub(crate) async fn unless_ending(&self) -> Option<RwLockReadGuard<'_, bool>> {
-        Some(self.is_ending.read().await).filter(|is_ending| !**is_ending)
+        let is_ending = self.is_ending.read().await;
+        if *is_ending { None } else { Some(is_ending) }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -329,10 +345,12 @@ impl<S: ActorSystem> Committer<S> {
         after: Option<(u64, EntityId)>,
         limit: usize,
     ) -> Result<DuePage, StoreError> {
-        let (kind, Some(_running)) = (kind.to_owned(), self.unless_ending().await) else {
+        let kind = kind.to_owned();
+        let Some(_running) = self.unless_ending().await else {
             return Ok(DuePage::default());
         };
-        // Looks for reminders never pause, and must not put off the check.
+        // This does not count as a sign of life. It is asked so regularly that the store would never be checked as
+        // idle.
         self.request(|store| Box::pin(async move { store.due_of_kind(&kind, now, after, limit).await })).await
     }
 
@@ -378,116 +396,14 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Lets the work that a large commit has released run, so that its changes share the next one. Otherwise that would
-    /// write the rows that have changed meanwhile, and most of them again soon after.
+    /// Yields after a large commit, so that the callers who got their replies can make their next changes. Otherwise
+    /// the next commit would write the few rows that have changed so far, and most of them again soon after.
     pub(super) async fn gather(&self, saved: usize) {
         for _ in 0..YIELDS_MAX {
             if saved < GATHERED_MIN || self.lock().changed.len() >= saved {
                 return;
             }
             yield_now().await;
-        }
-    }
-
-    pub(super) async fn save_all(self: &Arc<Self>, changed: Vec<Arc<Activation<S>>>, postponed: &mut Postponed<S>) {
-        let mut saving = Vec::with_capacity(changed.len());
-        let mut unchanged = Vec::new();
-        for activation in changed {
-            let (write, replies) = activation.take();
-            match write {
-                Some(Write { record, edits, removed, revision, next_time }) => {
-                    let change = Change { id: activation.id.clone(), epoch: activation.epoch(), record };
-                    saving.push(Saving {
-                        change,
-                        edits,
-                        removed,
-                        revision,
-                        next_time,
-                        activation,
-                        replies,
-                        locked_since: None,
-                    });
-                }
-                None => unchanged.push((activation, replies)),
-            }
-        }
-        // Their earlier changes were part of earlier batches.
-        let unconfirmed: Vec<_> = unchanged
-            .into_iter()
-            .filter_map(|(activation, replies)| {
-                activation.reply_unwritten(replies).map(|replies| (activation, replies))
-            })
-            .collect();
-        if let Some(row) = saving.last() {
-            self.lock().saved = Arc::downgrade(&row.activation);
-        }
-        self.write_all(saving, postponed).await;
-        self.confirm_all(unconfirmed).await;
-    }
-
-    pub(super) async fn write_all(self: &Arc<Self>, saving: Vec<Saving<S>>, postponed: &mut Postponed<S>) {
-        let mut fenced = None;
-        let mut batches = Batches::new(saving, Saving::length, self.timeout);
-        while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
-            if let Some(error) = given_up {
-                self.lose_all(rows, &error, if was_sent { Outcome::Unknown } else { Outcome::NotExecuted });
-                continue;
-            }
-            let changes = rows.iter().map(|row| (row.change.clone(), row.edits.clone())).collect();
-            let removed = rows.iter().map(|row| row.removed).sum();
-            let bases: Vec<_> = rows.iter().map(|row| (row.change.id.clone(), row.activation.version())).collect();
-            let request = waiting_at_most(self.lock_wait(), self.write(changes, removed));
-            let (results, versions) = with_versions(bases, request).await;
-            match one_each(results, rows.len()) {
-                Ok(results) => {
-                    rows.iter().zip(versions).for_each(|(row, version)| row.activation.set_version(version));
-                    let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
-                    fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
-                    let mut written = self.reply(rows, results, was_sent);
-                    written.retain(|row| was_sent || (!row.edits.is_empty() && row.activation.version().is_none()));
-                    self.renew(written).await;
-                    batches.succeeded();
-                }
-                Err(error) => {
-                    let Some(locked) = error.locked() else {
-                        self.lose_all(batches.failed(rows, &error), &error, Outcome::Unknown);
-                        continue;
-                    };
-                    let locked = batches.met_lock(Batch { rows, was_sent }, locked, |row| &row.change.id);
-                    if was_sent {
-                        self.lose_all(locked, &error, Outcome::Unknown);
-                    } else {
-                        self.lose_all(postponed.add(locked, self.timeout), &error, Outcome::NotExecuted);
-                    }
-                }
-            }
-        }
-        // Only to report the new owner, or that there is none.
-        if let Some(activation) = fenced
-            && waiting_at_most(self.lock_wait(), self.ask_for_owner(&activation)).await == Ok(true)
-        {
-            self.meter.not_saved(1, WENT_BACK);
-        }
-    }
-
-    /// Sends the replies of methods that could have changed their states and have not, if the store still has those.
-    async fn confirm_all(self: &Arc<Self>, unchanged: Vec<(Arc<Activation<S>>, Vec<HeldReply>)>) {
-        if unchanged.is_empty() {
-            return;
-        }
-        let claims = unchanged.iter().map(|(activation, _)| Claim { id: activation.id.clone(), replaces: None });
-        let ids = unchanged.iter().map(|(activation, _)| (activation.id.clone(), None)).collect();
-        let (results, versions) = with_versions(ids, self.claim_each(claims.collect())).await;
-        for (((activation, replies), claimed), found) in unchanged.into_iter().zip(results).zip(versions) {
-            let has_version = || self.has_version(&activation, activation.version(), found);
-            match claimed.map(|claimed| self.still_owns(&activation, &claimed) && has_version()) {
-                Err(error) if error.locked().is_some() => {
-                    let me = self.clone();
-                    let waiting = async move { finish_unchanged(&activation, replies, me.confirm(&activation).await) };
-                    drop(self.system.execute(Box::pin(waiting)));
-                }
-                confirmed => finish_unchanged(&activation, replies, confirmed),
-            }
         }
     }
 
@@ -512,54 +428,6 @@ impl<S: ActorSystem> Committer<S> {
         results.into_iter().map(|(_, result)| result).collect()
     }
 
-    /// Sends the replies that have waited for a batch. Returns the rows that were written.
-    fn reply(&self, rows: Vec<Saving<S>>, results: Vec<Saved>, was_sent: bool) -> Vec<Saving<S>> {
-        let mut written = Vec::with_capacity(rows.len());
-        for (row, saved) in rows.into_iter().zip(results) {
-            match saved {
-                Saved::Written => written.push(row),
-                Saved::Fenced => {
-                    let outcome = if was_sent { Outcome::Unknown } else { Outcome::NotExecuted };
-                    row.activation.lose(row.replies, FENCED, outcome);
-                    self.watched.doubt(row.change.id.key());
-                }
-            }
-        }
-        self.alarm.set(written.iter().map(|row| (&row.change.id, row.next_time)));
-        for row in &mut written {
-            row.activation.was_saved(row.revision);
-            self.watched.saved(&row.change);
-            mem::take(&mut row.replies).into_iter().for_each(HeldReply::finish_confirmed);
-        }
-        written
-    }
-
-    /// Gives new epochs to entities whose change was sent twice. The failed request may still arrive at the store, and
-    /// must not overwrite a later change.
-    ///
-    /// A store without versions needs this after each change of entries. If it goes back to a time before that change,
-    /// it has an earlier epoch, and so fences the next one.
-    async fn renew(self: &Arc<Self>, written: Vec<Saving<S>>) {
-        if written.is_empty() {
-            return;
-        }
-        let claim = |Saving { change, .. }: &Saving<S>| Claim { id: change.id.clone(), replaces: Some(change.epoch) };
-        let results = self.claim_each(written.iter().map(claim).collect()).await;
-        for (row, claimed) in written.into_iter().zip(results) {
-            match claimed {
-                // Another node may have had the entity in between, and then the state may be another.
-                Ok(Claimed::Won { epoch, record }) if record.as_ref() == Some(&row.change.record) => {
-                    if !row.activation.renew(epoch) {
-                        // Its own release has named the former epoch.
-                        self.release(row.change.id, epoch);
-                    }
-                }
-                Ok(_) => row.activation.lose(row.replies, FENCED, Outcome::NotExecuted),
-                Err(error) => self.lose_all(vec![row], &error, Outcome::NotExecuted),
-            }
-        }
-    }
-
     pub(super) async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
         // An entity may be released twice. Only its latest epoch counts.
         released.sort_unstable_by(|left, right| right.cmp(left));
@@ -577,9 +445,10 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Returns how many entities may be claimed next.
+    /// Claims entities, and sends each its result. Returns how many may be claimed next, by the length of these states.
     pub(super) async fn claim_all(&self, claims: Vec<Claiming>) -> usize {
-        let (count, mut length) = (claims.len(), 0);
+        let count = claims.len();
+        let mut length = 0;
         let mut batches = Batches::new(claims, |_| 0, self.timeout);
         while let Some((Batch { rows, was_sent }, given_up)) = batches.take() {
             let (failed, error) = match given_up {
@@ -617,13 +486,17 @@ impl<S: ActorSystem> Committer<S> {
                 let _ = sender.send(Err(error.clone()));
             }
         }
-        (LENGTH_MAX / length.div_ceil(count.max(1)).max(1)).min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
+        let average_length = length.div_ceil(count.max(1)).max(1);
+        let fitting = LENGTH_MAX / average_length;
+        fitting.min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())
     }
 
-    fn lock_wait(&self) -> Duration {
+    /// Returns how long a batch waits for a locked row.
+    pub(super) fn lock_wait(&self) -> Duration {
         LOCK_WAIT.min(self.timeout / 10)
     }
 
+    /// Sends a request with the usual time limit. Its success counts as a sign of the store's life.
     async fn within_limit<T>(
         &self,
         request: impl for<'a> FnOnce(&'a dyn StateStore) -> BoxFuture<'a, Result<T, StoreError>>,
@@ -647,23 +520,11 @@ impl<S: ActorSystem> Committer<S> {
         let store = actor_wire::lock(&self.store).clone();
         let store = store.ok_or_else(|| StoreError::new("the node is shutting down"))?;
         let late = || StoreError::new(format_args!("the store has not answered within {} ms", limit.as_millis()));
-        let (begun, request) = (Instant::now(), waiting_at_most(self.timeout / 2, request(&*store)));
+        let begun = Instant::now();
+        let request = waiting_at_most(self.timeout / 2, request(&*store));
         let result = timeout(limit, request).await.unwrap_or_else(|_| Err(late()));
         self.meter.count(begun, result.as_ref().err());
         result
-    }
-
-    fn lose_all(&self, rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
-        if rows.is_empty() {
-            return;
-        }
-        let why = error.to_string();
-        self.meter.not_saved(rows.len(), &why);
-        for Saving { activation, replies, .. } in rows {
-            activation.lose(replies, &why, outcome);
-            // The store may have written the change.
-            self.watched.doubt(activation.id.key());
-        }
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, Queue<S>> {
@@ -672,25 +533,13 @@ impl<S: ActorSystem> Committer<S> {
 }
 
 const TAKEN_OVER: &str = "another node has taken the entity over";
-const FENCED: &str = "another node has taken the entity over, or the store has gone back to an earlier state of it";
-const WENT_BACK: &str =
+pub(super) const WENT_BACK: &str =
     "the store has lost confirmed changes, as after a restore or the promotion of a standby that lags";
 const NO_ENTRIES: &str = "its tables are stored as entries, but this store has none: a wrapper of a store has to pass \
                           `StateStore::entries` on";
 
-fn finish_unchanged<S: ActorSystem>(
-    activation: &Activation<S>,
-    replies: Vec<HeldReply>,
-    confirmed: Result<bool, StoreError>,
-) {
-    match confirmed {
-        Ok(true) => replies.into_iter().for_each(HeldReply::finish_confirmed),
-        Ok(false) => activation.lose(replies, FENCED, Outcome::NotExecuted),
-        Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
-    }
-}
-
-fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
+/// Fails unless the store has returned `count` results, one for each entity of the request.
+pub(super) fn one_each<T>(results: Result<Vec<T>, StoreError>, count: usize) -> Result<Vec<T>, StoreError> {
     match results? {
         results if results.len() == count => Ok(results),
         _ => Err(StoreError::new("the store has not answered for each entity")),

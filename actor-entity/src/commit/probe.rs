@@ -34,8 +34,13 @@ pub(crate) struct StoreProbe<S: ActorSystem> {
 
 impl<S: ActorSystem> StoreProbe<S> {
     pub(crate) fn new(committer: &Arc<Committer<S>>, placement: Arc<dyn Placement>, kind: Arc<str>) -> Arc<Self> {
-        let (is_probing, is_lost) = Default::default();
-        Arc::new(Self { committer: Arc::downgrade(committer), placement, kind, is_probing, is_lost })
+        Arc::new(Self {
+            committer: Arc::downgrade(committer),
+            placement,
+            kind,
+            is_probing: AtomicBool::new(false),
+            is_lost: AtomicBool::new(false),
+        })
     }
 
     /// Returns `true` while other nodes run this node's entities.
@@ -76,6 +81,7 @@ impl<S: ActorSystem> StoreProbe<S> {
         sleep(FIRST_PAUSE).await;
         let silent =
             || StoreError::new(format_args!("the store has not answered within {} ms", PROBE_TIME_MAX.as_millis()));
+        // The successes that are still needed. One will do, unless a probe fails.
         let mut missing = 1;
         while let Some(committer) = self.open() {
             let probed = timeout(PROBE_TIME_MAX, committer.probe()).await.unwrap_or_else(|_| Err(silent()));

@@ -1,4 +1,4 @@
-//! What waits for a committer: for its turn, or for a row that another transaction has locked.
+//! The requests that are queued at a committer, and those that wait for a row that another transaction has locked.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -72,8 +72,12 @@ impl<S: ActorSystem> Queue<S> {
 
     /// Queues requests that were held back, before all later ones.
     pub(super) fn put_back(&mut self, held: Self) {
-        held.changed.into_iter().rev().for_each(|activation| self.changed.push_front(activation));
-        held.claims.into_iter().rev().for_each(|claim| self.claims.push_front(claim));
+        for activation in held.changed.into_iter().rev() {
+            self.changed.push_front(activation);
+        }
+        for claim in held.claims.into_iter().rev() {
+            self.claims.push_front(claim);
+        }
         self.released.extend(held.released);
         self.flushes.extend(held.flushes);
         self.releasing.extend(held.releasing);
@@ -97,8 +101,10 @@ impl<S: ActorSystem> Postponed<S> {
 
     /// Keeps changes for another attempt. Returns those that would then have waited for longer than `patience`.
     pub(super) fn add(&mut self, rows: Vec<Saving<S>>, patience: Duration) -> Vec<Saving<S>> {
-        let (now, mut given_up) = (Instant::now(), Vec::new());
+        let now = Instant::now();
+        let mut given_up = Vec::new();
         for mut row in rows {
+            // The time that the row will have waited by its next attempt.
             if now + LOCKED_PAUSE - *row.locked_since.get_or_insert(now) < patience {
                 self.due.get_or_insert(now + LOCKED_PAUSE);
                 given_up.extend(self.rows.insert(row.change.id.clone(), row));
@@ -131,7 +137,8 @@ impl<S: ActorSystem> Postponed<S> {
         mut releasing: Vec<oneshot::Sender<()>>,
     ) -> Vec<oneshot::Sender<()>> {
         if self.due.is_some() {
-            let (Self { rows, held, .. }, count) = (self, released.len());
+            let Self { rows, held, .. } = self;
+            let count = released.len();
             held.released.extend(released.extract_if(.., |(id, _)| rows.contains_key(id)));
             held.claims.extend(claims.extract_if(.., |(claim, _)| rows.contains_key(&claim.id)));
             held.flushes.extend(flushes);

@@ -22,14 +22,13 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
     placement: Weak<dyn Placement>,
     kind: Arc<str>,
 ) {
-    let (mut pause, mut after) = (FIRST_PAUSE, None);
+    let mut pause = FIRST_PAUSE;
+    let mut after = None;
     loop {
         sleep(pause).await;
-        let Some((committer, placement)) = committer.upgrade().filter(|it| it.is_open()).zip(placement.upgrade())
-        else {
-            return;
-        };
-        // This node may get the job at any time, and then because another one has ended.
+        let Some(committer) = committer.upgrade().filter(|committer| committer.is_open()) else { return };
+        let Some(placement) = placement.upgrade() else { return };
+        // Check again soon. This node gets the job when another one ends, which may have left vacant rows.
         pause = FIRST_PAUSE;
         if !placement.is_here(&EntityId::new(&kind, "")) {
             continue;
@@ -40,7 +39,8 @@ pub(crate) async fn sweep_regularly<S: ActorSystem>(
                 let left =
                     page.rows.into_iter().filter(|(.., owner)| !owner.is_some_and(|it| placement.is_running(it)));
                 committer.released(left.map(|(id, epoch, _)| (id, epoch)).collect()).await;
-                (pause, after) = (if page.next.is_some() { PAGE_PAUSE } else { PERIOD }, page.next);
+                pause = if page.next.is_some() { PAGE_PAUSE } else { PERIOD };
+                after = page.next;
             }
             Err(error) => tracing::debug!(error = %OneLine(error), "cannot look for vacant rows of {kind}"),
         }

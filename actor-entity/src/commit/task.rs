@@ -18,7 +18,8 @@ pub(super) struct Running<S: ActorSystem> {
 
 pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
     let committer = running.committer.clone();
-    let (mut claims_max, mut postponed) = (*CLAIMS.start(), Postponed::new());
+    let mut claims_max = *CLAIMS.start();
+    let mut postponed = Postponed::new();
     loop {
         if let Some((rows, held)) = postponed.take_due() {
             committer.lock().put_back(held);
@@ -27,7 +28,8 @@ pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
         let (batches, mut released, mut claims, flushes, releasing, pause) = {
             let mut queue = committer.lock();
             let Queue { changed, released, claims, flushes, releasing, is_running, is_paused, .. } = &mut *queue;
-            let (flushes, releasing) = (mem::take(flushes), mem::take(releasing));
+            let flushes = mem::take(flushes);
+            let releasing = mem::take(releasing);
             let is_idle = changed.is_empty() && released.is_empty() && claims.is_empty();
             if is_idle && postponed.due().is_none() {
                 *is_running = false;
@@ -36,7 +38,7 @@ pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
             }
             *is_paused = is_idle;
             let claims = claims.drain(..claims.len().min(claims_max)).collect();
-            let pause = postponed.due().filter(|_| is_idle);
+            let pause = if is_idle { postponed.due() } else { None };
             (changed.len().div_ceil(BATCH_MAX), mem::take(released), claims, flushes, releasing, pause)
         };
         // Releases and claims wait for the changes that were queued before them, but not for later ones.

@@ -49,18 +49,22 @@ impl<S: ActorSystem> HostCore<S> {
     /// host was dropped in between.
     pub(crate) async fn call_reminder(&self, key: &str, tried: &Tried) -> Option<Result<bool, SystemError>> {
         let (entity, actor) = self.with_actor(key)?;
-        let (running, now) = (entity.activation().filter(|activation| activation.is_running()), self.alarm().now());
-        match running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired()))) {
-            Some((true, _)) => return Some(Ok(false)),
+        let running = entity.activation().filter(|activation| activation.is_running());
+        let now = self.alarm().now();
+        let of_ledger =
+            running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired())));
+        match of_ledger {
+            Some((is_only_posting, _)) if is_only_posting => return Some(Ok(false)),
             // It is deleted when it is loaded again.
-            Some((_, true)) => entity.unload(),
+            Some((_, has_expired)) if has_expired => entity.unload(),
             // A first call also checks the owner. Later ones are only needed for further reminders.
             None if running.is_some_and(|it| it.with_notes(|notes| notes.reminders.are_done(now, &lock(tried)))) => {
                 return Some(Ok(false));
             }
             _ => {}
         }
-        let (entity, tried) = (Arc::downgrade(&entity), tried.clone());
+        let entity = Arc::downgrade(&entity);
+        let tried = tried.clone();
         Some(self.ty.call_reminder(&actor, Box::new(move || entity.upgrade()?.take_due(&tried))).await)
     }
 
@@ -108,7 +112,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     fn write(&self, state: &dyn Any, notes: &mut Notes) -> Result<(Record, Option<TableChanges>), Box<str>> {
-        let (remind_at, removed) = (notes.reminders.next()?, &self.settings.removed_fields);
+        let remind_at = notes.reminders.next()?;
+        let removed = &self.settings.removed_fields;
         let (bytes, tables) =
             scope::saving(notes, removed, |notes| self.ty.encode(state, notes, removed, &self.context))?;
         Ok((Record { bytes, version: self.settings.version, remind_at }, tables))
@@ -120,27 +125,34 @@ impl<S: ActorSystem> HostCore<S> {
             self.alarm().note_used();
         }
         let record = record.unwrap_or_else(|| Record::deleted(&[], None));
-        let ((mut ledger, mut state), rules) = (Ledger::split(record.clone())?, self.latest_rules());
+        let (mut ledger, mut state) = Ledger::split(record.clone())?;
+        let rules = self.latest_rules();
         let has_expired = ledger.as_ref().is_some_and(|ledger| rules.has_expired(ledger));
-        let (failed, mut entries) = (lock(&self.failed).remove(id), Vec::new());
-        if let Some(ledger) = ledger.as_mut().filter(|it| it.is_long() || (it.tables.are_outside() && !has_expired)) {
+        let failed = lock(&self.failed).remove(id);
+        let mut entries = Vec::new();
+        if let Some(ledger) = &mut ledger
+            && (ledger.is_long() || (ledger.tables.are_outside() && !has_expired))
+        {
             entries = Box::pin(self.read_entries(id, epoch, ledger, failed.as_deref())).await?;
         }
         let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
-        let table_entries = failed.filter(|_| are_outside).map(|_| entries.iter().cloned().collect());
-        let (no_tables, kept) = (Tables::default(), state.as_ref().filter(|_| !has_expired));
+        let table_entries =
+            if failed.is_some() && are_outside { Some(entries.iter().cloned().collect()) } else { None };
+        drop(failed);
+        let no_tables = Tables::default();
+        let kept = if has_expired { None } else { state.as_ref() };
         let (actor, notes) = self.read(kept, ledger.as_ref().map_or(&no_tables, |ledger| &ledger.tables), entries)?;
         let mut ledger = ledger.map(|ledger| OpenLedger::new(ledger, state.clone(), rules));
         if let Some(open) = &mut ledger {
             open.table_entries = table_entries;
+            if has_expired {
+                open.delete(id);
+                state = None;
+            }
+            open.check_time(record.remind_at);
         }
-        if let Some(open) = ledger.as_mut().filter(|_| has_expired) {
-            open.delete(id);
-            state = None;
-        }
-        ledger.iter_mut().for_each(|open| open.check_time(record.remind_at));
         let has_state = state.is_some();
-        // The entity stays new while it has this state. Its default may differ each time.
+        // The entity stays new while it keeps this state. It is recorded now, because `Default` may differ each time.
         if !has_state {
             state = self.plain(&*actor);
         }
@@ -156,11 +168,13 @@ impl<S: ActorSystem> HostCore<S> {
         failed: Option<&Activation<S>>,
     ) -> Result<Vec<(Bytes, Bytes)>, Box<str>> {
         let read = |after| self.committer().read_entries(id, epoch, after);
-        let inherited =
-            failed.filter(|_| ledger.is_long()).and_then(|it| it.with_ledger(|open| ledger.inherit(&mut open.ledger)));
-        if ledger.is_long() && inherited.transpose()? != Some(true) {
-            let mut entries = read(None).await.map_err(|error| error.to_string())?;
-            return ledger.read_entries(&mut entries).map(|()| entries);
+        if ledger.is_long() {
+            let inherited = failed.and_then(|failed| failed.with_ledger(|open| ledger.inherit(&mut open.ledger)));
+            if inherited.transpose()? != Some(true) {
+                let mut entries = read(None).await.map_err(|error| error.to_string())?;
+                ledger.read_entries(&mut entries)?;
+                return Ok(entries);
+            }
         }
         match failed.and_then(|it| it.with_ledger(|open| open.take_table_entries(&ledger.tables))?) {
             Some(entries) => Ok(entries.into_iter().collect()),
@@ -180,11 +194,14 @@ impl<S: ActorSystem> HostCore<S> {
 
 impl<S: ActorSystem> Entity<S> {
     async fn activate(self: Arc<Self>, actor: AnyLocal<S>) -> Result<AnyState, SystemError> {
-        let (host, id) = (&self.host, &self.id);
-        // Set first: an operator either sees this load and waits for it, or has added the gate before.
+        let host = &self.host;
+        let id = &self.id;
+        // Set before the gate is looked up: an operator either sees this load and waits for it, or has added the gate
+        // before.
         self.is_loading.store(true, Ordering::SeqCst);
         let mut _turn = None;
         if let Some(gate) = host.gates.find(id.key()) {
+            // The operator who holds the gate waits until no load runs.
             self.is_loading.store(false, Ordering::SeqCst);
             _turn = Some(gate.lock_owned().await);
             self.is_loading.store(true, Ordering::SeqCst);
@@ -210,7 +227,9 @@ impl<S: ActorSystem> Entity<S> {
             self.tend(&activation);
         }
         host.was_loaded(&self);
-        host.committer().watched.get(id.key()).inspect(|watchers| watchers.loaded(row));
+        if let Some(watchers) = host.committer().watched.get(id.key()) {
+            watchers.loaded(row);
+        }
         self.is_loading.store(false, Ordering::SeqCst);
         self.rebalance();
         Ok(state)
@@ -234,10 +253,11 @@ impl<S: ActorSystem> Entity<S> {
     fn take_due(&self, tried: &Tried) -> Option<Box<str>> {
         let activation = self.activation()?;
         self.tend(&activation);
-        let (host, now) = (&self.host, self.host.alarm().now());
+        let host = &self.host;
+        let now = self.host.alarm().now();
         // Without a method for them, reminders wait for a version of the program that has one.
         let waiting = activation.with_notes(|notes| notes.reminders.first()).filter(|(_, at)| *at <= now);
-        let unhandled = waiting.filter(|_| !host.ty.has_on_reminder()).map(|(name, _)| name);
+        let unhandled = if host.ty.has_on_reminder() { None } else { waiting.map(|(name, _)| name) };
         let (is_posting, later_time) =
             activation.with_ledger(|open| (open.ledger.outbox.has_work(), open.later_time())).unwrap_or_default();
         if unhandled.is_some() || host.courier.is_stuck(&activation) {
@@ -245,7 +265,9 @@ impl<S: ActorSystem> Entity<S> {
         } else {
             host.alarm().stuck.remove(&self.id);
         }
-        let now = host.ty.has_on_reminder().then_some(now)?;
+        if !host.ty.has_on_reminder() {
+            return None;
+        }
         activation.with_notes(|notes| notes.reminders.take_due(now, &mut lock(tried)))
     }
 
@@ -256,15 +278,23 @@ impl<S: ActorSystem> Entity<S> {
         state: &dyn Any,
         reply: &mut HeldReply,
     ) -> Result<Update, SystemError> {
-        let (host, mut effects) = (&self.host, reply.take_effects());
+        let host = &self.host;
+        let mut effects = reply.take_effects();
         if let Some(effects) = &mut effects {
-            effects.error.take().map_or(Ok(()), Err)?;
-            let mut entities = effects.posts.iter().filter(|post| post.to.kind().is_some());
-            entities.try_for_each(|post| check_key(post.to.name()))?;
+            if let Some(error) = effects.error.take() {
+                return Err(error);
+            }
+            for post in &effects.posts {
+                if post.to.kind().is_some() {
+                    check_key(post.to.name())?;
+                }
+            }
         }
         let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
         let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
-        // A method or a hook may post only while `is_new`, and must not do so twice. The post of a read creates nothing.
+        // A post or an expiry creates the entity. Otherwise, code that posts `if is_new` would post again with each
+        // call.
+        // The post of a read creates nothing.
         let has_acted =
             effects.as_ref().is_some_and(|it| it.expires_at.is_some() || !(it.posts.is_empty() || reply.is_reading()));
         let stays_new = !has_acted
@@ -295,7 +325,8 @@ impl<S: ActorSystem> Entity<S> {
     }
 
     pub(crate) fn confirm(&self) -> BoxFuture<'static, Result<bool, SystemError>> {
-        let (host, activation) = (self.host.clone(), self.activation());
+        let host = self.host.clone();
+        let activation = self.activation();
         Box::pin(async move {
             let Some(activation) = activation else { return Ok(false) };
             host.committer().confirm(&activation).await.map_err(|error| {
@@ -312,12 +343,13 @@ impl<S: ActorSystem> Entity<S> {
             Err(error) => return activation.refuse(reply, error),
         };
         let effects = update.as_ref().and_then(|update| update.effects.as_ref());
-        let (posts, deletes) = effects.map_or((false, false), |effects| (!effects.posts.is_empty(), effects.deletes));
+        let has_posts = effects.is_some_and(|effects| !effects.posts.is_empty());
+        let deletes = effects.is_some_and(|effects| effects.deletes);
         let courier = &self.host.courier;
         if activation.add(update, reply, self.host.rules(), &|to| courier.stamp_of(to)) {
             self.host.committer().save(activation.clone());
         }
-        if posts {
+        if has_posts {
             courier.start(&activation);
         }
         if deletes {
@@ -341,9 +373,10 @@ impl<S: ActorSystem> Entity<S> {
 
     pub(crate) fn has_room_for(&self, user: &str, call: OnceId) -> bool {
         let default = || if self.host.rules().has_entry_store { KEYS_MAX } else { ROW_KEYS_MAX };
-        let (user, count_max) = (User::named(user), self.host.settings.keys_max.unwrap_or_else(default));
-        self.activation().and_then(|it| it.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)))
-            != Some(false)
+        let user = User::named(user);
+        let count_max = self.host.settings.keys_max.unwrap_or_else(default);
+        let Some(activation) = self.activation() else { return true };
+        activation.with_ledger(|open| open.ledger.results.has_room(user, call, count_max)).unwrap_or(true)
     }
 
     pub(crate) fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
@@ -383,6 +416,7 @@ impl<S: ActorSystem> Entity<S> {
             }
             self.host.committer().release(activation.id.clone(), activation.release());
             let has_entries = |open: &mut OpenLedger| open.ledger.is_long() || open.ledger.tables.are_outside();
+            // If the host has not asked for the unload, a failure has caused it. The next load can reuse the entries.
             if !self.is_unloading.swap(false, Ordering::Relaxed)
                 && activation.with_ledger(has_entries) == Some(true)
                 && let mut failed = lock(&self.host.failed)
@@ -410,9 +444,11 @@ impl<S: ActorSystem> Receiving<S> for (Arc<Entity<S>>, AnyLocal<S>) {
     fn load(&self) -> BoxFuture<'_, Result<Arc<Activation<S>>, SystemError>> {
         let (entity, actor) = self;
         Box::pin(async move {
-            // The posts are checked at their turn, even if this activation has ended by then.
+            // The activation may end before the posts run. That does no harm, because each is checked again when it
+            // begins.
             let (sender, loaded) = tokio::sync::oneshot::channel();
-            let (ty, entity) = (&entity.host.ty, entity.clone());
+            let ty = &entity.host.ty;
+            let entity = entity.clone();
             ty.when_loaded(actor, Box::new(move || drop(sender.send(entity.activation())))).await?;
             loaded.await.ok().flatten().ok_or(SystemError::ActorStopped { outcome: Outcome::NotExecuted })
         })

@@ -103,7 +103,8 @@ impl<S: ActorSystem> HostCore<S> {
         (ty, mut settings): (Box<dyn EntityType<S>>, Settings),
         placement: Arc<dyn Placement>,
     ) -> Arc<Self> {
-        let (system, kind) = (system.unguarded(), ty.kind());
+        let system = system.unguarded();
+        let kind = ty.kind();
         let is_shared = settings.is_shared();
         if !is_shared {
             settings.stale_max = Duration::MAX;
@@ -117,7 +118,8 @@ impl<S: ActorSystem> HostCore<S> {
             Alarm::new(settings.clock_ahead),
         );
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        let (lifetime, clock_ahead) = (settings.expire_after.map(milliseconds), milliseconds(settings.clock_ahead));
+        let lifetime = settings.expire_after.map(milliseconds);
+        let clock_ahead = milliseconds(settings.clock_ahead);
         let rules = Rules { lifetime, has_entry_store: committer.has_entries(), may_be_long: false, clock_ahead };
         let store_watch = StoreProbe::new(&committer, placement.clone(), kind.into());
         // A store of this process alone does not go away by itself.
@@ -169,7 +171,8 @@ impl<S: ActorSystem> HostCore<S> {
 
     /// Makes this node the owner of an entity, and reads its state.
     pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>, Option<RowVersion>), StoreError> {
-        let (mut replaces, mut pauses) = (None, PAUSES);
+        let mut replaces = None;
+        let mut pauses = PAUSES;
         let patience_ends = Instant::now() + LET_GO_TIME_MAX;
         loop {
             let claimed = self.committer.claim_with_version(Claim { id: id.clone(), replaces }).await;
@@ -177,6 +180,7 @@ impl<S: ActorSystem> HostCore<S> {
                 (Claimed::Won { epoch, record }, version) => return Ok((epoch, record, version)),
                 (Claimed::Held { epoch, owner }, _) => (epoch, owner),
             };
+            // If this node holds the row itself, an earlier activation has left it, and no other node has to be asked.
             let lets_go = owner == self.node || self.placement.lets_go(id, owner).await;
             replaces = (lets_go || Instant::now() >= patience_ends).then_some(epoch);
             if replaces.is_none() {
@@ -195,7 +199,12 @@ impl<S: ActorSystem> HostCore<S> {
 
     /// Returns an entity and its actor. Returns `None` only while the host is dropped.
     pub(crate) fn with_actor(&self, key: &str) -> Option<(Arc<Entity<S>>, AnyLocal<S>)> {
-        self.known(key).or_else(|| self.find(key).and_then(|_kept| self.known(key)))
+        if let Some(known) = self.known(key) {
+            return Some(known);
+        }
+        // The host knows the entity only while a reference to it exists.
+        let _actor = self.find(key)?;
+        self.known(key)
     }
 
     pub(crate) fn kind(&self) -> &str {
@@ -287,7 +296,8 @@ impl<S: ActorSystem> HostCore<S> {
 
     async fn unload_all(&self) {
         let actors: Vec<_> = lock(&self.known).values().map(|known| known.actor.clone()).collect();
-        // All marks are queued first, so that calls which keep coming do not add up.
+        // The first poll of `drained` marks the end of an entity's queue. All are polled before any is awaited, so that
+        // calls which keep coming do not prolong the wait with each entity.
         let mut draining = Vec::new();
         for actor in actors.iter().filter_map(WeakAnyLocal::upgrade) {
             let mut drained = self.ty.drained(&actor);
@@ -307,7 +317,9 @@ impl<S: ActorSystem> HostCore<S> {
             let mut all_unloaded = pin!(self.all_unloaded.notified());
             all_unloaded.as_mut().enable();
             let entities = lock(&self.loaded).all();
-            entities.iter().for_each(|entity| entity.unload());
+            for entity in &entities {
+                entity.unload();
+            }
             if lock(&self.loaded).count == 0 {
                 break;
             }
@@ -334,7 +346,9 @@ async fn check_regularly<S: ActorSystem>(host: Weak<HostCore<S>>, idle: Duration
             }
             entities
         };
-        entities.iter().for_each(|entity| entity.unload_if_idle());
+        for entity in &entities {
+            entity.unload_if_idle();
+        }
     }
 }
 
@@ -365,13 +379,15 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
     }
 
     fn store_report(&self) -> StoreReport {
-        let (failing_posts, damage) = (self.courier.failures.report(), self.committer.damage());
+        let failing_posts = self.courier.failures.report();
+        let damage = self.committer.damage();
         let unhandled_reminders = self.alarm().stuck.unhandled(self.alarm().now());
         StoreReport { failing_posts, damage, unhandled_reminders, ..self.committer.meter.report() }
     }
 
     fn search(&self, text: &str, limit: usize) -> Vec<EntityReport> {
-        let (exact, loaded) = (self.known(text).map(|(entity, _)| entity), lock(&self.loaded).all());
+        let exact = self.known(text).map(|(entity, _)| entity);
+        let loaded = lock(&self.loaded).all();
         let others = loaded.into_iter().filter(|entity| entity.id.key() != text && entity.id.key().contains(text));
         exact.into_iter().chain(others).filter_map(|entity| Some(entity.activation()?.report())).take(limit).collect()
     }
@@ -390,23 +406,33 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
             }
             entity.rebalance();
         }
-        if self.former_hosts.take_return() && self.rules().has_entry_store {
-            self.me.upgrade().inspect(Self::shorten_ledgers);
+        if self.former_hosts.take_return()
+            && self.rules().has_entry_store
+            && let Some(me) = self.me.upgrade()
+        {
+            me.shorten_ledgers();
         }
     }
 
     fn arrive(&self, key: &str) -> bool {
-        let is_here = |(entity, _): &(Arc<Entity<S>>, _)| self.placement.is_here(&entity.id);
-        self.known(key).filter(is_here).map(|(entity, _)| entity.presence.set_here(true)).is_some()
+        let Some((entity, _actor)) = self.known(key) else { return false };
+        let is_here = self.placement.is_here(&entity.id);
+        if is_here {
+            entity.presence.set_here(true);
+        }
+        is_here
     }
 
     fn check_owned(&self) {
         let entities = lock(&self.loaded).all();
-        entities.iter().for_each(|entity| entity.presence.doubt());
+        for entity in &entities {
+            entity.presence.doubt();
+        }
     }
 
     fn let_go(&self, key: &str) -> BoxFuture<'static, ()> {
-        let (known, committer) = (self.known(key), self.committer.clone());
+        let known = self.known(key);
+        let committer = self.committer.clone();
         // Without the store nothing can be saved, and waiting for that takes long.
         let waits = !self.store_watch.is_lost();
         Box::pin(async move {

@@ -99,13 +99,18 @@ impl StoreMeter {
             unreadable: VecDeque::new(),
             unloaded: VecDeque::new(),
         };
-        let (unloaded_lines, unsaved_lines, state_lines) = Default::default();
-        Self { state: Mutex::new(state), unloaded_lines, unsaved_lines, state_lines }
+        Self {
+            state: Mutex::new(state),
+            unloaded_lines: LogLimit::default(),
+            unsaved_lines: LogLimit::default(),
+            state_lines: LogLimit::default(),
+        }
     }
 
     pub(crate) fn report(&self) -> StoreReport {
         let state = self.lock();
         let recent = state.unreadable.iter().filter(|(.., at)| at.elapsed() < UNREADABLE_TIME);
+        // The list has the latest failure first, so all are recent if this one is.
         let unloaded = state.unloaded.get(UNLOADED_MAX - 1).filter(|(.., at)| at.elapsed() < UNLOADED_TIME);
         let unloaded = unloaded.map(|(id, why, _)| {
             StoreError::new(format_args!("it has failed to load {UNLOADED_MAX} entities in a row, such as {id}: {why}"))
@@ -128,11 +133,13 @@ impl StoreMeter {
 
     /// Counts a request that has ended.
     pub(crate) fn count(&self, begun: Instant, error: Option<&StoreError>) {
-        let (time, report) = (begun.elapsed(), &mut self.lock().report);
+        let time = begun.elapsed();
+        let report = &mut self.lock().report;
         report.latencies[LATENCY_BOUNDS.partition_point(|bound| u128::from(*bound) < time.as_nanos())] += 1;
         report.seconds += time.as_secs_f64();
         if let Some(error) = error {
-            (report.errors, report.last_error) = (report.errors + 1, Some(error.clone()));
+            report.errors += 1;
+            report.last_error = Some(error.clone());
         }
     }
 
@@ -169,7 +176,9 @@ impl StoreMeter {
         if !self.has_outage()
             && let Some(line) = self.unloaded_lines.admit(error.to_string())
         {
-            let (kind, key, error) = (id.kind(), OneLine(id.key()), OneLine(error));
+            let kind = id.kind();
+            let key = OneLine(id.key());
+            let error = OneLine(error);
             tracing::error!(kind, %key, %error, skipped = line.skipped, "the state of an entity cannot be loaded");
         }
     }
@@ -196,7 +205,9 @@ impl StoreMeter {
     /// Logs that a state cannot be read or written.
     pub(crate) fn bad_state(&self, id: &EntityId, why: &str, verb: &str) {
         if let Some(line) = self.state_lines.admit(id) {
-            let (kind, key, error) = (id.kind(), OneLine(id.key()), OneLine(why));
+            let kind = id.kind();
+            let key = OneLine(id.key());
+            let error = OneLine(why);
             tracing::error!(kind, %key, %error, skipped = line.skipped, "the state of an entity cannot be {verb}");
         }
     }

@@ -75,7 +75,8 @@ impl Journal {
 
     /// Moves the changes to `edits`.
     pub(crate) fn take(&mut self, edits: &mut Vec<Edit>) {
-        edits.extend(self.0.iter_mut().flat_map(std::mem::take).map(|(key, value)| match value {
+        let Some(changes) = &mut self.0 else { return };
+        edits.extend(std::mem::take(changes).into_iter().map(|(key, value)| match value {
             Some(value) => Edit::Put { key, value },
             None => Edit::remove(key),
         }));
@@ -92,9 +93,8 @@ impl<'a> Entry<'a> {
         use Part::{CallResult, Delayed, Lane, Mark, Post, PostResult, Reply, Signature};
         let (tag, numbers) = key.strip_prefix(&START)?.split_first()?;
         let parts = [Signature, Lane, Post, Reply, Delayed, Mark, PostResult, CallResult];
-        let (part, (numbers, [])) = (parts.into_iter().find(|part| *part as u8 == *tag)?, numbers.as_chunks()) else {
-            return None;
-        };
+        let part = parts.into_iter().find(|part| *part as u8 == *tag)?;
+        let (numbers, []) = numbers.as_chunks() else { return None };
         Some(Self { part, numbers: numbers.iter().copied().map(u64::from_be_bytes).collect(), value })
     }
 

@@ -65,8 +65,11 @@ const HEAD: u8 = 0xc1;
 const SHORT: u8 = 3;
 const LONG: u8 = 5;
 const DAMAGED: &str = "its posts or tables cannot be read: the record is damaged";
-/// A ledger becomes entries above the second number of bytes, and returns to its row at the first.
-const SHORT_BYTES: (usize, usize) = (256, 1024);
+/// A ledger of more bytes becomes entries.
+const SHORT_BYTES_MAX: usize = 1024;
+/// A long ledger returns to its row at this number of bytes. It is lower, so that a ledger near the limit does not move
+/// with each change.
+const RETURNING_BYTES_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
@@ -76,7 +79,7 @@ pub(crate) struct Ledger {
     pub(crate) expiry: Option<Expiry>,
     pub(crate) results: KeptResults,
     pub(crate) tables: Tables,
-    /// Set for a long ledger: the number of its entries, and the number that changes with them.
+    /// Set for a long ledger: the count of its entries, and a random number that is replaced whenever they change.
     entries: Option<(u64, u64)>,
 }
 
@@ -121,7 +124,11 @@ impl Ledger {
             }
         };
         let parsed = if format == SHORT { Self::parse_short(encoded) } else { Self::parse_long(encoded) };
-        let (mut ledger, remind_at, rest) = parsed.filter(|(.., rest)| rest.is_empty() != has_state).ok_or(DAMAGED)?;
+        let (mut ledger, remind_at, rest) = parsed.ok_or(DAMAGED)?;
+        let is_state_behind = !rest.is_empty();
+        if is_state_behind != has_state {
+            return Err(DAMAGED.into());
+        }
         let mut bytes = record.bytes.slice_ref(rest);
         if format == SHORT
             && let Some((without, results)) = take_results(rest)
@@ -129,7 +136,7 @@ impl Ledger {
             ledger.results.read_list(results);
             bytes = without;
         }
-        ledger.marks.ends_at = remind_at.filter(|_| !has_state);
+        ledger.marks.ends_at = if has_state { None } else { remind_at };
         Ok((Some(ledger), has_state.then_some(Record { bytes, version: record.version, remind_at })))
     }
 
@@ -158,8 +165,11 @@ impl Ledger {
     /// After an error, it has the entries that can be read, and must not be saved.
     pub(crate) fn read_entries(&mut self, entries: &mut Vec<(Bytes, Bytes)>) -> Result<(), Box<str>> {
         let Some((count, _)) = self.entries else { return Ok(()) };
-        let (own, mut receivers) = (entries.partition_point(|(key, _)| Entry::is_key(key)), HashMap::new());
-        let (mut is_whole, found) = (true, own + self.results.len());
+        let own = entries.partition_point(|(key, _)| Entry::is_key(key));
+        let mut receivers = HashMap::new();
+        let mut is_whole = true;
+        // Results that were inherited from an earlier activation are not among the entries.
+        let found = own + self.results.len();
         for (key, value) in entries.drain(..own) {
             let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
                 Part::Signature => self.signatures.read_entry(&entry),
@@ -167,14 +177,20 @@ impl Ledger {
                 Part::Mark | Part::PostResult => self.marks.read_entry(&entry),
                 Part::CallResult => self.results.read_entry(&entry),
             });
-            is_whole &= read.is_some();
+            if read.is_none() {
+                is_whole = false;
+            }
         }
-        self.journals().into_iter().for_each(|journal| journal.set_on(true));
-        is_whole &= self.loaded();
+        for journal in self.journals() {
+            journal.set_on(true);
+        }
+        if !self.loaded() {
+            is_whole = false;
+        }
         if found as u64 != count {
             return Err(format!("its posts and results are {count} entries, but the store has {found} of them").into());
         }
-        is_whole.then_some(()).ok_or_else(|| DAMAGED.into())
+        if is_whole { Ok(()) } else { Err(DAMAGED.into()) }
     }
 
     /// Completes a long ledger from that of an earlier activation. Returns `Ok(false)` unless that has the same entries.
@@ -187,14 +203,17 @@ impl Ledger {
         earlier.signatures.put_entries();
         earlier.outbox.put_entries();
         earlier.marks.put_entries();
-        earlier.journals().into_iter().for_each(|journal| journal.take(&mut edits));
+        for journal in earlier.journals() {
+            journal.take(&mut edits);
+        }
         let mut entries: Vec<_> = edits.into_iter().filter_map(Edit::into_entry).collect();
         entries.sort_unstable();
         self.results = std::mem::take(&mut earlier.results);
         self.read_entries(&mut entries).map(|()| true)
     }
 
-    /// Returns `false` if the method of some values is missing.
+    /// Computes what is not stored, after the parts were read. Returns `false` if the signature of some values is
+    /// missing.
     fn loaded(&mut self) -> bool {
         self.outbox.loaded();
         self.marks.loaded();
@@ -212,13 +231,18 @@ impl Ledger {
         may_be_long: bool,
         edits: &mut Vec<Edit>,
     ) -> Record {
-        let (was_long, before) = (self.is_long(), edits.len());
-        let is_long = may_be_long && self.weighs_more_than(if was_long { SHORT_BYTES.0 } else { SHORT_BYTES.1 });
+        let was_long = self.is_long();
+        let before = edits.len();
+        let bytes_max = if was_long { RETURNING_BYTES_MAX } else { SHORT_BYTES_MAX };
+        let is_long = may_be_long && self.weighs_more_than(bytes_max);
         if was_long {
+            // An edit that clears the collections must not remove the ledger's entries with them.
             edits.iter_mut().for_each(journal::spare);
         }
         if is_long != was_long {
-            self.journals().into_iter().for_each(|journal| journal.set_on(is_long));
+            for journal in self.journals() {
+                journal.set_on(is_long);
+            }
             // Also before the first entries, in case an earlier version has replaced a record that it could not read.
             edits.push(journal::remove_all());
         }
@@ -232,8 +256,13 @@ impl Ledger {
             self.signatures.put_entries();
             self.results.put_entries();
         }
-        self.journals().into_iter().for_each(|journal| journal.take(edits));
-        let edited = self.entries.filter(|_| edits.len() == before).map_or_else(random, |(_, edited)| edited);
+        for journal in self.journals() {
+            journal.take(edits);
+        }
+        let edited = match self.entries {
+            Some((_, edited)) if edits.len() == before => edited,
+            _ => random(),
+        };
         self.entries = Some((self.entry_count() as u64, edited));
         let reminder = self.reminder(state);
         let fields = (self.entries.unwrap_or_default(), self.marks.confirmed, self.expiry, &self.tables, reminder);
@@ -247,21 +276,27 @@ impl Ledger {
             let mut values = outbox.values().chain(marks.values());
             results.has_structure(signature.results) || values.any(|it| it.structure == signature.structure)
         });
-        let (mut results, mut with_results) = (results.to_list(), None);
+        let mut results = results.to_list();
+        let mut with_results = None;
+        // A state that has only results beside it needs no ledger: they go into a section of its own record.
         let is_plain = outbox.is_empty() && marks.is_empty() && expiry.is_none() && tables.numbers.is_empty();
-        if let Some(state) = state.filter(|_| !results.is_empty()) {
+        if let Some(state) = state
+            && !results.is_empty()
+        {
             if is_plain {
                 results.set_signatures(signatures.to_bytes());
             }
             if let Some(bytes) = put_results(&state.bytes, &results) {
                 let remind_at = self.remind_at(Some(state), lifetime);
-                (with_results, results) = (Some(Record { bytes, remind_at, ..*state }), Results::default());
+                with_results = Some(Record { bytes, remind_at, ..*state });
+                results = Results::default();
             }
         }
         if is_plain && results.is_empty() {
             return with_results.or_else(|| state.cloned()).unwrap_or_else(|| Record::deleted(&[], None));
         }
-        let (results, reminder) = (results.into_stateless(), self.reminder(state));
+        let results = results.into_stateless();
+        let reminder = self.reminder(state);
         let fields = (&self.outbox, &self.marks, &self.signatures, self.expiry, results, &self.tables, reminder);
         with_head(SHORT, &fields, with_results.as_ref().or(state), self.remind_at(state, lifetime))
     }
@@ -305,12 +340,17 @@ impl Ledger {
     /// Returns the next time of each kind of work.
     pub(crate) fn times(&self, state: Option<&Record>, lifetime: Option<u64>) -> impl Iterator<Item = u64> + use<> {
         let own = state.map_or_else(|| self.marks.next_time(), |state| state.remind_at);
-        let results = self.results.ends_at().filter(|_| self.waits_for_results(state));
+        let results = match self.results.ends_at() {
+            Some(at) if self.waits_for_results(state) => Some(at),
+            _ => None,
+        };
         [own, self.outbox.next_time(), self.expires_at(lifetime), results].into_iter().flatten()
     }
 
-    /// Returns `true` if the entity is loaded to remove its results. A few without keys beside a state wait for its next load,
-    /// because most entities have such a result, and its caller's next call removes it.
+    /// Returns `true` if the entity has to be woken when its results end, to remove them.
+    ///
+    /// That is not worth it for a few results without keys beside a state. Most entities have such a result, and its
+    /// caller's next call removes it.
     pub(crate) fn waits_for_results(&self, state: Option<&Record>) -> bool {
         state.is_none() || self.is_long() || self.results.has_keys()
     }
@@ -330,7 +370,8 @@ impl Ledger {
         }
         self.results.remove_data();
         self.expiry = None;
-        std::mem::take(&mut self.tables).are_outside().then_some(Edit::Clear)
+        let tables = std::mem::take(&mut self.tables);
+        if tables.are_outside() { Some(Edit::Clear) } else { None }
     }
 }
 

@@ -27,7 +27,7 @@ use crate::{
 
 /// For so long after the store has confirmed the owner, a row that is due only for its posts needs no further check.
 const CONFIRMED_TIME: Duration = Duration::from_secs(2);
-/// That time while this owner has open posts, which explain why the row is due.
+/// Replaces [`CONFIRMED_TIME`] while this owner has open posts, which explain why the row is due.
 const POSTING_TIME: Duration = Duration::from_secs(60);
 /// For how many milliseconds after a write an owner may send posts: see [posts](super::posts).
 const SENDING_TIME: u64 = 60 * 60 * 1000;
@@ -48,20 +48,22 @@ pub(crate) struct OpenLedger {
     was_deleted: bool,
     /// Rises with each change.
     revision: u64,
-    /// The latest revisions that a commit has taken, and that is durable.
+    /// The latest revision that a commit has taken.
     taken: u64,
+    /// The latest revision that is durable.
     saved: u64,
     /// Each is sent to when its revision is durable.
     waiters: Vec<(u64, oneshot::Sender<()>)>,
     confirmed_at: Instant,
-    /// When the latest write began, and the latest that is durable. On the calendar, which goes on while a machine sleeps.
+    /// When the latest write began. On the calendar, which goes on while a machine sleeps.
     taken_at: u64,
+    /// When the latest write began that is durable.
     written_at: u64,
     /// A copy of the entries of the tables, kept by an entity whose methods have failed before.
     pub(crate) table_entries: Option<BTreeMap<Bytes, Bytes>>,
 }
 
-/// What a host says about all its ledgers.
+/// The settings that a host applies to all its ledgers.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rules {
     /// For how many milliseconds an entity is kept that does not change.
@@ -122,10 +124,13 @@ impl Update {
 impl OpenLedger {
     /// Opens a ledger as it is stored.
     pub(crate) fn new(mut ledger: Ledger, state: Option<Record>, rules: Rules) -> Box<Self> {
-        // The store may keep entries since the record was written.
-        let inside = ledger.tables.inside.take_if(|_| rules.has_entry_store);
+        // If the store has got entries since the record was written, those inside the record move there with the next
+        // write.
+        let inside = if rules.has_entry_store { ledger.tables.inside.take() } else { None };
         let edits = inside.into_iter().flatten().map(|(key, value)| Edit::Put { key, value }).collect();
-        let (waiters, confirmed_at, now) = (Vec::new(), Instant::now(), rules.now());
+        let waiters = Vec::new();
+        let confirmed_at = Instant::now();
+        let now = rules.now();
         Box::new(Self {
             ledger,
             state,
@@ -155,15 +160,18 @@ impl OpenLedger {
         is_other: bool,
         (epoch, stamp_of): (u64, &dyn Fn(&PostAddress) -> PostNumber),
     ) -> Result<(), SystemError> {
-        let (revision, expiry, deletes) =
-            (self.revision + 1, self.ledger.expiry, effects.as_ref().is_some_and(|it| it.deletes));
+        let revision = self.revision + 1;
+        let expiry = self.ledger.expiry;
+        let deletes = effects.as_ref().is_some_and(|it| it.deletes);
         let has_edits = tables.as_ref().is_some_and(|tables| !tables.edits.is_empty());
         let has_changed = is_other || result.is_some() || effects.is_some() || has_edits;
         if let Some(effects) = effects {
             self.add_effects(*effects, &Numbering { epoch, revision, now: self.rules.now(), stamp_of })?;
         }
         if let Some(mut result) = result {
-            result.signature.take().into_iter().for_each(|it| self.ledger.signatures.add_for_result(it));
+            if let Some(signature) = result.signature.take() {
+                self.ledger.signatures.add_for_result(signature);
+            }
             let bytes_max = if self.rules.may_be_long { RESULT_BYTES_MAX } else { ROW_RESULT_BYTES_MAX };
             self.ledger.results.add(*result, bytes_max);
         }
@@ -188,7 +196,8 @@ impl OpenLedger {
     }
 
     fn add_effects(&mut self, effects: Effects, numbering: &Numbering<'_>) -> Result<(), SystemError> {
-        let (Ledger { outbox, marks, signatures, expiry, .. }, rules) = (&mut self.ledger, self.rules);
+        let Ledger { outbox, marks, signatures, expiry, .. } = &mut self.ledger;
+        let rules = self.rules;
         if !effects.posts.is_empty() {
             let values = effects.posts.iter().flat_map(|post| post.reply.iter().chain([&post.call]));
             let is_posted = effects.arrived.is_some() || effects.replied.is_some();
@@ -208,7 +217,9 @@ impl OpenLedger {
                 None => outbox.add(post.to, unsent, numbering),
             }
         }
-        *expiry = effects.expires_at.map(on_own_clock).map(Expiry::At).or(*expiry);
+        if let Some(at) = effects.expires_at {
+            *expiry = Some(Expiry::At(on_own_clock(at)));
+        }
         Ok(())
     }
 
@@ -229,7 +240,9 @@ impl OpenLedger {
         if !edits.is_empty() {
             stored.edited = edited;
         }
-        self.table_entries.iter_mut().for_each(|entries| apply(entries, edits.clone()));
+        if let Some(entries) = &mut self.table_entries {
+            apply(entries, edits.clone());
+        }
         if self.rules.has_entry_store { self.edits.extend(edits) } else { stored.edit_inside(edits) }
     }
 
@@ -239,19 +252,26 @@ impl OpenLedger {
         self.removed += self.entry_count();
         self.was_deleted = true;
         let clear = self.ledger.delete(id, self.revision);
+        // Edits that no commit has taken yet are replaced, too.
         let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
-        (self.state, self.edits, self.table_entries) = (None, clear.into_iter().collect(), None);
+        self.state = None;
+        self.edits = clear.into_iter().collect();
+        self.table_entries = None;
     }
 
     /// Takes the copy of the tables' entries, if they are those of a stored record.
     pub(crate) fn take_table_entries(&mut self, stored: &Tables) -> Option<BTreeMap<Bytes, Bytes>> {
         let own = &self.ledger.tables;
-        self.table_entries.take().filter(|_| own.edited == stored.edited && own.numbers == stored.numbers)
+        let entries = self.table_entries.take();
+        if own.edited == stored.edited && own.numbers == stored.numbers { entries } else { None }
     }
 
     /// Returns about how many entries the store keeps for the state.
     fn entry_count(&self) -> usize {
-        self.state.as_ref().filter(|_| self.ledger.tables.are_outside()).map_or(0, |it| Marker::entries_in(&it.bytes))
+        match &self.state {
+            Some(state) if self.ledger.tables.are_outside() => Marker::entries_in(&state.bytes),
+            _ => 0,
+        }
     }
 
     /// Does what is due by the clock, except for reminders and the expiry.
@@ -259,12 +279,12 @@ impl OpenLedger {
         let numbering = Numbering { epoch, revision: self.revision + 1, now: self.rules.now(), stamp_of };
         // Earlier releases stored no signatures, and repeated such results until the next one was added.
         let may_remove = self.ledger.waits_for_results(self.state.as_ref()) || self.ledger.signatures.entry_count() > 0;
-        let has_removed = (may_remove && self.ledger.results.remove_ended(usize::MAX))
-            | self.ledger.marks.tend(self.state.is_some(), numbering.now);
-        // The store reports a row as due that is not, so it may have been restored. Only a write shows that.
+        let has_removed = may_remove && self.ledger.results.remove_ended(usize::MAX);
+        let have_marks_changed = self.ledger.marks.tend(self.state.is_some(), numbering.now);
+        // If the store reports the row as due although nothing is, it may have been restored. Only a write shows that.
         let is_doubted = !self.is_confirmed()
             && self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime).is_none_or(|at| at > numbering.now);
-        if self.ledger.outbox.release_due(&numbering) || has_removed || is_doubted {
+        if self.ledger.outbox.release_due(&numbering) || has_removed || have_marks_changed || is_doubted {
             self.revision += 1;
         }
         self.confirmed_at = Instant::now();
@@ -273,7 +293,9 @@ impl OpenLedger {
     /// Sets whether the ledger may have entries. If it must no longer, it has to be written again.
     pub(crate) fn set_may_be_long(&mut self, may_be_long: bool) {
         self.rules.may_be_long = may_be_long && self.rules.has_entry_store;
-        self.revision += u64::from(self.ledger.is_long() && !may_be_long);
+        if self.ledger.is_long() && !may_be_long {
+            self.revision += 1;
+        }
     }
 
     /// Has the row written again, and returns that revision.
@@ -284,7 +306,9 @@ impl OpenLedger {
 
     /// Has the ledger written again if the row is due at another time than it should be, as after a new lifetime.
     pub(crate) fn check_time(&mut self, stored: Option<u64>) {
-        self.revision += u64::from(self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime) != stored);
+        if self.ledger.remind_at(self.state.as_ref(), self.rules.lifetime) != stored {
+            self.revision += 1;
+        }
     }
 
     pub(crate) fn has_expired(&self) -> bool {
@@ -310,7 +334,11 @@ impl OpenLedger {
 
     /// Returns `false` if the lane has to be saved again before it is sent, to show that this is still the owner.
     pub(crate) fn may_send(&mut self, to: &PostAddress) -> bool {
-        self.rules.now().abs_diff(self.written_at) < SENDING_TIME || !self.touch(to)
+        if self.rules.now().abs_diff(self.written_at) < SENDING_TIME {
+            return true;
+        }
+        let has_lane = self.touch(to);
+        !has_lane
     }
 
     /// Returns what a lane has to send, and the revision that has to be durable before.
@@ -339,7 +367,9 @@ impl OpenLedger {
     /// Has a lane saved before it is sent again. Returns `false` if there is no such lane.
     fn touch(&mut self, to: &PostAddress) -> bool {
         self.revision += 1;
-        self.ledger.outbox.lane(to).map(|lane| lane.revision = self.revision).is_some()
+        let Some(lane) = self.ledger.outbox.lane(to) else { return false };
+        lane.revision = self.revision;
+        true
     }
 
     /// Returns the results that wait for their reply methods. If there are none, the task that runs these has to end.
@@ -353,7 +383,7 @@ impl OpenLedger {
 
     /// Takes a sender's confirmation. Returns the revision without its mark, if there was one.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> Option<u64> {
-        self.ledger.marks.confirm(sender, done, epoch).then(|| self.rewrite())
+        if self.ledger.marks.confirm(sender, done, epoch) { Some(self.rewrite()) } else { None }
     }
 
     /// Returns what a sender's posts have done, and the revision that has to be durable before the sender learns it.
@@ -372,13 +402,16 @@ impl OpenLedger {
 
     /// Returns what has to be written, if anything has changed since the last commit took it.
     pub(crate) fn take_write(&mut self) -> Option<Write> {
-        if std::mem::replace(&mut self.taken, self.revision) == self.revision {
+        if self.taken == self.revision {
             return None;
         }
+        self.taken = self.revision;
         self.taken_at = self.rules.now();
         self.ledger.marks.tend(self.state.is_some(), self.taken_at);
-        let (state, Rules { lifetime, may_be_long, .. }) = (self.state.as_ref(), self.rules);
-        let (mut edits, before) = (std::mem::take(&mut self.edits), self.ledger.stored_entries());
+        let state = self.state.as_ref();
+        let Rules { lifetime, may_be_long, .. } = self.rules;
+        let mut edits = std::mem::take(&mut self.edits);
+        let before = self.ledger.stored_entries();
         // If a new state follows an expired one in the same commit, only this shows the store that it has data to erase.
         let hides_deletion = std::mem::take(&mut self.was_deleted) && state.is_some();
         if hides_deletion && self.rules.has_entry_store && edits.first() != Some(&Edit::Clear) {
@@ -395,17 +428,20 @@ impl OpenLedger {
         })
     }
 
-    /// Returns `None` if a revision is durable. Otherwise returns what learns of it.
+    /// Returns `None` if a revision is durable. Otherwise returns a channel that reports when it is.
     pub(crate) fn wait_for(&mut self, revision: u64) -> Option<oneshot::Receiver<()>> {
-        (revision > self.saved).then(|| {
-            let (waiter, saved) = oneshot::channel();
-            self.waiters.push((revision, waiter));
-            saved
-        })
+        if revision <= self.saved {
+            return None;
+        }
+        let (waiter, saved) = oneshot::channel();
+        self.waiters.push((revision, waiter));
+        Some(saved)
     }
 
     pub(crate) fn was_saved(&mut self, revision: u64) {
-        (self.saved, self.confirmed_at, self.written_at) = (self.saved.max(revision), Instant::now(), self.taken_at);
+        self.saved = self.saved.max(revision);
+        self.confirmed_at = Instant::now();
+        self.written_at = self.taken_at;
         for (_, waiter) in self.waiters.extract_if(.., |(awaited, _)| *awaited <= revision) {
             let _ = waiter.send(());
         }

@@ -34,8 +34,11 @@ const AGAIN: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60
 impl<S: ActorSystem> HostCore<S> {
     /// Begins to wake the entities that are due.
     pub(crate) fn wake_due(self: &Arc<Self>) {
-        let (called, failure_lines) = Default::default();
-        let calls = Arc::new(ReminderCalls { host: Arc::downgrade(self), called, failure_lines });
+        let calls = Arc::new(ReminderCalls {
+            host: Arc::downgrade(self),
+            called: Mutex::default(),
+            failure_lines: LogLimit::default(),
+        });
         drop(self.system().execute(Box::pin(calls.clone().follow_alarm())));
         drop(self.system().execute(Box::pin(calls.look_regularly())));
     }
@@ -62,12 +65,14 @@ impl<S: ActorSystem> ReminderCalls<S> {
     }
 
     async fn look_regularly(self: Arc<Self>) {
-        let (mut probe_at, has_on_reminder) =
-            (Instant::now(), self.open().is_some_and(|host| host.ty.has_on_reminder()));
+        let mut probe_at = Instant::now();
+        let has_on_reminder = self.open().is_some_and(|host| host.ty.has_on_reminder());
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let next = Instant::now() + PERIOD;
             if !has_on_reminder && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
-                probe_at = Instant::now() + self.probe().await.map_or(PERIOD, |()| PROBE_PERIOD);
+                let asked_at = Instant::now();
+                let has_answered = self.probe().await.is_some();
+                probe_at = asked_at + if has_answered { PROBE_PERIOD } else { PERIOD };
             }
             if has_on_reminder || alarm.is_used() {
                 self.look().await;
@@ -78,7 +83,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Finds out whether any entity of the type will ever be due. Most types have none, and need no regular looks.
     async fn probe(&self) -> Option<()> {
-        let (mut after, mut limit) = (None, 1);
+        let mut after = None;
+        let mut limit = 1;
         loop {
             let host = self.open()?;
             let page = host.committer().due(host.kind(), i64::MAX as u64, after, limit).await.ok()?;
@@ -88,14 +94,19 @@ impl<S: ActorSystem> ReminderCalls<S> {
             }
             // A store that keeps all kinds in one order may return an empty page that is not the last.
             let Some(next) = page.next else { return Some(()) };
-            (after, limit) = (Some(next), PAGE);
+            after = Some(next);
+            limit = PAGE;
         }
     }
 
     /// Reads each due entity once, and has its reminders called, unless another member does that.
     async fn look(self: &Arc<Self>) -> Option<()> {
-        self.open().filter(|host| !host.alarm().is_served() || host.placement().reads_reminders(host.kind()))?;
-        let (now, mut after) = (self.open()?.alarm().now(), None);
+        let reads = |host: Arc<HostCore<S>>| !host.alarm().is_served() || host.placement().reads_reminders(host.kind());
+        if !self.open().is_some_and(reads) {
+            return None;
+        }
+        let now = self.open()?.alarm().now();
+        let mut after = None;
         loop {
             let host = self.open()?;
             let page = host.committer().due(host.kind(), now, after, PAGE).await;
@@ -104,7 +115,10 @@ impl<S: ActorSystem> ReminderCalls<S> {
             page.ids.retain(|id| id.kind() == host.kind());
             drop(host);
             // An empty group tells the other members that this one reads.
-            for group in page.ids.chunks(GROUP).chain(page.ids.is_empty().then_some(&[][..])) {
+            if page.ids.is_empty() {
+                self.call_group(&[]).await?;
+            }
+            for group in page.ids.chunks(GROUP) {
                 self.call_group(group).await?;
             }
             after = Some(page.next?);
@@ -130,14 +144,18 @@ impl<S: ActorSystem> ReminderCalls<S> {
     /// Begins to call the reminders of those entities that this node runs.
     fn begin(self: &Arc<Self>, ids: Vec<EntityId>, awaited: Option<Awaited>) {
         let Some(host) = self.open() else { return };
-        // Only what the store reports waits for the end of a pause. This node's own alarms are news.
-        let (stuck, now) = (&host.alarm().stuck, host.alarm().now());
+        // Entities that the store reports come with `awaited`, and are skipped while they pause. Those of this node's
+        // own alarm have new work, so they are called at once.
+        let stuck = &host.alarm().stuck;
+        let now = host.alarm().now();
         let is_paused = |id: &EntityId| awaited.is_some() && stuck.is_paused(id, now);
         for id in ids.into_iter().filter(|id| !is_paused(id) && host.placement().is_here(id)) {
             match lock(&self.called).entry(id.clone()) {
                 Entry::Vacant(entry) => entry.insert(false),
                 Entry::Occupied(mut entry) => {
-                    *entry.get_mut() |= awaited.is_none();
+                    if awaited.is_none() {
+                        entry.insert(true);
+                    }
                     continue;
                 }
             };
@@ -147,8 +165,9 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Calls the reminders of an entity that are due.
     async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
-        let (tried, mut pauses) = (Tried::default(), AGAIN);
-        // When those that have failed are called again. Others are called in time.
+        let tried = Tried::default();
+        let mut pauses = AGAIN;
+        // When the reminders that have failed are called again. Other reminders of the entity do not wait for that.
         let mut again_at = None;
         while let Some(host) = self.open().filter(|host| host.placement().is_here(&id)) {
             let count = lock(&tried).len();
@@ -181,7 +200,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
         let moves = matches!(error, SystemError::WrongNode { .. } | SystemError::ShuttingDown)
             || self.open().is_none_or(|host| !host.placement().is_here(id));
         if !moves && let Some(line) = self.failure_lines.admit(id) {
-            let (id, error) = (OneLine(id), OneLine(error));
+            let id = OneLine(id);
+            let error = OneLine(error);
             tracing::warn!(%error, skipped = line.skipped, "a reminder of {id} has failed, and will be called again");
         }
     }

@@ -167,6 +167,7 @@ impl KeptResults {
 
     /// Returns the result of a call. It is empty for a late attempt of a call that is over.
     pub(crate) fn get(&self, call: OnceId) -> Option<Bytes> {
+        // A call with a key has the key as its caller, and a hash of its method and arguments as its number.
         let of_caller = || self.of_caller(call.caller).filter(|(_, kept)| !(call.has_key() && kept.ends_at() <= now()));
         match of_caller().find(|((_, number), _)| *number == call.number) {
             Some((_, kept)) => Some(kept.result.clone()),
@@ -182,6 +183,7 @@ impl KeptResults {
             return true;
         }
         while count(self) >= count_max && self.remove_ended(1) {}
+        // The call also fits if it lets `add` remove an earlier result of its caller.
         count(self) < count_max || self.of_caller(call.caller).any(|((_, number), _)| *number < call.oldest)
     }
 
@@ -193,6 +195,7 @@ impl KeptResults {
             self.remove(id);
         }
         let kept = Kept { oldest: call.oldest, at: now(), user, result, order: 0 };
+        // Makes room: the user with the most bytes loses the data of the result that ends first.
         while kept.long_bytes() > 0
             && self.bytes + kept.long_bytes() > bytes_max
             && let Some(&(_, most)) = self.by_bytes.last()
@@ -218,12 +221,16 @@ impl KeptResults {
     /// Removes the users' data, but not the ids: a call that is repeated must not run again.
     pub(crate) fn remove_data(&mut self) {
         let with_data = self.by_id.iter().filter(|(_, kept)| kept.result.len() > UNIT_LENGTH);
-        with_data.map(|(id, _)| *id).collect::<Vec<_>>().into_iter().for_each(|id| self.empty(id));
+        let ids: Vec<_> = with_data.map(|(id, _)| *id).collect();
+        for id in ids {
+            self.empty(id);
+        }
     }
 
     /// Returns when results have to be removed, in milliseconds since 1970.
     pub(crate) fn ends_at(&self) -> Option<u64> {
-        let (((first, _), _), ((last, _), _)) = self.by_end.first_key_value().zip(self.by_end.last_key_value())?;
+        let ((first, _), _) = self.by_end.first_key_value()?;
+        let ((last, _), _) = self.by_end.last_key_value()?;
         let end = first.saturating_add(LINGERING_MAX).min(*last).div_ceil(END_STEP);
         Some(end.saturating_mul(END_STEP * 1000).min(i64::MAX as u64))
     }
@@ -261,7 +268,9 @@ impl KeptResults {
     }
 
     pub(crate) fn put_entries(&mut self) {
-        self.by_id.iter().for_each(|(id, kept)| self.journal.put(Part::CallResult, &[id.0, id.1], kept));
+        for (id, kept) in &self.by_id {
+            self.journal.put(Part::CallResult, &[id.0, id.1], kept);
+        }
     }
 
     pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
@@ -274,6 +283,7 @@ impl KeptResults {
         self.by_id.range((caller, 0)..=(caller, u64::MAX))
     }
 
+    /// Removes the data of a result, and keeps its id.
     fn empty(&mut self, id: Id) {
         if let Some(kept) = self.remove(id) {
             self.insert(id, Kept { result: Bytes::new(), ..kept });
@@ -308,9 +318,12 @@ impl KeptResults {
         }
         let share = self.shares.entry(kept.user).or_default();
         self.by_bytes.remove(&(share.bytes, kept.user));
-        (share.count, share.bytes) = (change(share.count, 1), change(share.bytes, kept.long_bytes()));
+        share.count = change(share.count, 1);
+        share.bytes = change(share.bytes, kept.long_bytes());
         self.bytes = change(self.bytes, kept.long_bytes());
-        self.by_bytes.extend((share.bytes > 0).then_some((share.bytes, kept.user)));
+        if share.bytes > 0 {
+            self.by_bytes.insert((share.bytes, kept.user));
+        }
         if share.count == 0 {
             self.shares.remove(&kept.user);
         }
@@ -323,7 +336,8 @@ impl Kept {
     }
 
     fn ends_at(&self) -> u64 {
-        self.at.saturating_add(if self.has_key() { KEY_TIME } else { 2 * CALL_TIME_MAX }.as_secs())
+        let lifetime = if self.has_key() { KEY_TIME } else { 2 * CALL_TIME_MAX };
+        self.at.saturating_add(lifetime.as_secs())
     }
 
     /// Returns the length of the result if it may be removed for room, and otherwise 0.

@@ -50,7 +50,9 @@ impl<'a> Exported<'a> {
     /// Returns the JSON of the next collection in the state, with the entries that are intact.
     pub(super) fn show(&self, Marker { number, count, log }: Marker) -> Json {
         let plain = |record: &[u8]| state_of(record, &|_| Ok(None)).ok();
-        let (mut values, mut notes, mut slots) = (Vec::new(), Vec::new(), Vec::new());
+        let mut values = Vec::new();
+        let mut notes = Vec::new();
+        let mut slots = Vec::new();
         // Lines before the first are left if the store has lost their removal.
         let start = log.map_or(0, |(_, first)| first);
         for (key, value) in self.entries.range(entry::key(number, start)..entry::key(number, u64::MAX)) {
@@ -60,18 +62,28 @@ impl<'a> Exported<'a> {
                     .and_then(|(key, value)| Some((Json::List(vec![plain(key)?, plain(value)?]), note_of(key)))),
             };
             let Some((json, note)) = read else { continue };
-            notes.extend((!note.is_empty()).then(|| (hash_of(&json), note.to_vec())));
+            if !note.is_empty() {
+                notes.push((hash_of(&json), note.to_vec()));
+            }
             slots.extend(entry::parse_key(key).map(|(_, slot)| slot));
             values.push(json);
         }
-        let (found, values) = (values.len() as u64, Json::List(values));
-        self.losses.borrow_mut().push((found != count).then(|| match log {
-            _ if found > count => format!("has {found} entries in place of {count}, so some were removed before"),
-            Some(_) => format!("has {found} of its {count} lines, and lacks {}", gaps(&slots, start, count)),
-            None => format!("has {found} of its {count} entries"),
-        }));
+        let found = values.len() as u64;
+        let values = Json::List(values);
+        let loss = if found == count {
+            None
+        } else if found > count {
+            Some(format!("has {found} entries in place of {count}, so some were removed before"))
+        } else if log.is_some() {
+            Some(format!("has {found} of its {count} lines, and lacks {}", gaps(&slots, start, count)))
+        } else {
+            Some(format!("has {found} of its {count} entries"))
+        };
+        self.losses.borrow_mut().push(loss);
         // A log with gaps is imported as a new one, because its cursors would skip lines.
-        if let Some((id @ 1.., first)) = log.filter(|_| found == count) {
+        if let Some((id @ 1.., first)) = log
+            && found == count
+        {
             let runs = self.entries.range(entry::run_key(number, 0)..entry::run_key(number, u64::MAX));
             let runs =
                 runs.filter_map(|(key, value)| entry::parse_run(key, value)).map(|((_, start), mark)| (start, mark));
@@ -124,11 +136,18 @@ impl Imported {
 
     /// Adds the entries of the next collection in the state to `edits`.
     pub(super) fn take(&mut self, tag: &str, json: &Json, edits: &mut Vec<Edit>) -> Result<Marker, Box<str>> {
-        let ("$log" | "$table", Json::List(values)) = (tag, json) else { return Err(malformed(tag)) };
-        let (place, number, count) = (self.places.pop_front().unwrap_or_default(), random(), values.len() as u64);
+        if !matches!(tag, "$log" | "$table") {
+            return Err(malformed(tag));
+        }
+        let Json::List(values) = json else { return Err(malformed(tag)) };
+        let place = self.places.pop_front().unwrap_or_default();
+        let number = random();
+        let count = values.len() as u64;
         let note = |value: &Json| {
-            let notes = Some(&self.notes).filter(|notes| !notes.is_empty())?;
-            notes.get(&name(&place, &hash_of(value))).map(Vec::as_slice)
+            if self.notes.is_empty() {
+                return None;
+            }
+            self.notes.get(&name(&place, &hash_of(value))).map(Vec::as_slice)
         };
         let lineage = match (tag, note(json)) {
             ("$log", Some(note)) => {
@@ -166,7 +185,8 @@ fn new_lineage(count: u64) -> Lineage {
 
 /// Names the lines of a log that are not in these slots. They are counted from 1.
 fn gaps(slots: &[u64], first: u64, count: u64) -> String {
-    let (mut gaps, mut next) = (Vec::new(), 0);
+    let mut gaps = Vec::new();
+    let mut next = 0;
     for index in slots.iter().map(|slot| slot.saturating_sub(first).min(count)).chain([count]) {
         match index.saturating_sub(next) {
             0 => {}
@@ -191,9 +211,15 @@ fn places_in(state: &Json) -> Vec<(Hash, String)> {
                 places.push((place.clone().finalize().into(), path.into()))
             }
             Json::List(parts) => {
-                (0_u64..).zip(parts).for_each(|(index, part)| enter(&index.to_be_bytes(), &index, part))
+                for (index, part) in (0_u64..).zip(parts) {
+                    enter(&index.to_be_bytes(), &index, part);
+                }
             }
-            Json::Object(fields) => fields.iter().for_each(|(name, part)| enter(name.as_bytes(), name, part)),
+            Json::Object(fields) => {
+                for (name, part) in fields {
+                    enter(name.as_bytes(), name, part);
+                }
+            }
             Json::Scalar(_) | Json::Text(_) => {}
         }
     }
@@ -210,7 +236,9 @@ fn hash_of(json: &Json) -> Hash {
             Json::Text(text) => hash.update(format!("\"{}:{text}", text.len())),
             Json::List(parts) => {
                 hash.update(format!("[{}:", parts.len()));
-                parts.iter().for_each(|part| add(part, hash));
+                for part in parts {
+                    add(part, hash);
+                }
             }
             Json::Object(fields) => {
                 hash.update(format!("{{{}:", fields.len()));

@@ -40,17 +40,19 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
     let no_inventory = || StoreError::new("the store cannot be copied: it lacks `StateStore::inventory`");
     let inventory = from.inventory().ok_or_else(no_inventory)?;
     let owner = any_node();
-    let (mut count, mut after) = (0, None);
+    let mut count = 0;
+    let mut after = None;
     loop {
         let mut ids = inventory.rows(after).await?;
         after = ids.last().cloned();
         if after.is_none() {
             return Ok(count);
         }
-        // The row with which nodes test their store.
+        // The library's own rows, such as the one with which nodes test their store, are no entities.
         ids.retain(|id| id.kind() != OWN_KINDS);
         for ids in ids.chunks(ROWS_MAX) {
-            let (originals, copies) = (take_over(from, owner, ids).await?, take_over(to, owner, ids).await?);
+            let originals = take_over(from, owner, ids).await?;
+            let copies = take_over(to, owner, ids).await?;
             let copied = copy_rows((from, &originals), (to, &copies)).await;
             let held = |rows: Vec<Row>| rows.into_iter().map(|row| (row.id, row.epoch)).collect();
             let released = from.release(held(originals)).await.and(to.release(held(copies)).await);
@@ -77,6 +79,7 @@ pub(super) struct Row {
 pub(super) async fn take_over(store: &dyn StateStore, owner: NodeId, ids: &[EntityId]) -> Result<Vec<Row>, StoreError> {
     let mut claims: Vec<_> = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     let mut rows = Vec::with_capacity(ids.len());
+    // The first claim of a row with an owner only learns the epoch that the second one has to replace.
     for _ in 0..2 {
         let results = store.claim(owner, claims.clone()).await?;
         for (Claim { id, .. }, claimed) in std::mem::take(&mut claims).into_iter().zip(results) {
@@ -99,7 +102,9 @@ async fn copy_rows(
     (from, originals): (&dyn StateStore, &[Row]),
     (to, copies): (&dyn StateStore, &[Row]),
 ) -> Result<u64, StoreError> {
-    let (mut count, mut plain, mut length) = (0, Vec::new(), 0);
+    let mut count = 0;
+    let mut plain = Vec::new();
+    let mut length = 0;
     for (original, copy) in originals.iter().zip(copies) {
         let Some(mut record) = original.record.clone() else { continue };
         let mut edits = entries_of(from, original).await?;
@@ -130,9 +135,13 @@ async fn copy_rows(
 
 /// Returns the edits that write the entries of a row.
 pub(super) async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<Edit>, StoreError> {
-    let (mut edits, mut after) = (Vec::new(), None::<Bytes>);
+    let mut edits = Vec::new();
+    let mut after = None::<Bytes>;
     let has_ledger = row.record.clone().is_some_and(|record| !matches!(Ledger::split(record), Ok((None, _))));
-    let Some(entries) = store.entries().filter(|_| has_ledger) else { return Ok(edits) };
+    if !has_ledger {
+        return Ok(edits);
+    }
+    let Some(entries) = store.entries() else { return Ok(edits) };
     loop {
         let page = entries.read(row.id.clone(), row.epoch, after).await?.ok_or_else(in_use)?;
         after = page.last().map(|(key, _)| key.clone());
@@ -145,7 +154,8 @@ pub(super) async fn entries_of(store: &dyn StateStore, row: &Row) -> Result<Vec<
 
 /// Returns a record that contains its entries, for a store that has none.
 fn with_entries(record: Record, edits: Vec<Edit>) -> Result<Record, Box<str>> {
-    let (remind_at, (ledger, state)) = (record.remind_at, Ledger::split(record)?);
+    let remind_at = record.remind_at;
+    let (ledger, state) = Ledger::split(record)?;
     let mut ledger = ledger.unwrap_or_default();
     let mut entries = edits.into_iter().filter_map(Edit::into_entry).collect();
     ledger.read_entries(&mut entries)?;

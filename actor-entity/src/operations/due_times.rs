@@ -18,7 +18,7 @@ use crate::{
 };
 
 const PASSES: u8 = 2;
-/// The pauses before these. A type without a lifetime has only the second.
+/// The pause before each pass. A type without a lifetime has only the second pass.
 const PASS_PAUSES: [Duration; PASSES as usize] = [Duration::from_secs(2), Duration::from_secs(3600)];
 /// How often a member looks whether the job has become its own, and the pauses after errors.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -39,9 +39,10 @@ impl<S: ActorSystem> HostCore<S> {
 
 async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
-    let first = u8::from(open()?.rules().lifetime.is_none());
+    let first = if open()?.rules().lifetime.is_some() { 0 } else { 1 };
     for pass in first..PASSES {
-        let (mut pause, mut again) = (PASS_PAUSES[usize::from(pass)], AGAIN);
+        let mut pause = PASS_PAUSES[usize::from(pass)];
+        let mut again = AGAIN;
         loop {
             sleep(pause).await;
             let host = open()?;
@@ -57,20 +58,25 @@ async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
 }
 
 async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(), StoreError> {
-    let (committer, key) = (host.committer(), format!("checked/{}", host.kind()));
+    let committer = host.committer();
+    let key = format!("checked/{}", host.kind());
     let note = |pass: u8| Bytes::from(format!("lifetime {:?}, pass {pass}", host.rules().lifetime));
-    let (mut rows, mut count, mut result) = (Rows::default(), 0, Ok(()));
+    let mut rows = Rows::default();
+    let mut count = 0;
+    let mut result = Ok(());
     loop {
         let running = committer.unless_ending().await.ok_or_else(closed)?;
         let (mut ids, rest) = committer.request(|store| Box::pin(rows.next(store))).await?;
         let was_small = count <= SMALL_MAX;
-        (rows, count) = (rest, count + ids.len());
+        rows = rest;
+        count += ids.len();
         if ids.is_empty() {
             if count > SMALL_MAX && result.is_ok() {
                 committer.write_own(&key, |_| Some(note(pass))).await?;
             }
             return result;
         }
+        // The store has just turned out to be large, so it may have a note that this pass is done.
         if was_small && count > SMALL_MAX {
             let mut is_done = false;
             let read = |noted: &[u8]| {
@@ -85,14 +91,18 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
         drop(running);
         ids.retain(|id| id.kind() == host.kind());
         for ids in ids.chunks(BATCH) {
-            let running = committer.unless_ending().await.filter(|_| !host.is_closed()).ok_or_else(closed)?;
+            let running = committer.unless_ending().await.ok_or_else(closed)?;
+            if host.is_closed() {
+                return Err(closed());
+            }
             let (held, corrected) = correct(host, ids).await;
             drop(running);
             result = result.and(corrected);
             // Loading corrects a row, too, and takes it from an owner that has crashed.
             if !held.is_empty() {
                 let mut waking = host.placement().pass_reminders(host.kind(), &held);
-                waking.push(host.alarm().pass(held, false));
+                let is_served = false;
+                waking.push(host.alarm().pass(held, is_served));
                 join_all(waking).await;
             }
             sleep(BATCH_PAUSE).await;
@@ -102,15 +112,21 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
 
 /// Corrects the rows without an owner. Also returns those of other nodes.
 async fn correct<S: ActorSystem>(host: &HostCore<S>, ids: &[EntityId]) -> (Vec<EntityId>, Result<(), StoreError>) {
-    let (committer, lifetime) = (host.committer(), host.rules().lifetime);
-    let (mut held, mut won, mut changes, mut result) = (Vec::new(), Vec::new(), Vec::new(), Ok(()));
+    let committer = host.committer();
+    let lifetime = host.rules().lifetime;
+    let mut held = Vec::new();
+    let mut won = Vec::new();
+    let mut changes = Vec::new();
+    let mut result = Ok(());
     let claims = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     for (id, claimed) in ids.iter().cloned().zip(committer.claim_each(claims).await) {
         match claimed {
-            Ok(Claimed::Held { owner, .. }) => held.extend((owner != host.node).then_some(id)),
+            Ok(Claimed::Held { owner, .. }) if owner == host.node => {}
+            Ok(Claimed::Held { .. }) => held.push(id),
             Ok(Claimed::Won { epoch, record }) => {
-                let record = record.and_then(|record| with_earlier_time(record, lifetime));
-                changes.extend(record.map(|record| (Change { id: id.clone(), epoch, record }, Vec::new())));
+                if let Some(record) = record.and_then(|record| with_earlier_time(record, lifetime)) {
+                    changes.push((Change { id: id.clone(), epoch, record }, Vec::new()));
+                }
                 won.push((id, epoch));
             }
             Err(error) => result = Err(error),

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     ledger::{
         Ledger,
-        posts::{lane::Unsent, listing::next_method, marks::Marks, outbox::Place, signatures::Values},
+        posts::{lane::Unsent, listing::next_method, marks::Marks, outbox::PostLocation, signatures::Values},
     },
     record::json::Json,
 };
@@ -39,14 +39,16 @@ type Mark = (u128, PostNumber, Vec<(PostNumber, StoredValues)>);
 /// Returns `None` if the entity has no open posts, and has received none.
 pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let get = |values: &Values| ledger.signatures.get(values);
-    let open = ledger.outbox.all().filter_map(|post @ (to, place, call, reply)| {
-        let (call, reply) = (call.and_then(get), reply.and_then(get));
-        let exported = match place {
-            Place::Lane(number) => Exported::Sending { number, call: call?, reply },
-            Place::Replies(number, result) => Exported::Replying { number, reply: reply?, result: get(result)? },
-            Place::Delayed(at, _) => Exported::Delayed { at, call: call?, reply },
+    let open = ledger.outbox.all().filter_map(|post @ (to, location, call, reply)| {
+        let call = call.and_then(get);
+        let reply = reply.and_then(get);
+        let exported = match location {
+            PostLocation::Lane(number) => Exported::Sending { number, call: call?, reply },
+            PostLocation::Replies(number, result) => Exported::Replying { number, reply: reply?, result: get(result)? },
+            PostLocation::Delayed(at, _) => Exported::Delayed { at, call: call?, reply },
         };
-        let (receiver, method) = (Json::Text(to.to_string()), Json::Text(next_method(ledger, post)));
+        let receiver = Json::Text(to.to_string());
+        let method = Json::Text(next_method(ledger, post));
         Some(Json::Object(vec![
             ("to".into(), receiver),
             ("method".into(), method),
@@ -56,16 +58,17 @@ pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let marks = ledger.marks.all().map(|(sender, mark)| {
         (sender, mark.last, mark.results.iter().filter_map(|(number, result)| Some((*number, get(result)?))).collect())
     });
-    let (open, marks): (Vec<_>, Vec<Mark>) = (open.collect(), marks.collect());
-    (!open.is_empty() || !ledger.marks.is_empty()).then(|| {
-        let sender = Json::Text(key.into());
-        Json::Object(vec![
-            ("sender".into(), sender),
-            ("open".into(), Json::List(open)),
-            ("marks".into(), encode(&marks)),
-            ("received".into(), encode(&ledger.marks.confirmed)),
-        ])
-    })
+    let open: Vec<_> = open.collect();
+    let marks: Vec<Mark> = marks.collect();
+    if open.is_empty() && ledger.marks.is_empty() {
+        return None;
+    }
+    Some(Json::Object(vec![
+        ("sender".into(), Json::Text(key.into())),
+        ("open".into(), Json::List(open)),
+        ("marks".into(), encode(&marks)),
+        ("received".into(), encode(&ledger.marks.confirmed)),
+    ]))
 }
 
 /// Returns `true` if the posts that an entity has run were run before its export, which has these `posts`.
@@ -78,7 +81,8 @@ pub(super) fn knows_received(posts: Option<&Posts>, marks: &Marks) -> bool {
 
 impl Posts {
     pub(super) fn from_json(json: &Json) -> Option<Self> {
-        let (Json::Text(sender), Json::List(open)) = (json.get("sender")?, json.get("open")?) else { return None };
+        let Json::Text(sender) = json.get("sender")? else { return None };
+        let Json::List(open) = json.get("open")? else { return None };
         let mut open = open.iter().map(|post| decode(post.get("data")?)).collect::<Option<Vec<(_, Exported)>>>()?;
         // A lane has each number once, and in order, however the list was edited.
         open.sort_by_key(|(_, post)| post.number());
@@ -98,11 +102,12 @@ impl Posts {
     /// # Errors
     /// If it lacks one of the posts. It may have sent that since, or may never have had it.
     pub(super) fn merge_into(mut self, ledger: &mut Ledger) -> Result<(), Box<str>> {
-        let own = ledger.outbox.all().map(|(to, place, ..)| match place {
-            Place::Lane(number) | Place::Replies(number, _) => (to, Some((number.0, number.1)), None),
-            Place::Delayed(at, _) => (to, None, Some(at)),
+        let own = ledger.outbox.all().map(|(to, location, ..)| match location {
+            PostLocation::Lane(number) | PostLocation::Replies(number, _) => (to, Some((number.0, number.1)), None),
+            PostLocation::Delayed(at, _) => (to, None, Some(at)),
         });
-        let (own, open): (HashSet<_>, _) = (own.collect(), std::mem::take(&mut self.open));
+        let own: HashSet<_> = own.collect();
+        let open = std::mem::take(&mut self.open);
         let is_missing = |(to, post): &&(PostAddress, Exported)| {
             let at = if let Exported::Delayed { at, .. } = post { Some(*at) } else { None };
             !own.contains(&(to, post.number().map(|number| (number.0, number.1)), at))
@@ -137,7 +142,9 @@ impl Posts {
             if marks.open(sender).is_none() {
                 results.sort_by_key(|(number, _)| *number);
                 results.dedup_by_key(|(number, _)| *number);
-                results.into_iter().for_each(|(number, it)| marks.add(sender, number, Some(signatures.add(it)), 0));
+                for (number, it) in results {
+                    marks.add(sender, number, Some(signatures.add(it)), 0);
+                }
                 marks.add(sender, last, None, 0);
             }
         }

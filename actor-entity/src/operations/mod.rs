@@ -62,6 +62,13 @@ struct Contents {
     damage: Option<Box<str>>,
 }
 
+/// Whether an operation needs the entries of the state's tables.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TableEntries {
+    Read,
+    Skip,
+}
+
 /// What happens to a method that runs for too long.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SlowMethod {
@@ -81,11 +88,11 @@ impl<S: ActorSystem> HostCore<S> {
     pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
         let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
-        let mut contents = row.read_despite_damage(true).await?.map_err(|why| failed(&why))?;
+        let mut contents = row.read_despite_damage(TableEntries::Read).await?.map_err(|why| failed(&why))?;
         if self.rules().has_expired(&contents.ledger) {
             contents.ledger.delete(&row.id, 0);
             contents.state = None;
-            // Loading it deletes it.
+            // The entity is woken, because its load deletes the expired state from the store.
             self.alarm().set_again(row.id.clone());
         }
         let json = to_json(key, contents).map_err(|why| failed(&why))?;
@@ -94,13 +101,12 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
-        let (bad, rules) = (|why| SystemError::BadArguments { method: "import_entity".into(), why }, self.rules());
+        let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
+        let rules = self.rules();
         // Checked first, so that a bad import does not disturb the entity.
         let Import { state, tables, edits, expires_at, posts } = from_json(json, rules.has_entry_store).map_err(bad)?;
-        drop(
-            self.read(state.as_ref(), &tables, edits.iter().cloned().filter_map(Edit::into_entry).collect())
-                .map_err(bad)?,
-        );
+        let entries = edits.iter().cloned().filter_map(Edit::into_entry).collect();
+        drop(self.read(state.as_ref(), &tables, entries).map_err(bad)?);
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let Contents { mut ledger, .. } = row.read().await?.unwrap_or_default();
         let has_state = row.state().is_some() && !rules.has_expired(&ledger);
@@ -118,23 +124,26 @@ impl<S: ActorSystem> HostCore<S> {
                 return Err(bad("it has only posts, which need their own key and a new entity".into()));
             }
             Some(posts) if posts.sender == key => posts.merge_into(&mut ledger).map_err(bad)?,
-            // A copy must not send them again.
+            // An import under another key is a copy, which must not send the posts of its original again.
             Some(posts) if posts.count() > 0 => {
-                let (entity, count) = (OneLine(&row.id), posts.count());
+                let entity = OneLine(&row.id);
+                let count = posts.count();
                 tracing::warn!(%entity, count, "an import has left out the open posts of another key");
             }
             _ => {}
         }
         self.courier.failures.note_import(has_posts.then_some(&row.id));
-        let renewed = rules.lifetime.filter(|_| state.is_some()).map(|_| Expiry::Since(rules.now()));
-        (ledger.tables, ledger.expiry) = (tables, expires_at.map(Expiry::At).or(renewed));
+        let renewed = if rules.lifetime.is_some() && state.is_some() { Some(Expiry::Since(rules.now())) } else { None };
+        ledger.tables = tables;
+        ledger.expiry = expires_at.map(Expiry::At).or(renewed);
         row.replace(ledger, state, edits).await
     }
 
     /// Returns `false` if the entity had no state.
     pub(crate) async fn delete_state(&self, key: &str) -> Result<bool, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
-        let (had_state, contents) = (row.state().is_some(), row.read_despite_damage(false).await?.unwrap_or_default());
+        let had_state = row.state().is_some();
+        let contents = row.read_despite_damage(TableEntries::Skip).await?.unwrap_or_default();
         let mut ledger = match contents.damage {
             Some(_) => Ledger::default(),
             None if had_state => contents.ledger,
@@ -144,7 +153,8 @@ impl<S: ActorSystem> HostCore<S> {
             }
         };
         ledger.delete(&row.id, 0);
-        row.replace(ledger, None, Vec::from_iter(self.rules().has_entry_store.then_some(Edit::Clear))).await?;
+        let edits = if self.rules().has_entry_store { vec![Edit::Clear] } else { Vec::new() };
+        row.replace(ledger, None, edits).await?;
         Ok(had_state)
     }
 
@@ -154,7 +164,8 @@ impl<S: ActorSystem> HostCore<S> {
         let id = EntityId::new(self.kind(), key);
         let turn = self.gates.find_or_add(key).lock_owned().await;
         let (entity, _actor) = self.with_actor(key).ok_or(SystemError::ShuttingDown)?;
-        let (begun, mut pauses) = (Instant::now(), PAUSES);
+        let begun = Instant::now();
+        let mut pauses = PAUSES;
         // In this order: a load sets the activation before it ends.
         while entity.is_loading.load(Ordering::SeqCst) || entity.activation().is_some() {
             if begun.elapsed() < METHOD_TIME_MAX {
@@ -181,19 +192,22 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
 
     /// Reads the row, without its tables. The outer error is the store's, and the inner one says why the row cannot be read.
     async fn read(&self) -> Result<Result<Contents, Box<str>>, SystemError> {
-        let contents = self.read_despite_damage(false).await?;
-        Ok(contents.and_then(|mut contents| contents.damage.take().map_or(Ok(contents), Err)))
+        let contents = self.read_despite_damage(TableEntries::Skip).await?;
+        match contents {
+            Ok(Contents { damage: Some(why), .. }) => Ok(Err(why)),
+            contents => Ok(contents),
+        }
     }
 
     /// Does what [`read`](Self::read) does, even if entries of the ledger are missing.
-    async fn read_despite_damage(&self, with_tables: bool) -> Result<Result<Contents, Box<str>>, SystemError> {
+    async fn read_despite_damage(&self, tables: TableEntries) -> Result<Result<Contents, Box<str>>, SystemError> {
         let (mut ledger, state) = match self.record.clone().map(Ledger::split) {
             Some(Ok((ledger, state))) => (ledger.unwrap_or_default(), state),
             Some(Err(why)) => return Ok(Err(why)),
             None => return Ok(Ok(Contents::default())),
         };
         let mut entries = Vec::new();
-        if ledger.is_long() || (with_tables && ledger.tables.are_outside()) {
+        if ledger.is_long() || (tables == TableEntries::Read && ledger.tables.are_outside()) {
             let read = self.host.committer().read_entries(&self.id, self.epoch, None).await;
             entries = read.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         }
@@ -203,14 +217,16 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
 
     /// Writes the row. `edits` are those of the state's tables.
     async fn replace(self, mut ledger: Ledger, state: Option<Record>, edits: Vec<Edit>) -> Result<(), SystemError> {
-        let (committer, actor) = (self.host.committer(), self.id.to_string().into());
+        let committer = self.host.committer();
+        let actor = self.id.to_string().into();
         let mut edits = self.stage(edits).await.map_err(|error| storage_error(&self.id, &error.to_string()))?;
         let rules = self.host.latest_rules();
         ledger.marks.tend(state.is_some(), rules.now());
         let record = ledger.write(state.as_ref(), rules.lifetime, rules.may_be_long, &mut edits);
         // A failed attempt may have left as many entries as this one has.
         let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();
-        let (remind_at, change) = (record.remind_at, Change { id: self.id.clone(), epoch: self.epoch, record });
+        let remind_at = record.remind_at;
+        let change = Change { id: self.id.clone(), epoch: self.epoch, record };
         let written = committer.write(vec![(change, edits)], removed).await;
         committer.watched.doubt(self.id.key());
         match written.map(|results| results.first().copied()) {
@@ -265,9 +281,11 @@ impl<S: ActorSystem> Drop for ClaimedRow<'_, S> {
 fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
     let mut parts = Vec::new();
     while !edits.is_empty() {
-        let (mut count, mut length) = (0, 0);
+        let mut count = 0;
+        let mut length = 0;
         while count < edits.len().min(EDITS_PER_LIMIT / 2) && length < LENGTH_MAX {
-            (count, length) = (count + 1, length + edits[count].length());
+            length += edits[count].length();
+            count += 1;
         }
         parts.extend(edits.split_off(..count));
     }
@@ -278,7 +296,8 @@ fn parts_of(mut edits: &[Edit]) -> Vec<&[Edit]> {
 fn removing_others(mut keys: Vec<Bytes>) -> Vec<Edit> {
     keys.sort_unstable();
     let number = |key: &Bytes| key.first_chunk::<8>().copied();
-    let (mut edits, mut from) = (Vec::new(), Bytes::new());
+    let mut edits = Vec::new();
+    let mut from = Bytes::new();
     for collection in keys.chunk_by(|left, right| number(left) == number(right)) {
         edits.push(Edit::Remove { from, to: collection[0].clone() });
         from = successor(&collection[collection.len() - 1]).into();

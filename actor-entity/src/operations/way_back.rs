@@ -33,7 +33,8 @@ impl<S: ActorSystem> HostCore<S> {
 async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     for pass in 0..PASSES_MAX {
-        let (mut after, mut is_complete) = (None, true);
+        let mut after = None;
+        let mut is_complete = true;
         loop {
             let host = open()?;
             let Ok(page) = host.committer().due(host.kind(), i64::MAX as u64, after, PAGE).await else {
@@ -45,7 +46,9 @@ async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
                 let shortened =
                     shortened.inspect_err(|error| tracing::debug!(error = %OneLine(error), "cannot shorten a ledger"));
                 // The owner of a row shortens it, unless that is the former member, which gives it up at once.
-                is_complete &= shortened.is_ok_and(|was_free| was_free || pass > 0);
+                if !shortened.is_ok_and(|was_free| was_free || pass > 0) {
+                    is_complete = false;
+                }
             }
             let Some(next) = page.next else { break };
             after = Some(next);

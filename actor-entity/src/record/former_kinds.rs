@@ -30,7 +30,8 @@ impl<A: DistributedActor> Entities<A> {
     #[doc(hidden)]
     #[must_use]
     pub fn with_former_kind(mut self, former: Option<&'static str>) -> Self {
-        let (kind, path) = (kind_of::<A>(), type_name::<A>());
+        let kind = kind_of::<A>();
+        let path = type_name::<A>();
         add_former_kinds(&mut self.settings, kind, former, implements_protocols::<A>().then_some(path));
         self
     }
@@ -48,8 +49,9 @@ fn add_former_kinds(
     formers.extend(path.map(|kind| Former { kind, gets_copies: false }));
     settings.former_kinds = formers.iter().map(|former| former.kind).collect();
     if !formers.is_empty() {
-        let (owner, copies) = Default::default();
-        let wrap = |store| Arc::new(FormerKinds { store, kind, formers, owner, copies }) as _;
+        let wrap = |store| {
+            Arc::new(FormerKinds { store, kind, formers, owner: OnceLock::new(), copies: Mutex::default() }) as _
+        };
         settings.store = settings.store.take().map(wrap);
     }
 }
@@ -83,7 +85,10 @@ impl FormerKinds {
     async fn import(&self, owner: NodeId, former: &Former, entities: Vec<Won<'_>>) -> Result<(), StoreError> {
         let ids = entities.iter().map(|entity| EntityId::new(former.kind, entity.id.key())).collect();
         let rows = self.take_over(owner, ids).await?;
-        let (mut imports, mut updates, mut kept, mut unneeded) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+        let mut imports = Vec::new();
+        let mut updates = Vec::new();
+        let mut kept = Vec::new();
+        let mut unneeded = Vec::new();
         for (entity, (id, epoch, stored)) in entities.into_iter().zip(rows) {
             let stored = stored.filter(|record| !record.is_vacant());
             let (state, original) = stored.clone().map(without_mark).unzip();
@@ -97,7 +102,9 @@ impl FormerKinds {
                     *entity.record = Some(state);
                 }
                 // Without copies, the row would stay due forever.
-                record.remind_at = record.remind_at.filter(|_| former.gets_copies);
+                if !former.gets_copies {
+                    record.remind_at = None;
+                }
                 if stored.as_ref() != Some(&record) {
                     updates.push(Change { id: id.clone(), epoch, record });
                 }
@@ -134,16 +141,19 @@ impl FormerKinds {
             Claimed::Won { .. } => None,
         });
         let again: Vec<_> = again.collect();
-        let mut second = if again.is_empty() { Vec::new() } else { self.store.claim(owner, again).await? }.into_iter();
+        let second = if again.is_empty() { Vec::new() } else { self.store.claim(owner, again).await? };
         let mut first = first.into_iter();
-        let won = |id| match first
-            .next()
-            .and_then(|it| if matches!(it, Claimed::Won { .. }) { Some(it) } else { second.next() })
-        {
-            Some(Claimed::Won { epoch, record }) => Ok((id, epoch, record)),
-            _ => Err(self.contested()),
-        };
-        ids.into_iter().map(won).collect()
+        let mut second = second.into_iter();
+        let mut rows = Vec::new();
+        for id in ids {
+            let claimed = match first.next() {
+                Some(Claimed::Held { .. }) => second.next(),
+                claimed => claimed,
+            };
+            let Some(Claimed::Won { epoch, record }) = claimed else { return Err(self.contested()) };
+            rows.push((id, epoch, record));
+        }
+        Ok(rows)
     }
 
     /// Removes the rows from which deleted entities were imported. Otherwise they would be imported again.
@@ -152,7 +162,10 @@ impl FormerKinds {
         let formers = || self.formers.iter().filter(|former| !former.gets_copies);
         let ids = deleted.flat_map(|change| formers().map(|former| EntityId::new(former.kind, change.id.key())));
         let ids: Vec<_> = ids.collect();
-        let Some(owner) = self.owner.get().filter(|_| !ids.is_empty()) else { return Ok(()) };
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let Some(owner) = self.owner.get() else { return Ok(()) };
         let rows = self.take_over(*owner, ids).await?;
         let removals = rows.iter().filter(|(.., record)| record.is_some());
         let removals =
@@ -174,7 +187,9 @@ impl FormerKinds {
         if saved.len() != places.len() {
             return Err(StoreError::new("the store has not answered for each change"));
         }
-        places.iter().zip(saved).for_each(|(place, saved)| results[*place] = saved);
+        for (place, saved) in places.iter().zip(saved) {
+            results[*place] = saved;
+        }
         Ok(())
     }
 
@@ -238,7 +253,8 @@ impl StateStore for FormerKinds {
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
             self.remove_originals(changes.iter()).await?;
-            let (mut places, mut copies) = (Vec::new(), Vec::new());
+            let mut places = Vec::new();
+            let mut copies = Vec::new();
             for (place, change) in changes.iter().enumerate() {
                 if let Some((id, epoch)) = self.copies().get(&(change.id.clone(), change.epoch)).cloned() {
                     places.push(place);
@@ -312,7 +328,8 @@ impl StateStore for FormerKinds {
 
     /// A copy has to contain the whole state.
     fn entries(&self) -> Option<&dyn EntryStore> {
-        self.store.entries().filter(|_| self.formers.iter().all(|former| !former.gets_copies)).map(|_| self as _)
+        let has_copies = self.formers.iter().any(|former| former.gets_copies);
+        if self.store.entries().is_some() && !has_copies { Some(self) } else { None }
     }
 
     fn inventory(&self) -> Option<&dyn Inventory> {

@@ -20,7 +20,7 @@ use serde::de::{self, DeserializeOwned, Deserializer, MapAccess, SeqAccess, Visi
 
 use super::{
     fault::Fault,
-    format::{Dialect, Head, NIL, UNUSED, Value, put_binary, put_length, put_text},
+    format::{Dialect, Head, NIL, UNUSED, Value, put_binary, put_list_length, put_map_length, put_text},
     reader::read,
     sections::Sections,
     writer::{Written, write},
@@ -88,10 +88,10 @@ pub(crate) fn record_of(state: &Json, reminders: &Reminders, take: TakeTagged<'_
     let mut bytes = Vec::new();
     put_json(state, take, &mut bytes)?;
     let reminders =
-        (!reminders.is_empty()).then(|| write(reminders, Dialect::Original, 0)).transpose().map_err(text)?;
-    let (results, reminders) = (None, reminders.as_ref().map(Written::value));
+        if reminders.is_empty() { None } else { Some(write(reminders, Dialect::Original, 0).map_err(text)?) };
+    let reminders = reminders.as_ref().map(Written::value);
     let state = Value::take(&mut &*bytes).map_err(text)?;
-    Ok(Sections { dialect, state, results, reminders, names: table }.to_bytes())
+    Ok(Sections { dialect, state, results: None, reminders, names: table }.to_bytes())
 }
 
 fn take_json(rest: &mut &[u8], show: ShowBytes<'_>) -> Result<Json, Box<str>> {
@@ -144,14 +144,15 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         }
         (_, Some(("$extension", Json::List(parts)))) => {
             let [Json::Scalar(kind), bytes] = &parts[..] else { return Err(malformed("$extension")) };
-            let (kind, bytes) = (kind.as_i64().and_then(|kind| i8::try_from(kind).ok()), bytes_of(bytes)?);
+            let kind = kind.as_i64().and_then(|kind| i8::try_from(kind).ok());
+            let bytes = bytes_of(bytes)?;
             let (kind, length) = kind.zip(u32::try_from(bytes.len()).ok()).ok_or_else(|| malformed("$extension"))?;
             let _ = rmp::encode::write_ext_meta(out, length, kind);
             out.extend(bytes);
         }
         (_, Some(("$map", pairs))) => {
             let pairs = pairs.as_pairs().ok_or_else(|| malformed("$map"))?;
-            put_length(true, pairs.len(), out);
+            put_map_length(pairs.len(), out);
             pairs.into_iter().flat_map(<[_; 2]>::from).try_for_each(|part| put_json(part, take, out))?;
         }
         (_, Some((tag, value))) => put_binary(&take(tag, value)?, out),
@@ -164,11 +165,11 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         },
         (Json::Text(value), _) => put_text(value, out),
         (Json::List(values), _) => {
-            put_length(false, values.len(), out);
+            put_list_length(values.len(), out);
             values.iter().try_for_each(|value| put_json(value, take, out))?;
         }
         (Json::Object(fields), _) => {
-            put_length(true, fields.len(), out);
+            put_map_length(fields.len(), out);
             for (name, value) in fields {
                 put_text(name, out);
                 put_json(value, take, out)?;
@@ -222,7 +223,9 @@ impl Json {
         };
         out.push(open);
         for (position, (name, value)) in parts.into_iter().enumerate() {
-            out.extend((position > 0).then_some(','));
+            if position > 0 {
+                out.push(',');
+            }
             out.extend(name.map(|name| format!("{}:", quoted(name))));
             value.print(depth + 1, out)?;
         }

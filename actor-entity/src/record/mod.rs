@@ -63,7 +63,7 @@ pub(crate) struct Notes {
 /// The stored tables and logs of a loaded state.
 #[derive(Debug, Default)]
 pub(crate) struct KnownTables {
-    /// Identifies the activation in the links of its collections. It is 0 until there is one.
+    /// Identifies the activation in the bindings of its collections. It is 0 until there is one.
     pub(crate) home: u64,
     /// The numbers of the collections, in order.
     pub(crate) numbers: Vec<u64>,
@@ -108,6 +108,7 @@ pub(crate) fn encode<A: Serialize + DeserializeOwned>(
         }
     }
     let mut last = last.unwrap_or_else(|| Fault::new("no dialect fits"));
+    // If the state could be written without its unknown fields, the error names one of them as the cause.
     if let Some(name) = notes.kept.as_ref().and_then(|kept| kept.name())
         && !last.why().contains(&name)
         && context.scope(|| encode_in(Dialect::Readable, state, &mut Notes::default(), removed)).is_ok()
@@ -130,7 +131,9 @@ fn encode_in<A: Serialize + DeserializeOwned>(
         None => written.value(),
         Some(kept) => {
             let (surveyed, survey) = survey(state, dialect, &[])?;
-            kept.names.iter().for_each(|table| names.extend(table));
+            if let Some(table) = &kept.names {
+                names.extend(table);
+            }
             with_kept = kept.put_back(&surveyed, &survey)?;
             Value::take(&mut &*with_kept)?
         }
@@ -151,12 +154,13 @@ fn encode_in<A: Serialize + DeserializeOwned>(
     }
     let results = write_note(&notes.results, notes.results.is_empty())?;
     let reminders = write_note(&notes.reminders, notes.reminders.is_empty())?;
-    let (results, reminders) = (results.as_ref().map(Written::value), reminders.as_ref().map(Written::value));
+    let results = results.as_ref().map(Written::value);
+    let reminders = reminders.as_ref().map(Written::value);
     Ok(Sections { dialect, state: value, results, reminders, names }.to_bytes())
 }
 
 fn write_note<T: Serialize>(note: &T, is_empty: bool) -> Result<Option<Written>, Fault> {
-    (!is_empty).then(|| write(note, Dialect::Original, CAPACITY)).transpose()
+    if is_empty { Ok(None) } else { write(note, Dialect::Original, CAPACITY).map(Some) }
 }
 
 /// Encodes a value only to compare it with another one. It is not read back.
@@ -249,7 +253,8 @@ fn decode_with<A: DeserializeOwned>(
     let decode = || {
         let sections = Sections::parse(bytes)?;
         let (state, unread) = read_state(sections.state, sections.dialect, sections.names.as_ref())?;
-        let (results, reminders) = (read_note(sections.results)?, read_note(sections.reminders)?);
+        let results = read_note(sections.results)?;
+        let reminders = read_note(sections.reminders)?;
         let kept = keep(&state, &sections, &unread);
         Ok((state, Notes { results, reminders, kept, tables: None }))
     };

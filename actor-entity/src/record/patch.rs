@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use super::{
     fault::Fault,
-    format::{Head, put_length},
+    format::{Head, put_list_length, put_map_length},
     item::Item,
     survey::{Mark, Print},
 };
@@ -71,6 +71,7 @@ impl Patch {
         state.visit(&mut |item| {
             dropped.entry(item.print).and_modify(|(_, count)| *count += 1);
         });
+        // If the state has as many equal values as before, the one that has lost its patch has only moved.
         match dropped.values().find(|(map, count)| counts.get(&map.print).is_some_and(|before| count >= before)) {
             Some((map, _)) => Err(would_lose(&map.name(), "the value that has it was moved")),
             None => Ok(patching.out),
@@ -83,10 +84,14 @@ impl Patch {
             Self::Variant { .. } => {}
             Self::Map(map) => {
                 visit(map);
-                map.inner.values().for_each(|patch| patch.visit(visit));
+                for patch in map.inner.values() {
+                    patch.visit(visit);
+                }
             }
             Self::List(elements) => {
-                elements.iter().flat_map(|element| &element.patch).for_each(|patch| patch.visit(visit))
+                for patch in elements.iter().flat_map(|element| &element.patch) {
+                    patch.visit(visit);
+                }
             }
         }
     }
@@ -128,7 +133,7 @@ impl Patching {
             (Some(Patch::Variant { read, stored }), _) if **read == *item.bytes => self.out.extend_from_slice(stored),
             (Some(Patch::Map(map)), Head::Map(_)) if map.mark.kind == item.mark.kind => self.map(map, item)?,
             (Some(Patch::List(elements)), Head::List(length)) => {
-                put_length(false, length, &mut self.out);
+                put_list_length(length, &mut self.out);
                 for (origin, part) in origins(elements, item)?.into_iter().zip(&item.parts) {
                     self.value(origin.and_then(|origin| origin.patch.as_ref()), part)?;
                 }
@@ -146,7 +151,7 @@ impl Patching {
         self.applied.insert(patch);
         let keys: HashSet<_> = item.entries().map(|(key, _)| key.bytes).collect();
         let unknown = || patch.unknown.iter().filter(|entry| !keys.contains(&*entry.key));
-        put_length(true, item.entries().count() + unknown().count(), &mut self.out);
+        put_map_length(item.entries().count() + unknown().count(), &mut self.out);
         for (key, value) in item.entries() {
             self.out.extend_from_slice(key.bytes);
             self.value(patch.inner.get(key.bytes), value)?;
@@ -171,7 +176,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
     if list.parts.len() >= before.len() {
         for (position, (element, part)) in before.iter().zip(&list.parts).enumerate() {
             if element.print == part.print {
-                (found[position], is_taken[position]) = (Some(element), true);
+                found[position] = Some(element);
+                is_taken[position] = true;
             }
         }
     }
@@ -181,7 +187,8 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
     }
     for (origin, part) in found.iter_mut().zip(&list.parts).filter(|(origin, _)| origin.is_none()) {
         if let Some(position) = by_print.get_mut(&part.print).and_then(VecDeque::pop_front) {
-            (*origin, is_taken[position]) = (Some(&before[position]), true);
+            *origin = Some(&before[position]);
+            is_taken[position] = true;
         }
     }
     for (position, (element, part)) in before.iter().zip(&list.parts).enumerate() {
@@ -190,16 +197,20 @@ fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e 
             && element.anchor.is_some()
             && element.anchor == part.anchor()
         {
-            (found[position], is_taken[position]) = (Some(element), true);
+            found[position] = Some(element);
+            is_taken[position] = true;
         }
     }
+    // An element may simply be gone. That is unclear if an equal one with other unknown fields remains, or if a new
+    // element may be the same one after a change.
     let has_new = found.iter().any(Option::is_none);
     let remaining: HashMap<_, _> = found.iter().flatten().map(|element| (element.print, *element)).collect();
     for (gone, _) in before.iter().zip(is_taken).filter(|(_, is_taken)| !is_taken) {
         let twin = remaining.get(&gone.print).filter(|twin| twin.patch != gone.patch);
         let unclear = match twin {
             Some(twin) => gone.patch.as_ref().or(twin.patch.as_ref()),
-            None => gone.patch.as_ref().filter(|_| has_new),
+            None if has_new => gone.patch.as_ref(),
+            None => None,
         };
         if let Some(patch) = unclear {
             return Err(would_lose(&patch.name(), "it is not clear which element of a changed list it belongs to"));

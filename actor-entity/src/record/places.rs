@@ -19,14 +19,17 @@ pub(crate) enum Replaced<'a> {
 
 /// Returns the byte strings in the record `after` that have another value in their place in the record `before`.
 pub(crate) fn replaced<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(&'a [u8], Replaced<'a>)> {
-    let (Ok(before), Ok(after)) = (Sections::parse(before), Sections::parse(after)) else { return Vec::new() };
+    let Ok(before) = Sections::parse(before) else { return Vec::new() };
+    let Ok(after) = Sections::parse(after) else { return Vec::new() };
     let record = |part: &Item<'_>| {
-        let (state, names) = (Value { bytes: part.bytes, depth: 0 }, before.names.clone());
+        let state = Value { bytes: part.bytes, depth: 0 };
+        let names = before.names.clone();
         Sections { dialect: before.dialect, state, results: None, reminders: None, names }.to_bytes()
     };
     let mut found = Vec::new();
     with_stack_for(before.state.depth.max(after.state.depth), || {
-        let (Ok(old), Ok(new)) = (Item::parse(before.state, &[]), Item::parse(after.state, &[])) else { return };
+        let Ok(old) = Item::parse(before.state, &[]) else { return };
+        let Ok(new) = Item::parse(after.state, &[]) else { return };
         compare(&old, &new, &mut |old, bytes| {
             let replaced = match old.head {
                 Head::Binary(old) => Replaced::Binary(old),
@@ -47,18 +50,29 @@ fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, 
         (Head::Map(_), Head::Map(_)) => {
             let values: HashMap<_, _> = old.entries().map(|(key, value)| (key.bytes, value)).collect();
             for (key, new) in new.entries() {
-                values.get(key.bytes).inspect(|old| compare(old, new, found));
+                if let Some(old) = values.get(key.bytes) {
+                    compare(old, new, found);
+                }
             }
         }
         (Head::List(_), Head::List(_)) | (Head::Some, Head::Some) => {
             // An element is known by its first field, or else by its position, unless some have gone.
             let anchors: HashMap<_, _> = old.parts.iter().filter_map(|old| Some((old.anchor()?, old))).collect();
             for (position, part) in new.parts.iter().enumerate() {
-                let (anchor, in_place) = (part.anchor(), old.parts.get(position));
-                let origin = (in_place.filter(|old| anchor.is_some() && old.anchor() == anchor))
-                    .or_else(|| anchors.get(&anchor?).copied())
-                    .or(in_place.filter(|_| new.parts.len() >= old.parts.len()));
-                origin.inspect(|old| compare(old, part, found));
+                let anchor = part.anchor();
+                let in_place = old.parts.get(position);
+                let origin = if anchor.is_some() && in_place.is_some_and(|old| old.anchor() == anchor) {
+                    in_place
+                } else if let Some(moved) = anchor.and_then(|anchor| anchors.get(&anchor)) {
+                    Some(*moved)
+                } else if new.parts.len() >= old.parts.len() {
+                    in_place
+                } else {
+                    None
+                };
+                if let Some(old) = origin {
+                    compare(old, part, found);
+                }
             }
         }
         _ => {}

@@ -109,9 +109,9 @@ impl<'s> Writer<'s> {
 
     /// Writes an integer of 128 bits: as a number if `narrow` is one and the dialect allows it, or else as 16 bytes.
     fn wide<N: Serialize>(&mut self, bits: u128, narrow: Option<N>, kind: Kind) -> Result<Print, Fault> {
-        match narrow.filter(|_| self.dialect != Dialect::Original) {
-            Some(number) => drop(number.serialize(&mut *self)?),
-            None => put_binary(&bits.to_be_bytes(), &mut self.out),
+        match narrow {
+            Some(number) if self.dialect != Dialect::Original => drop(number.serialize(&mut *self)?),
+            _ => put_binary(&bits.to_be_bytes(), &mut self.out),
         }
         if let Some(survey) = &mut self.survey {
             survey.is_wide = true;
@@ -122,7 +122,9 @@ impl<'s> Writer<'s> {
     /// Begins a list or a map.
     #[inline]
     fn begin(&mut self, kind: Kind, owner: &'static str, length: Option<usize>) -> Compound<'_, 's> {
-        let (start, announced, identity) = (self.out.len(), length.unwrap_or(0), mix(kind as u64, self.name(owner)));
+        let start = self.out.len();
+        let announced = length.unwrap_or(0);
+        let identity = mix(kind as u64, self.name(owner));
         put_length(matches!(kind, Kind::Map | Kind::Struct), announced, &mut self.out);
         self.depth += 1;
         self.deepest = self.deepest.max(self.depth);
@@ -156,7 +158,8 @@ impl<'s> Writer<'s> {
     ) -> Compound<'_, 's> {
         let name = self.open_variant(owner, variant);
         let mut compound = self.begin(kind, owner, Some(length));
-        (compound.variant, compound.print) = (Some(variant), mix(compound.print, name));
+        compound.variant = Some(variant);
+        compound.print = mix(compound.print, name);
         compound
     }
 
@@ -389,8 +392,8 @@ impl Compound<'_, '_> {
             // serde passes the tag of an enum as one of these types, which no field has.
             let is_tag = value_type == "str" || value_type.ends_with("AdjacentlyTaggedEnumVariant");
             if is_tag && self.count == 0 && self.kind == Kind::Struct {
-                (mark.kind, mark.has_tag) =
-                    (mix(mark.kind, print_of(self.writer.out.get(self.head.end..).unwrap_or_default())), true);
+                mark.kind = mix(mark.kind, print_of(self.writer.out.get(self.head.end..).unwrap_or_default()));
+                mark.has_tag = true;
             } else if is_tag {
                 mark.form = mark.form.wrapping_add(print);
             } else if self.kind == Kind::Struct {
@@ -491,7 +494,7 @@ impl ser::SerializeMap for Compound<'_, '_> {
 
     #[inline]
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Fault> {
-        // The keys of collections are passed as references to references.
+        // Only the name of a flattened field arrives as a `str`. A map passes its keys as references to references.
         self.key_name = (type_name::<T>() == "str").then_some(self.writer.out.len());
         self.key = self.writer.nested(key)?;
         Ok(())

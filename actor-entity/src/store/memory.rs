@@ -102,7 +102,8 @@ impl StateStore for MemoryStore {
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
-            let (mut content, versions) = (self.lock(), Versions::current());
+            let mut content = self.lock();
+            let versions = Versions::current();
             Ok(changes.into_iter().map(|change| content.save(change, &versions)).collect())
         })
     }
@@ -110,7 +111,9 @@ impl StateStore for MemoryStore {
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
             let mut content = self.lock();
-            held.iter().for_each(|(id, epoch)| content.release(id, *epoch));
+            for (id, epoch) in &held {
+                content.release(id, *epoch);
+            }
             Ok(())
         })
     }
@@ -138,7 +141,7 @@ impl StateStore for MemoryStore {
             let Some(times) = content.reminders.get(kind) else { return Ok(DuePage::default()) };
             let later = times.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
             let due: Vec<_> = later.take_while(|(at, _)| *at <= now).take(limit).collect();
-            let next = due.last().filter(|_| due.len() == limit).map(|last| (*last).clone());
+            let next = if due.len() == limit { due.last().copied().cloned() } else { None };
             Ok(DuePage { ids: due.into_iter().map(|(_, id)| id.clone()).collect(), next })
         })
     }
@@ -153,7 +156,8 @@ impl StateStore for MemoryStore {
 
     fn vacant(&self, kind: String, after: Option<String>) -> BoxFuture<'_, Result<VacantPage, StoreError>> {
         Box::pin(async move {
-            let (content, range) = (self.lock(), KeyRange { kind, prefix: String::new(), after });
+            let content = self.lock();
+            let range = KeyRange { kind, prefix: String::new(), after };
             let rows = content.rows_in(&range).filter(|(_, row)| is_vacant(row));
             Ok(VacantPage::of(rows.filter_map(|(id, row)| Some((id.clone(), row.epoch?, row.owner)))))
         })
@@ -190,7 +194,8 @@ impl EntryStore for MemoryStore {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
         Box::pin(async move {
             check_edits(&changes)?;
-            let (mut content, versions) = (self.lock(), Versions::current());
+            let mut content = self.lock();
+            let versions = Versions::current();
             Ok(changes.into_iter().map(|(change, edits)| content.save_with(change, edits, &versions)).collect())
         })
     }
@@ -255,7 +260,9 @@ impl Content {
 
     fn save(&mut self, Change { id, epoch, record }: Change, versions: &Versions) -> Saved {
         let Some(row) = self.rows.get_mut(&id) else { return Saved::Fenced };
-        let (before, stored, new) = (row.remind_at(), version(row.record.as_ref()), version(Some(&record)));
+        let before = row.remind_at();
+        let stored = version(row.record.as_ref());
+        let new = version(Some(&record));
         // A change may be sent again after its answer was lost.
         if versions.base(&id).is_some_and(|base| stored != base && stored != new) {
             return Saved::Fenced;

@@ -114,7 +114,8 @@ pub trait StateStore: Send + Sync + 'static {
     /// # Errors
     /// If the store cannot be reached. The default always fails.
     fn keys(&self, range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
-        let (_, store) = ((range, limit), std::any::type_name::<Self>());
+        let _ = (range, limit);
+        let store = std::any::type_name::<Self>();
         let error = StoreError::new(format_args!("`{store}` cannot list keys: it lacks `StateStore::keys`"));
         Box::pin(std::future::ready(Err(error)))
     }
@@ -215,7 +216,8 @@ pub(crate) fn check_edits(changes: &[(Change, Vec<Edit>)]) -> Result<(), StoreEr
             if let Edit::Put { key, .. } = edit
                 && key.len() > Edit::KEY_LENGTH_MAX
             {
-                let (length, limit) = (key.len(), Edit::KEY_LENGTH_MAX);
+                let length = key.len();
+                let limit = Edit::KEY_LENGTH_MAX;
                 let why = format!("an entry of {id} has a key of {length} bytes, and the limit is {limit}");
                 return Err(StoreError::new(why));
             }
@@ -300,7 +302,7 @@ impl Record {
     /// Returns what is left of a deleted entity, or `None` if the record has a state.
     #[must_use]
     pub fn as_deleted(&self) -> Option<&[u8]> {
-        self.bytes.strip_prefix(DELETED).filter(|_| self.version == 0)
+        if self.version == 0 { self.bytes.strip_prefix(DELETED) } else { None }
     }
 
     /// Returns `true` if the entity is deleted, and nothing of it has to be kept.
@@ -353,7 +355,7 @@ impl VacantPage {
     /// Creates the page of the least of these rows.
     pub(crate) fn of(rows: impl Iterator<Item = (EntityId, Epoch, Option<NodeId>)>) -> Self {
         let rows = least(rows, VACANT_PAGE_MAX);
-        let next = rows.last().filter(|_| rows.len() == VACANT_PAGE_MAX).map(|(id, ..)| id.key().into());
+        let next = if rows.len() == VACANT_PAGE_MAX { rows.last().map(|(id, ..)| id.key().into()) } else { None };
         Self { rows, next }
     }
 }
@@ -415,7 +417,8 @@ pub(crate) fn actor_id(kind: &str, key: &str) -> ActorId {
     hash.update([0]);
     hash.update(key.as_bytes());
     let hash = hash.finalize();
-    let (mut node, mut instance) = ([0; 16], [0; 8]);
+    let mut node = [0; 16];
+    let mut instance = [0; 8];
     node.copy_from_slice(&hash[..16]);
     instance.copy_from_slice(&hash[16..24]);
     ActorId::of_entity(u128::from_be_bytes(node), u64::from_be_bytes(instance))

@@ -74,7 +74,8 @@ impl EncodeBuffer {
     #[inline]
     pub fn adapt_to(&mut self, reads: Reads) {
         if reads < Reads::All && !self.substitutes.is_empty() {
-            Substitutes::apply(self, reads, false);
+            let is_too_long = false;
+            Substitutes::apply(self, reads, is_too_long);
         }
     }
 
@@ -84,7 +85,8 @@ impl EncodeBuffer {
     pub fn fit(&mut self, reads: Reads, limit: u64) {
         self.adapt_to(reads);
         if !self.substitutes.is_empty() && self.len() as u64 > limit {
-            Substitutes::apply(self, reads, true);
+            let is_too_long = true;
+            Substitutes::apply(self, reads, is_too_long);
         }
     }
 
@@ -149,8 +151,8 @@ impl EncodeBuffer {
 
     /// Appends a varint of at least two bytes. A stream carries 1.3 times as many numbers with this inlined.
     ///
-    /// What calls other functions has a function of its own. This one then needs no registers that it has to save, which
-    /// would take as long as all the rest.
+    /// The cases that call other functions are moved to functions of their own. So this one has no registers to save,
+    /// which would take as long as all its other work.
     #[inline]
     fn put_long_varint(&mut self, value: u64) {
         if self.bytes.capacity().wrapping_sub(self.bytes.len()) < 4 {
@@ -399,7 +401,8 @@ mod tests {
     fn a_byte_string_is_chained_from_two_kibibytes_on_and_copied_below() {
         for (length, pieces) in [(CHAIN_FROM - 1, 1), (CHAIN_FROM, 2)] {
             let bytes = Bytes::from(vec![7; length]);
-            let (mut given, mut shown) = (EncodeBuffer::new(), EncodeBuffer::new());
+            let mut given = EncodeBuffer::new();
+            let mut shown = EncodeBuffer::new();
             given.put_u8(1);
             shown.put_u8(1);
             shown.put_bytes_of(&bytes);
@@ -417,7 +420,9 @@ mod tests {
         let pieces = [b"ab".to_vec(), long(1), b"cd".to_vec(), b"e".to_vec(), long(2), long(3), b"f".to_vec()];
         for count in 0..=pieces.len() {
             let mut buffer = EncodeBuffer::new();
-            pieces.iter().for_each(|piece| buffer.put_bytes(piece.clone().into()));
+            for piece in &pieces {
+                buffer.put_bytes(piece.clone().into());
+            }
             let expected = pieces[..count].concat();
             buffer.truncate(expected.len());
             assert_eq!(buffer.len(), expected.len());

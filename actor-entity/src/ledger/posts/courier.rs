@@ -72,6 +72,14 @@ struct Rest<S: ActorSystem> {
     revision: u64,
 }
 
+/// The task on which a lane is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LaneTask {
+    Own,
+    /// The lane has rested, and shares the task with other lanes. It sends only a confirmation there.
+    Shared,
+}
+
 /// A post that has run, with the arguments of its reply method and its result.
 pub(crate) type Answered = (PostNumber, StoredValues, StoredValues);
 pub(crate) type Replying = Result<BoxFuture<'static, Result<(), SystemError>>, SystemError>;
@@ -87,18 +95,17 @@ impl<S: ActorSystem> Courier<S> {
         call_reply: CallReply<S>,
         activation_of: ActivationOf<S>,
     ) -> Arc<Self> {
-        let (resting, receivers, late, entered, failures) = Default::default();
         Arc::new(Self {
             system,
             placement,
             committer,
             call_reply,
             activation_of,
-            resting,
-            receivers,
-            late,
-            entered,
-            failures,
+            resting: Mutex::default(),
+            receivers: Mutex::default(),
+            late: Mutex::default(),
+            entered: Mutex::default(),
+            failures: Failures::default(),
         })
     }
 
@@ -107,11 +114,11 @@ impl<S: ActorSystem> Courier<S> {
         lock(&self.receivers).get(to).map(|receiver| *lock(&receiver.stamp)).unwrap_or_default()
     }
 
-    /// Returns `true` if an entity has open posts, and none of them gets on.
+    /// Returns `true` if an entity has open posts, and the latest attempt has failed for each of their receivers.
     pub(crate) fn is_stuck(&self, activation: &Activation<S>) -> bool {
         let fails = |to: &PostAddress| {
-            let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
-            self.failures.latest(&way(false)).is_some() || self.failures.latest(&way(true)).is_some()
+            self.failures.latest(&Way::of_posts(&activation.id, to)).is_some()
+                || self.failures.latest(&Way::of_replies(&activation.id, to)).is_some()
         };
         activation.with_ledger(|open| open.ledger.outbox.has_work() && open.ledger.outbox.receivers().all(fails))
             == Some(true)
@@ -123,12 +130,11 @@ impl<S: ActorSystem> Courier<S> {
         activation.with_ledger(|open| {
             for to in open.ledger.outbox.take_stirred() {
                 let Some(lane) = open.ledger.outbox.lane(&to) else { continue };
-                let way = |is_reply| Way { sender: activation.id.clone(), receiver: to.clone(), is_reply };
                 if lane.starts() {
-                    ways.push(way(false));
+                    ways.push(Way::of_posts(&activation.id, &to));
                 }
                 if lane.starts_replying() {
-                    ways.push(way(true));
+                    ways.push(Way::of_replies(&activation.id, &to));
                 }
             }
         });
@@ -139,10 +145,12 @@ impl<S: ActorSystem> Courier<S> {
 
     fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way) {
         let me = self.clone();
-        drop(self.system.execute(match way.is_reply {
-            true => Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() }),
-            false => Box::pin(async move { me.send(&activation, &way, false).await.unwrap_or_default() }),
-        }));
+        let task: BoxFuture<'static, ()> = if way.is_reply {
+            Box::pin(async move { me.reply(&activation, &way).await.unwrap_or_default() })
+        } else {
+            Box::pin(async move { me.send(&activation, &way, LaneTask::Own).await.unwrap_or_default() })
+        };
+        drop(self.system.execute(task));
     }
 
     /// Gives an entity the receipts that its earlier activations have asked for.
@@ -159,11 +167,14 @@ impl<S: ActorSystem> Courier<S> {
     }
 
     /// Sends the posts of a lane until it has none. Returns `None` if the activation ends before.
-    ///
-    /// A lane that `has_rested` shares its task with others, and sends only a confirmation on it.
-    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, has_rested: bool) -> Option<()> {
-        let (to, sender) = (&way.receiver, activation.id.actor_id().node().to_bits());
-        let (receiver, mut turn, mut busy) = (self.receiver(to), None, None);
+    async fn send(self: &Arc<Self>, activation: &Arc<Activation<S>>, way: &Way, task: LaneTask) -> Option<()> {
+        let has_rested = task == LaneTask::Shared;
+        let to = &way.receiver;
+        let is_to_service = to.kind().is_none();
+        let sender = activation.id.actor_id().node().to_bits();
+        let receiver = self.receiver(to);
+        let mut turn = None;
+        let mut busy = None;
         let mut may_confirm = has_rested;
         loop {
             self.pause(activation, way).await?;
@@ -180,30 +191,42 @@ impl<S: ActorSystem> Courier<S> {
                     return Some(());
                 }
             };
-            // A lane with a mark must not wait for a turn: those that have one may wait for room for their marks.
+            // A lane that owes a confirmation must not wait for a turn. The lanes that have the turns may be waiting
+            // for the room that this confirmation frees at the receiver. Without a turn, the lane sends only the
+            // confirmation.
             turn = match turn.take() {
                 _ if !has_posts => None,
                 Some(kept) => Some(kept),
                 None if owes_confirmation => receiver.turns.try_acquire().ok(),
                 None => receiver.turns.acquire().await.ok(),
             };
-            let count = turn.as_ref().map_or(0, |_| if to.kind().is_some() { Delivery::POSTS_MAX } else { 1 });
-            let _at_service = if to.kind().is_none() { Some(self.enter_service(activation, way).await?) } else { None };
+            // A service keeps no marks, so it gets one post at a time.
+            let count = match turn {
+                None => 0,
+                Some(_) if is_to_service => 1,
+                Some(_) => Delivery::POSTS_MAX,
+            };
+            let _at_service = if is_to_service { Some(self.enter_service(activation, way).await?) } else { None };
             let (delivery, revision) = activation.with_ledger(|open| open.delivery(to, sender, count))??;
-            self.committer.saved(activation, revision).await.then_some(())?;
+            if !self.committer.saved(activation, revision).await {
+                return None;
+            }
             if !activation.with_ledger(|open| open.may_send(to))? {
-                activation.is_running().then_some(())?;
+                if !activation.is_running() {
+                    return None;
+                }
                 may_confirm = has_rested;
                 continue;
             }
-            let (first, done) = (delivery.posts.first().map(|post| post.number), delivery.done);
+            let first = delivery.posts.first().map(|post| post.number);
+            let done = delivery.done;
             let mut receipt = self.deliver(to, delivery).await.unwrap_or_else(|error| Receipt {
                 refusal: Some(Refusal::of(&error)),
                 stamp: *lock(&receiver.stamp),
                 ..Receipt::default()
             });
             *lock(&receiver.stamp) = receipt.stamp;
-            let confirmed = done.filter(|_| first.is_none() && receipt.refusal.is_none());
+            let confirmed = if first.is_none() && receipt.refusal.is_none() { done } else { None };
             let taken = activation.change_ledger(|open, _| match confirmed {
                 Some(done) => open.confirmed(to, done),
                 None => open.take_receipt(to, &receipt),
@@ -212,6 +235,7 @@ impl<S: ActorSystem> Courier<S> {
                 self.failures.succeeded(way);
             }
             let refusal = receipt.refusal.clone();
+            // After a stale stamp the lane keeps its turn, and sends again with the new one.
             if !matches!(refusal, Some(Refusal::Stale)) {
                 turn = None;
             }
@@ -223,22 +247,33 @@ impl<S: ActorSystem> Courier<S> {
                 None => self.failures.succeeded(way),
                 Some(Refusal::Stale) => {}
                 Some(Refusal::Failed { why, is_passing }) => self.failures.failed(way, &method(), &why, is_passing),
+                // The receiver has made progress, so the lane needs no pause.
                 Some(Refusal::Busy) if receipt.ran >= first => {}
                 Some(Refusal::Busy) => {
                     let (since, pauses) = busy.get_or_insert((Instant::now(), BUSY_PAUSES));
                     if since.elapsed() > BUSY_TIME_MAX {
-                        self.failures.failed(way, &method(), "the receiver has too many results to confirm", true);
+                        let is_passing = true;
+                        self.failures.failed(
+                            way,
+                            &method(),
+                            "the receiver has too many results to confirm",
+                            is_passing,
+                        );
                     }
                     sleep(pauses.take()).await;
-                    activation.is_running().then_some(())?;
+                    if !activation.is_running() {
+                        return None;
+                    }
                     continue;
                 }
             }
             busy = None;
+            // The activation has ended meanwhile, so the next one has to take the receipt.
             if taken.is_none() {
                 receipt.refusal = None;
-                // The store that has refused a change may have been restored, and the receiver's with it.
-                if !activation.is_lost() || to.kind().is_none() {
+                // If a change was lost, the store may have been restored, and an entity may have lost what the receipt
+                // reports.
+                if !activation.is_lost() || is_to_service {
                     self.keep_late(way, receipt);
                 }
                 return None;
@@ -263,7 +298,8 @@ impl<S: ActorSystem> Courier<S> {
         while let Some(ends_at) = next {
             sleep_until(ends_at).await;
             let ended: Vec<_> = {
-                let (now, mut resting) = (Instant::now(), lock(&self.resting));
+                let now = Instant::now();
+                let mut resting = lock(&self.resting);
                 let count = resting.partition_point(|rest| rest.ends_at <= now);
                 next = resting.get(count).map(|rest| rest.ends_at);
                 resting.drain(..count).collect()
@@ -295,7 +331,7 @@ impl<S: ActorSystem> Courier<S> {
         drop(self.system.execute(Box::pin(async move {
             // Each future owns its activation, so that a lane which keeps failing does not keep those of others.
             let me = &me;
-            let send = |(activation, way)| async move { me.send(&activation, &way, true).await };
+            let send = |(activation, way)| async move { me.send(&activation, &way, LaneTask::Shared).await };
             lanes.into_iter().map(send).collect::<FuturesUnordered<_>>().count().await;
         })));
     }
@@ -320,14 +356,24 @@ impl<S: ActorSystem> Courier<S> {
                 self.leave_out(activation, way, &lost).await?;
                 continue;
             }
-            // A caller that the full queue refuses ends the activation, and may be ahead of this task in each one.
-            let _entered = match activation.is_running() {
-                true => None,
-                false => Some(self.enter(way).filter(|_| !activation.is_lost())?),
+            // The reply methods are queued even if the activation has ended, and then run in the next one. Otherwise a
+            // caller that finds no room for its post could end each activation before this task gets to run.
+            let _entered = if activation.is_running() {
+                None
+            } else {
+                let entered = self.enter(way)?;
+                if activation.is_lost() {
+                    return None;
+                }
+                Some(entered)
             };
-            let (actor, mut calls) = (activation.actor()?, Vec::new());
+            let actor = activation.actor()?;
+            let mut calls = Vec::new();
             for answered in replies.iter().take_while(|answered| lost(answered).is_none()) {
-                let (me, activation, to, number) = (self.clone(), activation.clone(), way.receiver.clone(), answered.0);
+                let me = self.clone();
+                let activation = activation.clone();
+                let to = way.receiver.clone();
+                let number = answered.0;
                 let is_next = move || me.begins_reply(activation, &to, number);
                 calls.push((self.call_reply)(&actor, answered, Box::new(is_next)));
                 if calls.last().is_some_and(Result::is_err) {
@@ -336,7 +382,11 @@ impl<S: ActorSystem> Courier<S> {
             }
             drop(actor);
             for (call, (_, own, _)) in calls.into_iter().zip(&replies) {
-                match async { call?.await }.await.map_err(|error| Refusal::of(&error)) {
+                let result = match call {
+                    Ok(running) => running.await,
+                    Err(error) => Err(error),
+                };
+                match result.map_err(|error| Refusal::of(&error)) {
                     Err(Refusal::Failed { why, is_passing }) => {
                         self.failures.failed(way, &own.signature.name(), &why, is_passing);
                         break;
@@ -345,7 +395,9 @@ impl<S: ActorSystem> Courier<S> {
                     _ => {}
                 }
             }
-            activation.is_running().then_some(())?;
+            if !activation.is_running() {
+                return None;
+            }
         }
     }
 
@@ -358,11 +410,15 @@ impl<S: ActorSystem> Courier<S> {
     /// Removes and reports posts that have run without a result, each with the reason.
     async fn leave_out(&self, activation: &Arc<Activation<S>>, way: &Way, lost: &[(&Answered, String)]) -> Option<()> {
         let revision = activation.change_ledger(|open, _| {
-            lost.iter().for_each(|((number, ..), _)| open.ledger.outbox.remove(&way.receiver, *number));
+            for ((number, ..), _) in lost {
+                open.ledger.outbox.remove(&way.receiver, *number);
+            }
             open.rewrite()
         })?;
-        // A former owner also finds results missing.
-        self.committer.saved(activation, revision).await.then_some(())?;
+        // Reported only once the removal is durable, because a former owner also finds results missing.
+        if !self.committer.saved(activation, revision).await {
+            return None;
+        }
         for ((number, own, _), why) in lost {
             let id = post_id(activation.id.actor_id().node().to_bits(), *number);
             self.failures.has_lost(way, &id, &own.signature.name(), why);
@@ -374,7 +430,9 @@ impl<S: ActorSystem> Courier<S> {
     async fn pause(&self, activation: &Activation<S>, way: &Way) -> Option<()> {
         while let Some(again_at) = self.failures.pause_end(way).filter(|at| *at > Instant::now()) {
             sleep_until(again_at.min(Instant::now() + CHECK_PERIOD)).await;
-            activation.is_running().then_some(())?;
+            if !activation.is_running() {
+                return None;
+            }
         }
         Some(())
     }
@@ -390,7 +448,9 @@ impl<S: ActorSystem> Courier<S> {
                 break entered;
             }
             sleep(SERVICE_PAUSE).await;
-            activation.is_running().then_some(())?;
+            if !activation.is_running() {
+                return None;
+            }
         };
         if activation.is_running() {
             self.take_late_receipts(activation);

@@ -91,11 +91,16 @@ impl Lane {
 
     /// Returns `true` if the lane needs a task that runs its reply methods, and notes that it gets one.
     pub(crate) fn starts_replying(&mut self) -> bool {
-        !self.replies.is_empty() && !std::mem::replace(&mut self.is_replying, true)
+        let starts = !self.replies.is_empty() && !self.is_replying;
+        if starts {
+            self.is_replying = true;
+        }
+        starts
     }
 
     pub(super) fn next_step(&mut self, has_rested: bool) -> Step {
-        let (has_posts, owes_confirmation) = (!self.posts.is_empty(), self.done.is_some());
+        let has_posts = !self.posts.is_empty();
+        let owes_confirmation = self.done.is_some();
         if has_posts || (owes_confirmation && has_rested) {
             return Step::Send { has_posts, owes_confirmation };
         }
@@ -103,7 +108,8 @@ impl Lane {
         Step::Rest(self.revision)
     }
 
-    /// Ends the rest that began at this revision, unless a post has. Returns `true` if the lane needs a task now.
+    /// Ends the rest that began at this revision, unless a new post has ended it. Returns `true` if the lane needs a
+    /// task now.
     pub(crate) fn ends_rest(&mut self, revision: u64) -> bool {
         if self.sending != Sending::Rests(revision) {
             return false;
@@ -122,20 +128,24 @@ impl Lane {
 
     /// Returns the number that a new post has to exceed.
     pub(super) fn last(&self) -> PostNumber {
-        let (post, reply) = (self.posts.back().map(|(it, _)| *it), self.replies.back().map(|(it, ..)| *it));
+        let post = self.posts.back().map(|(it, _)| *it);
+        let reply = self.replies.back().map(|(it, ..)| *it);
         post.max(reply).max(self.done).unwrap_or_default()
     }
 
     /// Returns what to send next, with at most `count` posts.
     pub(crate) fn delivery(&self, sender: u128, count: usize, signatures: &Signatures) -> Delivery {
-        let (mut bytes, epoch) = (0, self.posts.front().map(|(number, _)| number.0));
+        let mut bytes = 0;
+        let epoch = self.posts.front().map(|(number, _)| number.0);
         // After a restore, the receiver may skip the posts of one epoch and run those of the next. That must not look
         // as if all had run.
         let of_epoch = self.posts.iter().take(count).take_while(|(number, _)| Some(number.0) == epoch);
         let posts = of_epoch.map_while(|(number, Unsent { call, reply })| {
-            let before = bytes;
+            if bytes >= DELIVERY_BYTES {
+                return None;
+            }
             bytes += call.bytes.len();
-            let call = signatures.get(call).filter(|_| before < DELIVERY_BYTES)?;
+            let call = signatures.get(call)?;
             Some(SentPost { number: *number, call, wants_result: reply.is_some() })
         });
         let mut sent = Vec::with_capacity(count.min(self.posts.len()));
@@ -190,7 +200,8 @@ impl Lane {
 
     /// Removes all calls of reply methods. Returns how many posts end with that, and the bytes of the calls.
     pub(super) fn forget_replies(&mut self, journal: &mut Journal) -> (usize, usize) {
-        let (count, mut bytes) = (self.replies.len(), 0);
+        let count = self.replies.len();
+        let mut bytes = 0;
         for (number, own, _) in std::mem::take(&mut self.replies) {
             journal.remove(Part::Reply, &self.key(number));
             bytes += own.bytes.len();
@@ -210,8 +221,12 @@ impl Lane {
 
     pub(super) fn put_entries(&self, to: &PostAddress, journal: &mut Journal) {
         self.put_head(to, journal);
-        self.posts.iter().for_each(|(number, post)| journal.put(Part::Post, &self.key(*number), post));
-        self.replies.iter().for_each(|(it, own, result)| journal.put(Part::Reply, &self.key(*it), &(own, result)));
+        for (number, post) in &self.posts {
+            journal.put(Part::Post, &self.key(*number), post);
+        }
+        for (it, own, result) in &self.replies {
+            journal.put(Part::Reply, &self.key(*it), &(own, result));
+        }
     }
 
     fn key(&self, PostNumber(epoch, count): PostNumber) -> [u64; 3] {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     delivery::post_id,
     failures::{Failures, Way},
-    outbox::{Open, Place},
+    outbox::{Open, PostLocation},
 };
 use crate::{EntityId, ledger::Ledger};
 
@@ -49,22 +49,25 @@ pub enum PostStage {
 
 /// Returns the open posts of an entity, those of each receiver in order.
 pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> Vec<OpenPost> {
-    let (mut posts, mut seen) = (Vec::new(), HashSet::new());
+    let mut posts = Vec::new();
+    let mut seen = HashSet::new();
     let mut add = |(id, to, method): (String, &PostAddress, String), stage, due_at: Option<u64>| {
         let way = || Way { sender: sender.clone(), receiver: to.clone(), is_reply: stage == PostStage::Replying };
         let is_first = due_at.is_none() && seen.insert((to.clone(), stage == PostStage::Replying));
-        let (attempts, error) = is_first.then(|| failures.latest(&way())).flatten().unzip();
-        let (attempts, error) = (attempts.unwrap_or(0), error.map(String::from));
+        let failure = if is_first { failures.latest(&way()) } else { None };
+        let (attempts, error) = failure.unzip();
+        let attempts = attempts.unwrap_or(0);
+        let error = error.map(String::from);
         // A confirmation that does not fail is over in a moment.
         if stage != PostStage::Confirming || error.is_some() {
             posts.push(OpenPost { id, receiver: to.to_string(), method, stage, due_at, attempts, error });
         }
     };
-    for (id, post @ (to, place, ..)) in with_ids(sender, ledger) {
-        let (stage, due_at) = match place {
-            Place::Lane(_) => (PostStage::Sending, None),
-            Place::Replies(..) => (PostStage::Replying, None),
-            Place::Delayed(at, _) => (PostStage::Delayed, Some(at)),
+    for (id, post @ (to, location, ..)) in with_ids(sender, ledger) {
+        let (stage, due_at) = match location {
+            PostLocation::Lane(_) => (PostStage::Sending, None),
+            PostLocation::Replies(..) => (PostStage::Replying, None),
+            PostLocation::Delayed(at, _) => (PostStage::Delayed, Some(at)),
         };
         add((id, to, next_method(ledger, post)), stage, due_at);
     }
@@ -76,17 +79,23 @@ pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> V
 
 /// Removes the posts with these ids. Returns the id and the receiver of each that was there.
 pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> Vec<(String, PostAddress)> {
-    let (ids, mut removed) = (ids.iter().collect::<HashSet<_>>(), Vec::new());
-    let (mut numbered, mut delayed) = (Vec::new(), Vec::new());
-    for (id, (to, place, ..)) in with_ids(sender, ledger).filter(|(id, _)| ids.contains(id)) {
-        match place {
-            Place::Lane(number) | Place::Replies(number, _) => numbered.push((to.clone(), number)),
-            Place::Delayed(at, slot) => delayed.push((at, slot)),
+    let ids = ids.iter().collect::<HashSet<_>>();
+    let mut removed = Vec::new();
+    let mut numbered = Vec::new();
+    let mut delayed = Vec::new();
+    for (id, (to, location, ..)) in with_ids(sender, ledger).filter(|(id, _)| ids.contains(id)) {
+        match location {
+            PostLocation::Lane(number) | PostLocation::Replies(number, _) => numbered.push((to.clone(), number)),
+            PostLocation::Delayed(at, slot) => delayed.push((at, slot)),
         }
         removed.push((id, to.clone()));
     }
-    numbered.iter().for_each(|(to, number)| ledger.outbox.remove(to, *number));
-    delayed.into_iter().for_each(|key| drop(ledger.outbox.remove_delayed(key)));
+    for (to, number) in &numbered {
+        ledger.outbox.remove(to, *number);
+    }
+    for key in delayed {
+        ledger.outbox.remove_delayed(key);
+    }
     // A receiver that is gone for good takes no confirmation either. One that is not keeps a mark until the next post.
     let given_up: HashSet<_> = numbered.into_iter().map(|(to, _)| to).collect();
     for (to, done) in ledger.outbox.unconfirmed().map(|(to, done)| (to.clone(), done)).collect::<Vec<_>>() {
@@ -97,7 +106,9 @@ pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> 
             removed.push((id, to));
         }
     }
-    removed.iter().for_each(|(_, to)| ledger.outbox.tidy(to));
+    for (_, to) in &removed {
+        ledger.outbox.tidy(to);
+    }
     removed
 }
 
@@ -109,10 +120,11 @@ pub(crate) fn next_method(ledger: &Ledger, (_, _, call, reply): Open<'_>) -> Str
 
 /// A delayed post has no number yet, so its id stands for its content. Equal ones are counted.
 fn with_ids<'a>(sender: &EntityId, ledger: &'a Ledger) -> impl Iterator<Item = (String, Open<'a>)> {
-    let (sender, mut counts) = (sender.actor_id().node().to_bits(), HashMap::<_, usize>::new());
-    ledger.outbox.all().map(move |post @ (to, place, call, reply)| match place {
-        Place::Lane(number) | Place::Replies(number, _) => (post_id(sender, number), post),
-        Place::Delayed(at, _) => {
+    let sender = sender.actor_id().node().to_bits();
+    let mut counts = HashMap::<_, usize>::new();
+    ledger.outbox.all().map(move |post @ (to, location, call, reply)| match location {
+        PostLocation::Lane(number) | PostLocation::Replies(number, _) => (post_id(sender, number), post),
+        PostLocation::Delayed(at, _) => {
             let hash = stable_hash(&[&postcard::to_allocvec(&(at, to, call, reply)).unwrap_or_default()]);
             let count = counts.entry(hash).and_modify(|count| *count += 1).or_insert(1);
             (format!("delayed-{hash:016x}-{count}"), post)

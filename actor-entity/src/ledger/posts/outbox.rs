@@ -14,10 +14,10 @@ use super::{
 use crate::ledger::journal::{Entry, Journal, Part};
 
 /// Maximum number of open posts, and of the bytes of their arguments.
-const LIMITS: (usize, usize) = (1000, 1 << 20);
-/// The limits for a method that a post or its result has called. Its end makes room, here or at the post's sender, so
-/// these only stop a program that posts without end.
-const POSTED_LIMITS: (usize, usize) = (1_000_000, 256 << 20);
+const LIMITS: Room = Room { count: 1000, bytes: 1 << 20 };
+/// The limits for a method that runs as a post, or as the reply method of one. Such a method removes an open post when
+/// it ends, here or at the post's sender. So these limits only stop a program that posts without end.
+const POSTED_LIMITS: Room = Room { count: 1_000_000, bytes: 256 << 20 };
 /// What a lane or a post takes in a row beside its address and its values.
 const OVERHEAD: usize = 32;
 /// Why a post has no result if its receiver has none. The receiver removes it only after the sender has confirmed it.
@@ -32,9 +32,8 @@ pub(crate) struct Outbox {
     delayed: Delayed,
     #[serde(skip)]
     numbers: Numbers,
-    /// The number of posts and replies, and the bytes of their arguments.
     #[serde(skip)]
-    used: (usize, usize),
+    used: Room,
     /// The last slot of a lane or a delayed post.
     #[serde(skip)]
     slot: u64,
@@ -46,6 +45,13 @@ pub(crate) struct Outbox {
     replying: Option<PostAddress>,
     #[serde(skip)]
     pub(crate) journal: Journal,
+}
+
+/// A number of open posts, including those that wait for their reply methods, and the bytes of their arguments.
+#[derive(Debug, Default, Clone, Copy)]
+struct Room {
+    count: usize,
+    bytes: usize,
 }
 
 /// The posts that wait for their time, by that time in milliseconds since 1970, and a slot. They have no number yet.
@@ -63,7 +69,7 @@ pub(crate) struct Numbering<'a> {
 
 /// Where an open post is.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Place<'a> {
+pub(crate) enum PostLocation<'a> {
     Lane(PostNumber),
     /// It has run, and has this result.
     Replies(PostNumber, &'a Values),
@@ -71,25 +77,34 @@ pub(crate) enum Place<'a> {
     Delayed(u64, u64),
 }
 
-/// An open post: its receiver, its place, its call unless it has run, and the arguments of its reply method.
-pub(crate) type Open<'a> = (&'a PostAddress, Place<'a>, Option<&'a Values>, Option<&'a Values>);
+/// An open post: its receiver, its location, its call unless it has run, and the arguments of its reply method.
+pub(crate) type Open<'a> = (&'a PostAddress, PostLocation<'a>, Option<&'a Values>, Option<&'a Values>);
 
 impl Outbox {
     /// Called when the posts were read from the store.
     pub(crate) fn loaded(&mut self) {
-        let lengths = self.all().map(|(.., call, reply)| call.into_iter().chain(reply).map(|it| it.bytes.len()).sum());
-        self.used = lengths.fold((0, 0), |(count, bytes), length: usize| (count + 1, bytes + length));
+        let mut used = Room::default();
+        for (.., call, reply) in self.all() {
+            used.count += 1;
+            used.bytes += call.into_iter().chain(reply).map(|values| values.bytes.len()).sum::<usize>();
+        }
+        self.used = used;
         let slots = self.lanes.values().map(|lane| lane.slot).chain(self.delayed.keys().map(|(_, slot)| *slot));
         self.slot = slots.max().unwrap_or(0);
         for lane in self.lanes.values_mut() {
-            lane.numbers().for_each(|number| self.numbers.note(number));
+            for number in lane.numbers() {
+                self.numbers.note(number);
+            }
+            // A short ledger does not store the slots of its lanes.
             if lane.slot == 0 {
                 self.slot += 1;
                 lane.slot = self.slot;
             }
         }
         self.stirred = self.lanes.keys().cloned().collect();
-        self.stirred.clone().iter().for_each(|to| self.tidy(to));
+        for to in self.stirred.clone() {
+            self.tidy(&to);
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -98,12 +113,12 @@ impl Outbox {
 
     /// Returns the number of open posts.
     pub(crate) fn count(&self) -> usize {
-        self.used.0
+        self.used.count
     }
 
     /// Returns `true` if something has to be sent or run now.
     pub(crate) fn has_work(&self) -> bool {
-        self.used.0 > self.delayed.len() || self.lanes.values().any(|lane| !lane.is_empty())
+        self.used.count > self.delayed.len() || self.lanes.values().any(|lane| !lane.is_empty())
     }
 
     pub(crate) fn next_time(&self) -> Option<u64> {
@@ -113,21 +128,27 @@ impl Outbox {
     /// Returns all open posts, those of each receiver in order, and the delayed ones last.
     pub(crate) fn all(&self) -> impl Iterator<Item = Open<'_>> {
         let in_lanes = self.lanes.iter().flat_map(|(to, lane)| {
-            let replies =
-                lane.replies.iter().map(move |(it, own, result)| (to, Place::Replies(*it, result), None, Some(own)));
-            let posts =
-                lane.posts.iter().map(move |(it, post)| (to, Place::Lane(*it), Some(&post.call), post.reply.as_ref()));
+            let replies = lane
+                .replies
+                .iter()
+                .map(move |(it, own, result)| (to, PostLocation::Replies(*it, result), None, Some(own)));
+            let posts = lane
+                .posts
+                .iter()
+                .map(move |(it, post)| (to, PostLocation::Lane(*it), Some(&post.call), post.reply.as_ref()));
             replies.chain(posts)
         });
         let delayed = self.delayed.iter();
         in_lanes.chain(
-            delayed.map(|(&(at, slot), (to, it))| (to, Place::Delayed(at, slot), Some(&it.call), it.reply.as_ref())),
+            delayed.map(|(&(at, slot), (to, it))| {
+                (to, PostLocation::Delayed(at, slot), Some(&it.call), it.reply.as_ref())
+            }),
         )
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
-        self.all().flat_map(|(_, place, call, reply)| {
-            let result = if let Place::Replies(_, result) = place { Some(result) } else { None };
+        self.all().flat_map(|(_, location, call, reply)| {
+            let result = if let PostLocation::Replies(_, result) = location { Some(result) } else { None };
             [call, reply, result].into_iter().flatten()
         })
     }
@@ -140,15 +161,15 @@ impl Outbox {
 
     /// Checks that there is room for `count` more posts with so many bytes.
     pub(crate) fn check_room(&self, count: usize, bytes: usize, is_posted: bool) -> Result<(), SystemError> {
-        let (count_max, bytes_max) = if is_posted { POSTED_LIMITS } else { LIMITS };
-        let what = match (self.used.0 + count, self.used.1 + bytes) {
-            (all, _) if all > count_max => {
-                format!("the entity would have {all} open posts, and the limit is {count_max}")
-            }
-            (_, all) if all > bytes_max => {
-                format!("the entity would have {all} bytes of open posts, and the limit is {bytes_max}")
-            }
-            _ => return Ok(()),
+        let Room { count: count_max, bytes: bytes_max } = if is_posted { POSTED_LIMITS } else { LIMITS };
+        let count = self.used.count + count;
+        let bytes = self.used.bytes + bytes;
+        let what = if count > count_max {
+            format!("the entity would have {count} open posts, and the limit is {count_max}")
+        } else if bytes > bytes_max {
+            format!("the entity would have {bytes} bytes of open posts, and the limit is {bytes_max}")
+        } else {
+            return Ok(());
         };
         Err(SystemError::Overloaded { what: what.into() })
     }
@@ -170,7 +191,8 @@ impl Outbox {
         self.stir(to);
     }
 
-    /// Adds a post of an export, which has its number.
+    /// Adds a post of an export, which has its number. `Err` is a post that has run: the arguments of its reply method,
+    /// and its result.
     pub(crate) fn adopt(&mut self, to: &PostAddress, number: PostNumber, post: Result<Unsent, (Values, Values)>) {
         self.open_lane(to, &|_| PostNumber::default());
         self.count_in(post.as_ref().map_or_else(|(own, _)| own.bytes.len(), Unsent::length));
@@ -200,25 +222,37 @@ impl Outbox {
         let Some(lane) = lanes.get_mut(to) else { return false };
         let mut has_changed = matches!(receipt.refusal, Some(Refusal::Stale));
         if let Some(ran) = receipt.ran {
-            let (is_known, count) = (lane.has_post(ran), lane.posts.len());
-            while let Some(number) = lane.posts.front().map(|(number, _)| *number).filter(|number| *number <= ran) {
+            let is_known = lane.has_post(ran);
+            let count = lane.posts.len();
+            while let Some(&(number, _)) = lane.posts.front()
+                && number <= ran
+            {
+                // After a restore, the receiver would take these posts for repetitions, unless they get higher numbers.
                 if !is_known && numbers.is_newer(number, ran) {
                     lane.renumber(ran, numbers, journal);
                     has_changed = true;
                     break;
                 }
                 let Some(Unsent { call, reply }) = lane.remove_post(number, journal) else { break };
-                *used = (used.0 - usize::from(reply.is_none()), used.1 - call.bytes.len());
-                let Some(own) = reply else { continue };
+                used.bytes -= call.bytes.len();
+                // A post with a reply method stays open until that has run.
+                let Some(own) = reply else {
+                    used.count -= 1;
+                    continue;
+                };
                 let result = match receipt.results.iter().find(|(of, _)| *of == number) {
                     Some((_, result)) => signatures.add(result.clone()),
                     None => Values { bytes: OnceReply::lost(NO_RESULT), ..call },
                 };
                 lane.push_reply(number, own, result, journal);
             }
-            // The results of posts that this sender does not know take room, too.
+            // The receiver keeps its mark and its results until they are confirmed, even those of posts that this
+            // sender does not know.
             if lane.posts.len() < count || (!receipt.results.is_empty() && lane.done < Some(ran)) {
-                lane.done = to.kind().map(|_| ran).max(lane.done);
+                // Only an entity keeps marks. A service needs no confirmation.
+                if to.kind().is_some() {
+                    lane.done = lane.done.max(Some(ran));
+                }
                 has_changed = true;
             }
         }
@@ -257,9 +291,10 @@ impl Outbox {
     /// Removes a post from its lane, whether it has run or not.
     pub(crate) fn remove(&mut self, to: &PostAddress, number: PostNumber) {
         let Some(lane) = self.lanes.get_mut(to) else { return };
-        let own = lane.remove_reply(number, &mut self.journal).map(|own| own.bytes.len());
-        if let Some(length) = own.or_else(|| Some(lane.remove_post(number, &mut self.journal)?.length())) {
-            self.count_out(length);
+        if let Some(own) = lane.remove_reply(number, &mut self.journal) {
+            self.count_out(own.bytes.len());
+        } else if let Some(post) = lane.remove_post(number, &mut self.journal) {
+            self.count_out(post.length());
         }
     }
 
@@ -282,12 +317,17 @@ impl Outbox {
         }
         for lane in self.lanes.values_mut() {
             let (count, bytes) = lane.forget_replies(&mut self.journal);
-            self.used = (self.used.0 - count, self.used.1 - bytes);
+            self.used.count -= count;
+            self.used.bytes -= bytes;
         }
         let numbers: Vec<_> = self.lanes.get(own)?.posts.iter().map(|(number, _)| *number).collect();
-        numbers.iter().for_each(|number| self.remove(own, *number));
-        let (lane, last) = (self.lanes.get_mut(own)?, *numbers.last()?);
-        (lane.done, lane.revision) = (Some(last), revision);
+        for number in &numbers {
+            self.remove(own, *number);
+        }
+        let lane = self.lanes.get_mut(own)?;
+        let last = *numbers.last()?;
+        lane.done = Some(last);
+        lane.revision = revision;
         lane.put_head(own, &mut self.journal);
         Some(last)
     }
@@ -328,12 +368,16 @@ impl Outbox {
     }
 
     pub(crate) fn entry_count(&self) -> usize {
-        self.lanes.len() + self.used.0
+        self.lanes.len() + self.used.count
     }
 
     pub(crate) fn put_entries(&mut self) {
-        self.lanes.iter().for_each(|(to, lane)| lane.put_entries(to, &mut self.journal));
-        self.delayed.iter().for_each(|(key, post)| self.journal.put(Part::Delayed, &[key.0, key.1], post));
+        for (to, lane) in &self.lanes {
+            lane.put_entries(to, &mut self.journal);
+        }
+        for (key, post) in &self.delayed {
+            self.journal.put(Part::Delayed, &[key.0, key.1], post);
+        }
     }
 
     /// Adds an entry. `receivers` has those of the lanes that were read before, by their slots.
@@ -373,11 +417,13 @@ impl Outbox {
     }
 
     fn count_in(&mut self, length: usize) {
-        self.used = (self.used.0 + 1, self.used.1 + length);
+        self.used.count += 1;
+        self.used.bytes += length;
     }
 
     fn count_out(&mut self, length: usize) {
-        self.used = (self.used.0 - 1, self.used.1 - length);
+        self.used.count -= 1;
+        self.used.bytes -= length;
     }
 }
 

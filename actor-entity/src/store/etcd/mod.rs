@@ -126,7 +126,8 @@ impl EtcdStore {
     /// Keeps the entities under another prefix than `distributed-actor/`, so that several clusters can share the servers.
     #[must_use]
     pub fn prefix(mut self, prefix: &str) -> Self {
-        (self.prefix, self.marks) = (prefix.as_bytes().into(), Arc::default());
+        self.prefix = prefix.as_bytes().into();
+        self.marks = Arc::default();
         self
     }
 
@@ -146,7 +147,8 @@ impl EtcdStore {
 
     /// Runs rows in as many transactions as they need. Each has its own result, with the revision of its transaction.
     async fn run(&self, rows: Vec<RequestOp>) -> Result<Vec<(u64, ResponseOp)>, StoreError> {
-        let (mut batches, count) = (Vec::<(usize, Vec<RequestOp>)>::new(), rows.len());
+        let mut batches = Vec::<(usize, Vec<RequestOp>)>::new();
+        let count = rows.len();
         for row in rows {
             let row_length = row.encoded_len();
             match batches.last_mut() {
@@ -157,7 +159,8 @@ impl EtcdStore {
                 _ => batches.push((row_length, vec![row])),
             }
         }
-        let (mut answers, mut others) = (Vec::new(), Vec::new());
+        let mut answers = Vec::new();
+        let mut others = Vec::new();
         for (number, (length, batch)) in batches.into_iter().enumerate() {
             let transaction = self.transaction(batch);
             if length > LENGTH_MAX {
@@ -184,15 +187,18 @@ impl EtcdStore {
     /// Most versions of etcd check their quota and the right to write only for puts that are not nested. So a transaction
     /// that may write gets such a put, in the branch that is never taken.
     fn transaction(&self, rows: Vec<RequestOp>) -> TxnRequest {
-        let unused = rows.iter().any(RequestOp::puts).then(|| RequestOp::put(self.key(STATE, &[]), Vec::new()));
-        TxnRequest { compare: Vec::new(), success: rows, failure: unused.into_iter().collect() }
+        let mut failure = Vec::new();
+        if rows.iter().any(RequestOp::puts) {
+            failure.push(RequestOp::put(self.key(STATE, &[]), Vec::new()));
+        }
+        TxnRequest { compare: Vec::new(), success: rows, failure }
     }
 
     /// Reads the first owners in a range, or the keys of the first states.
     async fn list(&self, what: u8, range: &KeyRange, limit: usize) -> Result<RangeResponse, StoreError> {
         let key_for = |key: &str| self.key(what, &key_of(&EntityId::new(&range.kind, key)));
         let first = key_for(&range.prefix);
-        // No text has this byte.
+        // UTF-8 never has the byte `ff`, so this is behind all keys with the prefix.
         let range_end = [&*first, &[u8::MAX]].concat();
         let key = first.max(range.after.as_ref().map(|after| successor(&key_for(after))).unwrap_or_default());
         if key >= range_end {
@@ -203,7 +209,8 @@ impl EtcdStore {
 
     /// Returns the first entities with a record, of any kind, whose encoded ids are not before `from`.
     async fn states_from(&self, from: &[u8], limit: usize) -> Result<Vec<EntityId>, StoreError> {
-        let (mut key, range_end) = (self.key(STATE, from), self.key(STATE + 1, &[]));
+        let mut key = self.key(STATE, from);
+        let range_end = self.key(STATE + 1, &[]);
         loop {
             let request = RangeRequest { key, range_end: range_end.clone(), limit: limit as u64, keys_only: true };
             let page = self.servers.ask(&request).await?;
@@ -251,14 +258,16 @@ impl EtcdStore {
         limit: usize,
     ) -> Result<DuePage, StoreError> {
         let key = after.map_or(self.key(DUE, &[]), |(time, id)| [self.mark(time, &key_of(&id)), vec![0]].concat());
-        let (range_end, limit) = (self.mark(now.saturating_add(1), &[]), limit.clamp(1, MARKS_MAX) as u64);
+        let range_end = self.mark(now.saturating_add(1), &[]);
+        let limit = limit.clamp(1, MARKS_MAX) as u64;
         let page = self.servers.ask(&RangeRequest { key, range_end, limit, keys_only: false }).await?;
         let mut marks: Vec<_> =
             page.kvs.into_iter().filter_map(|mark| Some((self.read_mark(&mark.key)?, mark))).collect();
-        let next = marks.last().filter(|_| page.more).map(|(position, _)| position.clone());
+        let next = if page.more { marks.last().map(|(position, _)| position.clone()) } else { None };
         marks.retain(|((_, id), _)| kind.is_none_or(|kind| id.kind() == kind));
         let states = marks.iter().map(|((_, id), _)| RequestOp::get(self.key(STATE, &key_of(id)))).collect();
-        let (mut ids, mut outdated) = (Vec::new(), Vec::new());
+        let mut ids = Vec::new();
+        let mut outdated = Vec::new();
         for (((time, id), mark), (_, state)) in marks.into_iter().zip(self.run(states).await?) {
             // A state that cannot be read stays due, and its entity reports that.
             let is_due = |state: KeyValue| read_record(&state.value).is_none_or(|state| state.remind_at == Some(time));
@@ -280,6 +289,7 @@ impl StateStore for EtcdStore {
         Box::pin(async move {
             let rows = claims.iter().map(|Claim { id, replaces }| {
                 let [holder, state] = [OWNER, STATE].map(|kind| self.key(kind, &key_of(id)));
+                // The claim wins if the owner's key has the replaced epoch, or does not exist. Otherwise it only reads.
                 let look = vec![RequestOp::get_revision(state.clone()), RequestOp::get(holder.clone())];
                 let take =
                     vec![RequestOp::put(holder.clone(), owner.to_bits().to_be_bytes().into()), RequestOp::get(state)];
@@ -311,14 +321,18 @@ impl StateStore for EtcdStore {
             let versions = Versions::current();
             let rows = changes.iter().map(|Change { id, epoch, record }| {
                 let base = versions.base(id);
+                // The mark of the former time is deleted, unless the time stays the same.
                 let former = lock(&self.marks).get(id).map(|(_, at)| *at).filter(|at| Some(*at) != record.remind_at);
-                let (id, mut value) = (key_of(id), Vec::new());
+                let id = key_of(id);
+                let mut value = Vec::new();
                 write_record(record, &mut value);
                 let mut writes = vec![RequestOp::put(self.key(STATE, &id), value)];
                 writes.extend(record.remind_at.map(|at| RequestOp::put(self.mark(at, &id), Vec::new())));
                 writes.extend(former.map(|at| RequestOp::delete(self.mark(at, &id))));
                 if let Some(base) = base {
-                    let (state, written_in) = (self.key(STATE, &id), base.get() - 1);
+                    let state = self.key(STATE, &id);
+                    // The inverse of `version`.
+                    let written_in = base.get() - 1;
                     writes =
                         vec![RequestOp::if_written_in(state.clone(), written_in, writes, vec![RequestOp::get(state)])];
                 }
@@ -326,10 +340,14 @@ impl StateStore for EtcdStore {
             });
             let results = self.run(rows.collect()).await?.into_iter().zip(changes);
             let read = results.map(|((revision, row), Change { id, epoch, record })| {
-                let written_in = saved(&record, revision, row)?;
-                let is_written = written_in.inspect(|revision| versions.written(&id, version(*revision))).is_some();
-                self.note_mark(id, epoch, record.remind_at.filter(|_| is_written));
-                Ok(if is_written { Saved::Written } else { Saved::Fenced })
+                if let Some(written_in) = saved(&record, revision, row)? {
+                    versions.written(&id, version(written_in));
+                    self.note_mark(id, epoch, record.remind_at);
+                    Ok(Saved::Written)
+                } else {
+                    self.note_mark(id, epoch, None);
+                    Ok(Saved::Fenced)
+                }
             });
             read.collect()
         })
@@ -351,7 +369,8 @@ impl StateStore for EtcdStore {
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
-            let (mut ids, mut after) = (Vec::new(), None);
+            let mut ids = Vec::new();
+            let mut after = None;
             loop {
                 let page = self.due_page(None, now, after, limit).await?;
                 ids.extend(page.ids);
@@ -376,7 +395,8 @@ impl StateStore for EtcdStore {
 
     fn keys(&self, mut range: KeyRange, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
-            let (mut ids, mut has_more) = (Vec::new(), true);
+            let mut ids = Vec::new();
+            let mut has_more = true;
             while has_more && ids.len() < limit {
                 let page = self.list(STATE, &range, (limit - ids.len()).clamp(LISTED_MAX, KEYS_MAX)).await?;
                 has_more = page.more;
@@ -385,7 +405,9 @@ impl StateStore for EtcdStore {
                     for state in states {
                         let id = self.id_in(state)?;
                         range.after = Some(id.key().into());
-                        ids.extend((!deleted.contains(&state.key)).then_some(id));
+                        if !deleted.contains(&state.key) {
+                            ids.push(id);
+                        }
                     }
                 }
             }
@@ -400,7 +422,7 @@ impl StateStore for EtcdStore {
             let holders = self.list(OWNER, &KeyRange { kind, prefix: String::new(), after }, LISTED_MAX).await?;
             let ids = holders.kvs.iter().map(|holder| self.id_in(holder)).collect::<Result<Vec<_>, _>>()?;
             let states = self.run(ids.iter().map(|id| RequestOp::get(self.key(STATE, &key_of(id)))).collect()).await?;
-            let next = ids.last().filter(|_| holders.more).map(|id| id.key().into());
+            let next = if holders.more { ids.last().map(|id| id.key().into()) } else { None };
             let mut rows = Vec::new();
             for ((id, holder), (_, state)) in ids.into_iter().zip(holders.kvs).zip(states) {
                 if found(state)?.is_none_or(|state| read_record(&state.value).is_some_and(|state| state.is_vacant())) {
@@ -420,7 +442,8 @@ impl StateStore for EtcdStore {
 impl Inventory for EtcdStore {
     fn kinds(&self) -> BoxFuture<'_, Result<Vec<String>, StoreError>> {
         Box::pin(async move {
-            let (mut kinds, mut from) = (Vec::new(), Vec::new());
+            let mut kinds = Vec::new();
+            let mut from = Vec::new();
             while let Some(first) = self.states_from(&from, 1).await?.pop() {
                 // In a key, a zero byte follows the kind.
                 from = [first.kind().as_bytes(), &[1]].concat();

@@ -45,10 +45,14 @@ impl Drop for Compactor {
 }
 
 fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
-    let (mut period, mut pause) = (PERIOD, FIRST_PAUSE);
+    let mut period = PERIOD;
+    let mut pause = FIRST_PAUSE;
     loop {
         match orders.recv_timeout(pause) {
-            Ok(Some(new)) => (period, pause) = (new, pause.min(new)),
+            Ok(Some(new)) => {
+                period = new;
+                pause = pause.min(new);
+            }
             Ok(None) | Err(RecvTimeoutError::Disconnected) => return,
             Err(RecvTimeoutError::Timeout) => {
                 let Ok(mut table) = lock(table) else { return };

@@ -103,7 +103,8 @@ impl<'a> LogEntry<'a> {
             6 => Action::Erase,
             _ => return None,
         };
-        let (id_length, state_length) = (fields.u32()?, fields.u32()?);
+        let id_length = fields.u32()?;
+        let state_length = fields.u32()?;
         Some((action, fields.bytes(id_length)?, state_length))
     }
 
@@ -158,7 +159,7 @@ impl<'a> LogEntry<'a> {
             let state = vec![0; length - HEAD_LENGTH - size_of::<Holder>()];
             return LogEntry { action: Action::Floor, id: &[], holder: self.holder, state: &state }.encode();
         }
-        // A range that ends before it begins.
+        // The blank erases a range that ends before it begins, and so nothing: its first part takes all the room.
         let mut state = vec![0; length - HEAD_LENGTH];
         let first_length = (state.len() - size_of::<u32>()) as u32;
         state[..size_of::<u32>()].copy_from_slice(&first_length.to_be_bytes());
@@ -175,7 +176,10 @@ impl<'a> LogEntry<'a> {
     pub(super) fn content(self) -> RecordKind {
         let Some(bytes) = self.state.get(encoded::HEAD_LENGTH..) else { return RecordKind::Nothing };
         // A state is not copied to find out that it is one.
-        match bytes.starts_with(DELETED).then(|| self.record()).flatten() {
+        if !bytes.starts_with(DELETED) {
+            return RecordKind::State;
+        }
+        match self.record() {
             Some(record) if record.is_vacant() => RecordKind::Deleted,
             Some(record) if record.as_deleted().is_some() => RecordKind::Rest,
             _ => RecordKind::State,

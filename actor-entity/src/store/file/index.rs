@@ -37,13 +37,13 @@ struct KindIndex {
 }
 
 /// The entries of one row, by their keys.
-pub(super) type Entries = BTreeMap<Box<[u8]>, Place>;
+pub(super) type Entries = BTreeMap<Box<[u8]>, Extent>;
 
 /// The latest entry that has replaced a row, and the row's holder since then.
 #[derive(Clone, Copy)]
 pub(super) struct Slot {
     pub(super) holder: Holder,
-    pub(super) place: Place,
+    pub(super) extent: Extent,
     pub(super) content: RecordKind,
     /// `true` if the record may have posts or results of a deleted entity, which must be erased when it is replaced.
     has_remains: bool,
@@ -53,14 +53,14 @@ pub(super) struct Slot {
 
 /// Where an entry of the log is.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct Extent {
     pub(super) position: u64,
     pub(super) length: u32,
     pub(super) checksum: u32,
 }
 
-impl Place {
-    /// The place of a new row that the disk had no room for.
+impl Extent {
+    /// The extent of a new row that the disk had no room for.
     pub(super) const NOWHERE: Self = Self { position: u64::MAX, length: 0, checksum: 0 };
 
     pub(super) fn is_nowhere(self) -> bool {
@@ -94,18 +94,18 @@ impl Index {
     /// Returns `true` if an entry of the log is the latest version of a row, or of one of its entries.
     pub(super) fn is_live(&self, entry: LogEntry<'_>, position: u64) -> bool {
         let latest = match entry.action {
-            Action::Replace => self.slot(entry.id).map(|slot| slot.place),
+            Action::Replace => self.slot(entry.id).map(|slot| slot.extent),
             Action::Put => self.entries(entry.id).zip(entry.parts()).and_then(|(all, (key, _))| all.get(key).copied()),
             _ => None,
         };
         latest.is_some_and(|latest| latest.position == position)
     }
 
-    /// Returns the places of all that is live in a range of the log. Looks at the whole index.
-    pub(super) fn live_in(&self, range: &Range<u64>) -> Vec<Place> {
-        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|slot| slot.place);
+    /// Returns the extents of all that is live in a range of the log. Looks at the whole index.
+    pub(super) fn live_in(&self, range: &Range<u64>) -> Vec<Extent> {
+        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|slot| slot.extent);
         let entries = self.kinds.values().flat_map(|kind| kind.entries.values()).flat_map(Entries::values).copied();
-        rows.chain(entries).filter(|place| range.contains(&place.position)).collect()
+        rows.chain(entries).filter(|extent| range.contains(&extent.position)).collect()
     }
 
     pub(super) fn slot(&self, id: &[u8]) -> Option<Slot> {
@@ -122,7 +122,7 @@ impl Index {
     /// Applies a frame of the log. Returns `None` if it cannot be read.
     pub(super) fn apply(&mut self, position: u64, frame: &[u8]) -> Option<()> {
         LogEntry::each(position, frame, |entry, position, bytes| {
-            self.apply_entry(entry, position, || Place {
+            self.apply_entry(entry, position, || Extent {
                 position,
                 length: bytes.len() as u32,
                 checksum: crc32fast::hash(bytes),
@@ -133,14 +133,14 @@ impl Index {
     /// Applies a claim or a release that is not in the log. A row that is there stays, so that both have the same data.
     pub(super) fn apply_unwritten(&mut self, bytes: &[u8]) {
         LogEntry::each(0, bytes, |mut entry, _, _| {
-            if self.slot(entry.id).is_some_and(|slot| !slot.place.is_nowhere()) {
+            if self.slot(entry.id).is_some_and(|slot| !slot.extent.is_nowhere()) {
                 entry.action = Action::Hand;
             }
-            self.apply_entry(entry, 0, || Place::NOWHERE);
+            self.apply_entry(entry, 0, || Extent::NOWHERE);
         });
     }
 
-    fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, place: impl FnOnce() -> Place) {
+    fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, extent: impl FnOnce() -> Extent) {
         if matches!(entry.action, Action::Remove | Action::Floor) {
             self.removed = self.removed.max(entry.holder.row().epoch);
         }
@@ -160,13 +160,13 @@ impl Index {
             }
         }
         let mut added = 0;
-        let (freed, deletes) = kind.apply(entry, key, || {
-            let place = place();
-            added = u64::from(place.length);
-            place
+        let outdated = kind.apply(entry, key, || {
+            let extent = extent();
+            added = u64::from(extent.length);
+            extent
         });
-        self.live_length = self.live_length + added - freed;
-        if deletes {
+        self.live_length = self.live_length + added - outdated.length;
+        if outdated.has_deleted_data {
             self.deletions.add_row(entry.id, position);
         }
     }
@@ -230,49 +230,62 @@ impl Index {
         let start = after.map_or(Bound::Unbounded, |(at, id)| Bound::Excluded((at, Key::new(id.key().as_bytes()))));
         let due = kind.due.range((start, Bound::Unbounded)).take_while(|(at, _)| *at <= now).take(limit);
         let due: Vec<_> = due.map(|(at, key)| (*at, EntityId::new(name, &key.text()))).collect();
-        let next = due.last().filter(|_| due.len() == limit).cloned();
+        let next = if due.len() == limit { due.last().cloned() } else { None };
         DuePage { ids: due.into_iter().map(|(_, id)| id).collect(), next }
     }
 }
 
+/// The earlier entries of the log that a new one makes unnecessary.
+#[derive(Default)]
+struct Outdated {
+    length: u64,
+    /// `true` if they have data of a deleted entity, which has to be erased from the disk.
+    has_deleted_data: bool,
+}
+
 impl KindIndex {
-    /// Returns the length of what the entry has outdated, and whether that has data of a deleted entity.
-    fn apply(&mut self, entry: LogEntry<'_>, key: Key, place: impl FnOnce() -> Place) -> (u64, bool) {
+    fn apply(&mut self, entry: LogEntry<'_>, key: Key, extent: impl FnOnce() -> Extent) -> Outdated {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {
             Action::Replace => {
-                let (content, remind_at) = (entry.content(), entry.remind_at().unwrap_or(NEVER));
-                let new = Slot { holder: entry.holder, place: place(), content, has_remains: false, remind_at };
+                let content = entry.content();
+                let remind_at = entry.remind_at().unwrap_or(NEVER);
+                let new = Slot { holder: entry.holder, extent: extent(), content, has_remains: false, remind_at };
                 let (index, old) = self.rows.insert_full(key, new);
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
                 let had_remains = old.is_some_and(|old| old.has_remains);
                 // A new entity under the same key takes the remains over. Until they end, its row has a time.
                 self.rows[index].has_remains = content == RecordKind::Rest || (had_remains && remind_at != NEVER);
                 let had_state = old.is_some_and(|old| old.content == RecordKind::State);
-                let deletes = had_remains || (had_state && content != RecordKind::State);
-                (length_of(old.map(|old| old.place)), deletes)
+                let has_deleted_data = had_remains || (had_state && content != RecordKind::State);
+                Outdated { length: length_of(old.map(|old| old.extent)), has_deleted_data }
             }
             Action::Hand => {
-                // A row that is missing was copied from a removed segment, with this holder, and follows.
+                // If the row is missing, cleaning has removed its segment. Its copy follows later in the log, with its
+                // holder.
                 self.rows.entry(key).and_modify(|slot| slot.holder = entry.holder);
-                (0, false)
+                Outdated::default()
             }
             Action::Remove => {
-                let (old, entries) = (self.rows.swap_remove(&key), self.entries.remove(&key).unwrap_or_default());
+                let old = self.rows.swap_remove(&key);
+                let entries = self.entries.remove(&key).unwrap_or_default();
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), NEVER);
                 // The key of an entity that was only read is not worth erasing.
-                let deletes = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
-                (length_of(entries.into_values().chain(old.map(|old| old.place))), deletes)
+                let has_deleted_data = !entries.is_empty() || old.is_none_or(|old| old.content != RecordKind::Nothing);
+                Outdated { length: length_of(entries.into_values().chain(old.map(|old| old.extent))), has_deleted_data }
             }
-            Action::Floor => (0, false),
-            Action::Put => (length_of(self.entries.entry(key).or_default().insert(first.into(), place())), false),
+            Action::Floor => Outdated::default(),
+            Action::Put => {
+                let replaced = self.entries.entry(key).or_default().insert(first.into(), extent());
+                Outdated { length: length_of(replaced), has_deleted_data: false }
+            }
             Action::Erase => {
-                let Some(entries) = self.entries.get_mut(&key) else { return (0, false) };
+                let Some(entries) = self.entries.get_mut(&key) else { return Outdated::default() };
                 let freed = length_of(remove_range(entries, first, second));
                 if entries.is_empty() {
                     self.entries.remove(&key);
                 }
-                (freed, false)
+                Outdated { length: freed, has_deleted_data: false }
             }
         }
     }
@@ -280,13 +293,15 @@ impl KindIndex {
     fn move_reminder(&mut self, id: &[u8], from: u64, to: u64) {
         if from != to {
             self.due.remove(&(from, split(id).1));
-            self.due.extend((to != NEVER).then(|| (to, split(id).1)));
+            if to != NEVER {
+                self.due.insert((to, split(id).1));
+            }
         }
     }
 }
 
-fn length_of(places: impl IntoIterator<Item = Place>) -> u64 {
-    places.into_iter().map(|place| u64::from(place.length)).sum()
+fn length_of(extents: impl IntoIterator<Item = Extent>) -> u64 {
+    extents.into_iter().map(|extent| u64::from(extent.length)).sum()
 }
 
 fn split(id: &[u8]) -> (&[u8], Key) {

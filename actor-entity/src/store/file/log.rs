@@ -68,16 +68,19 @@ impl Log {
         let head = File::options().write(true).open(&path).map_err(at(&path))?;
         let mut unconfirmed = 0;
         let mut visit = |position: u64, frame: &[u8]| {
-            unconfirmed += usize::from(position > confirmed.end);
+            if position > confirmed.end {
+                unconfirmed += 1;
+            }
             visit(position, frame)
         };
         let later = numbered_files(folder, SUFFIX)?.into_iter().map(|(start, _)| start);
-        let (mut sealed, mut start) = (VecDeque::new(), confirmed.start);
+        let mut sealed = VecDeque::new();
+        let mut start = confirmed.start;
         for next in later.filter(|start| *start > confirmed.start) {
-            read_frames(folder, start..next, false, &mut visit)?;
+            read_frames(folder, start..next, SegmentKind::Sealed, &mut visit)?;
             sealed.push_back(std::mem::replace(&mut start, next));
         }
-        let end = read_frames(folder, start..confirmed.end, true, &mut visit)?;
+        let end = read_frames(folder, start..confirmed.end, SegmentKind::Last, &mut visit)?;
         Ok(Self {
             folder: folder.into(),
             sealed,
@@ -102,12 +105,15 @@ impl Log {
     pub(super) fn append(&mut self, parts: &[Vec<u8>], visit: impl FnOnce(u64, &[u8])) -> io::Result<()> {
         let mut frame = Vec::with_capacity(FRAME_HEAD_LENGTH + parts.iter().map(Vec::len).sum::<usize>());
         frame.extend([0; FRAME_HEAD_LENGTH]);
-        parts.iter().for_each(|part| frame.extend_from_slice(part));
+        for part in parts {
+            frame.extend_from_slice(part);
+        }
         let (frame_head, content) = frame.split_at_mut(FRAME_HEAD_LENGTH);
         frame_head.copy_from_slice(&encode_frame_head(self.last.end, content));
 
         let writer = self.take_writer((self.length() / 16).clamp(SEGMENT_LENGTHS.start, SEGMENT_LENGTHS.end))?;
-        let (path, offset) = (segment_path(&self.folder, self.last.start), self.last.end - self.last.start);
+        let path = segment_path(&self.folder, self.last.start);
+        let offset = self.last.end - self.last.start;
         if let Err(error) = write_at(&writer, &frame, offset).and_then(|()| writer.sync_data()) {
             // Gives the room back. If this fails too, `take_writer` tries again.
             let _ = writer.set_len(offset);
@@ -116,7 +122,12 @@ impl Log {
         self.writer = Some(writer);
         visit(self.last.end + FRAME_HEAD_LENGTH as u64, &frame[FRAME_HEAD_LENGTH..]);
         self.last.end += frame.len() as u64;
-        self.write_head(self.start(), self.head_synced.is_none_or(|synced| synced.elapsed() >= HEAD_SYNC_PERIOD))
+        let is_sync_due = self.head_synced.is_none_or(|synced| synced.elapsed() >= HEAD_SYNC_PERIOD);
+        self.write_head(self.start())?;
+        if is_sync_due {
+            self.sync_head()?;
+        }
+        Ok(())
     }
 
     /// Reads a part of a frame, and compares it with its own checksum.
@@ -133,7 +144,8 @@ impl Log {
             hash_map::Entry::Occupied(open) => open.into_mut(),
             hash_map::Entry::Vacant(closed) => closed.insert(File::open(path()).map_err(required(&path()))?),
         };
-        let (mut bytes, offset) = (vec![0; length as usize], position - start);
+        let mut bytes = vec![0; length as usize];
+        let offset = position - start;
         read_at(file, &mut bytes, offset).map_err(|error| required(&path())(error))?;
         if crc32fast::hash(&bytes) != checksum {
             return Err(damaged(&path(), format_args!("does not match its checksum at byte {offset}")));
@@ -143,8 +155,12 @@ impl Log {
 
     /// Returns the positions of the oldest segment, unless it is still written or a snapshot needs it.
     pub(super) fn removable(&self) -> Option<Range<u64>> {
+        if self.has_snapshot() {
+            return None;
+        }
+        let start = *self.sealed.front()?;
         let end = self.sealed.get(1).copied().unwrap_or(self.last.start);
-        (!self.has_snapshot()).then_some(*self.sealed.front()?..end)
+        Some(start..end)
     }
 
     pub(super) fn has_snapshot(&self) -> bool {
@@ -163,8 +179,9 @@ impl Log {
         positions: Range<u64>,
         mut edit: impl FnMut(u64, &mut [u8]) -> Option<bool>,
     ) -> io::Result<()> {
-        let (mut segment, mut bytes, mut has_changed) =
-            (Segment::open(&self.folder, positions.start)?, Vec::new(), false);
+        let mut segment = Segment::open(&self.folder, positions.start)?;
+        let mut bytes = Vec::new();
+        let mut has_changed = false;
         while segment.position < positions.end {
             let position = segment.position;
             segment.next_required()?;
@@ -180,8 +197,11 @@ impl Log {
             return Ok(());
         }
         self.readers.remove(&positions.start);
-        self.writer.take_if(|_| positions.start == self.last.start);
-        let (new, path) = (self.folder.with_file_name(REWRITTEN), segment_path(&self.folder, positions.start));
+        if positions.start == self.last.start {
+            self.writer = None;
+        }
+        let new = self.folder.with_file_name(REWRITTEN);
+        let path = segment_path(&self.folder, positions.start);
         let write = |mut file: File| file.write_all(&bytes).and_then(|()| file.sync_all());
         if let Err(error) = File::create(&new).and_then(write).and_then(|()| fs::rename(&new, &path)) {
             let _ = fs::remove_file(&new);
@@ -192,12 +212,13 @@ impl Log {
 
     /// Passes each frame of a segment to `visit`.
     pub(super) fn scan(&self, segment: Range<u64>, visit: impl FnMut(u64, &[u8]) -> Option<()>) -> io::Result<()> {
-        read_frames(&self.folder, segment, false, visit).map(drop)
+        read_frames(&self.folder, segment, SegmentKind::Sealed, visit).map(drop)
     }
 
     /// Removes the segment that `removable` has returned.
     pub(super) fn remove(&mut self, segment: Range<u64>) -> io::Result<()> {
-        self.write_head(segment.end, true)?;
+        self.write_head(segment.end)?;
+        self.sync_head()?;
         self.sealed.pop_front();
         self.readers.remove(&segment.start);
         let path = segment_path(&self.folder, segment.start);
@@ -229,7 +250,8 @@ impl Log {
     /// Returns the file to append to, which is a new segment if the last one has `segment_length`. After a failure, the
     /// next call starts from the disk.
     fn take_writer(&mut self, segment_length: u64) -> io::Result<File> {
-        let (path, length) = (segment_path(&self.folder, self.last.start), self.last.end - self.last.start);
+        let path = segment_path(&self.folder, self.last.start);
+        let length = self.last.end - self.last.start;
         // A file that was deleted or cut would still take writes.
         if fs::metadata(&path).map_err(required(&path))?.len() < length {
             return Err(damaged(&path, "is too short"));
@@ -264,13 +286,13 @@ impl Log {
     }
 
     /// Overwrites the head in place, which needs no room. A disk writes its single sector whole or not at all.
-    fn write_head(&mut self, start: u64, syncs: bool) -> io::Result<()> {
-        let failed = |error| at(&self.folder.join(HEAD))(error);
-        write_at(&self.head, &encode_head(start..self.last.end), 0).map_err(failed)?;
-        if syncs {
-            self.head.sync_data().map_err(failed)?;
-            self.head_synced = Some(Instant::now());
-        }
+    fn write_head(&self, start: u64) -> io::Result<()> {
+        write_at(&self.head, &encode_head(start..self.last.end), 0).map_err(|error| at(&self.folder.join(HEAD))(error))
+    }
+
+    fn sync_head(&mut self) -> io::Result<()> {
+        self.head.sync_data().map_err(|error| at(&self.folder.join(HEAD))(error))?;
+        self.head_synced = Some(Instant::now());
         Ok(())
     }
 }
@@ -310,15 +332,23 @@ impl Snapshot {
     }
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SegmentKind {
+    /// It is no longer appended to, and ends where the next one starts.
+    Sealed,
+    Last,
+}
+
 /// Visits the frames of the segment that starts at `required.start`, and returns their end.
 ///
 /// They must reach `required.end`. In the last segment, whole frames may follow, and then a torn one.
 fn read_frames(
     folder: &Path,
     required: Range<u64>,
-    is_last: bool,
+    kind: SegmentKind,
     mut visit: impl FnMut(u64, &[u8]) -> Option<()>,
 ) -> io::Result<u64> {
+    let is_last = kind == SegmentKind::Last;
     let mut segment = Segment::open(folder, required.start)?;
     loop {
         let position = segment.position;

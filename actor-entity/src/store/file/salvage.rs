@@ -81,7 +81,8 @@ pub(super) fn salvage(from: &Path, to: &Path) -> io::Result<Salvaged> {
     }
     let folder = Folder::lock(from)?;
     folder.check_format()?;
-    let (files, mut report) = (Files::list(&folder.log())?, Salvaged::default());
+    let files = Files::list(&folder.log())?;
+    let mut report = Salvaged::default();
     let mut survey = Survey::default();
     if files.confirmed.is_none() {
         report
@@ -148,15 +149,21 @@ impl Survey {
             Some(_) => Some(epoch.unwrap_or(Epoch::MIN).saturating_add(EPOCH_LEAP)),
             None => epoch,
         };
-        let (mut frame, mut doubtful) = (LogEntry::floor(leap(self.highest)), BTreeSet::new());
+        let mut frame = LogEntry::floor(leap(self.highest));
+        let mut doubtful = BTreeSet::new();
         files.read(|_, _, piece| {
             let (Piece::Frame(start, content) | Piece::Mended(start, content)) = piece else { return Ok(()) };
             LogEntry::each(start, content, |entry, position, _| {
-                let Some(slot) = self.kept(entry.id).filter(|_| self.index.is_live(entry, position)) else { return };
+                let Some(slot) = self.kept(entry.id) else { return };
+                if !self.index.is_live(entry, position) {
+                    return;
+                }
                 let epoch = leap(slot.holder.row().epoch);
                 frame.extend(LogEntry { holder: Holder::of(&Row { epoch, ..Row::default() }), ..entry }.encode());
                 let is_row = entry.action == Action::Replace;
-                report.copied += usize::from(is_row && slot.content == RecordKind::State);
+                if is_row && slot.content == RecordKind::State {
+                    report.copied += 1;
+                }
                 // A later change of the row does not repeat its entries.
                 let is_doubtful =
                     self.last_gap.is_some_and(|gap| position < gap || !is_row && self.named.contains_key(entry.id));
@@ -177,7 +184,7 @@ impl Survey {
     }
 
     fn is_lost(&self, id: &[u8]) -> bool {
-        self.named.get(id).is_some_and(|gap| self.index.slot(id).is_none_or(|slot| slot.place.position < *gap))
+        self.named.get(id).is_some_and(|gap| self.index.slot(id).is_none_or(|slot| slot.extent.position < *gap))
     }
 }
 
@@ -187,8 +194,8 @@ impl Files {
         let mut segments = numbered_files(folder, SUFFIX)?;
         segments.retain(|(start, _)| confirmed.as_ref().is_none_or(|confirmed| *start >= confirmed.start));
         // A first file that is missing is a gap like any other.
-        if let Some(first) =
-            confirmed.as_ref().map(|it| it.start).filter(|it| segments.first().is_none_or(|s| s.0 > *it))
+        if let Some(Range { start: first, .. }) = confirmed
+            && segments.first().is_none_or(|(start, _)| *start > first)
         {
             segments.insert(0, (first, folder.join(format!("{first:020}{SUFFIX}"))));
         }
@@ -208,7 +215,8 @@ impl Files {
             bytes.truncate(usize::try_from(room).unwrap_or(usize::MAX));
             // What follows this position is a torn write, which was never confirmed.
             let required = next.or(self.confirmed.as_ref().map(|it| it.end)).unwrap_or(start + bytes.len() as u64);
-            let (mut offset, position) = (0, |offset: usize| start + offset as u64);
+            let position = |offset: usize| start + offset as u64;
+            let mut offset = 0;
             while offset < bytes.len() || position(offset) < required {
                 let content_start = position(offset).saturating_add(FRAME_HEAD_LENGTH as u64);
                 if let Some(content) = frame_at(position(offset), &bytes[offset..]) {
@@ -220,7 +228,8 @@ impl Files {
                     break;
                 }
                 let whole = (offset + 1..bytes.len()).find(|at| frame_at(position(*at), &bytes[*at..]).is_some());
-                let (gap, end) = (&bytes[offset..whole.unwrap_or(bytes.len())], whole.map_or(required, position));
+                let gap = &bytes[offset..whole.unwrap_or(bytes.len())];
+                let end = whole.map_or(required, position);
                 if let Some(content) = mend(position(offset), gap) {
                     visit(path, *start, Piece::Mended(content_start, &content))?;
                 } else {
@@ -248,12 +257,17 @@ fn frame_at(position: u64, bytes: &[u8]) -> Option<&[u8]> {
 
 /// Returns the content of a frame that differs from a whole one in a single bit.
 fn mend(position: u64, frame: &[u8]) -> Option<Vec<u8>> {
-    let (frame_head, content) = frame.split_first_chunk().filter(|_| frame.len() <= MENDED_LENGTH_MAX)?;
+    if frame.len() > MENDED_LENGTH_MAX {
+        return None;
+    }
+    let (frame_head, content) = frame.split_first_chunk()?;
     let difference = u64::from_be_bytes(*frame_head) ^ u64::from_be_bytes(encode_frame_head(position, content));
     let mut content = content.to_vec();
+    // If only one bit differs, the head has the flipped bit, and the content is whole.
     if difference.count_ones() != 1 {
         // A flipped bit changes a CRC by a value that depends only on its distance from the end.
-        let (difference, mut change) = (u32::try_from(difference).ok()?, 1_u32);
+        let difference = u32::try_from(difference).ok()?;
+        let mut change = 1_u32;
         let bit = (0..content.len() * 8).rev().find(|_| {
             change = change >> 1 ^ if change & 1 == 1 { POLYNOMIAL } else { 0 };
             change == difference

@@ -16,7 +16,7 @@ use super::{
     disk::{Damage, Fields, is_damage, is_full, optional, sync_folder},
     entry::{Action, Holder, LogEntry, STATE_LENGTH_MAX},
     erasure::Deletions,
-    index::{Index, Place, Slot},
+    index::{Extent, Index, Slot},
     log::Log,
     reserve::Reserve,
 };
@@ -79,8 +79,16 @@ impl Table {
     pub(super) fn open(folder: &Path, reserve: Reserve) -> io::Result<Self> {
         let mut index = Index::default();
         let log = Log::open(folder, |position, frame| index.apply(position, frame))?;
-        let (erasure, backup_mark, damage) = Default::default();
-        Ok(Self { log, index, cleaning_debt: 0, reserve, reserve_due: 0, erasure, backup_mark, damage })
+        Ok(Self {
+            log,
+            index,
+            cleaning_debt: 0,
+            reserve,
+            reserve_due: 0,
+            erasure: None,
+            backup_mark: None,
+            damage: Damage::default(),
+        })
     }
 
     pub(super) fn claim(&mut self, owner: NodeId, claims: Vec<Claim>) -> io::Result<Vec<Claimed>> {
@@ -91,9 +99,10 @@ impl Table {
             let mut claimed = row.claim(owner, replaces, removed);
             let Claimed::Won { record, .. } = &mut claimed else { return Ok((claimed, None)) };
             let mut action = Action::Replace;
-            if let Some(slot) = slot.filter(|slot| !slot.place.is_nowhere()) {
-                let bytes = read(log, slot.place)?;
-                (*record, action) = (LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record), Action::Hand);
+            if let Some(slot) = slot.filter(|slot| !slot.extent.is_nowhere()) {
+                let bytes = read(log, slot.extent)?;
+                *record = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record);
+                action = Action::Hand;
             }
             Ok((claimed, Some(LogEntry { action, id, holder: Holder::of(&row), state: &[] }.encode())))
         })
@@ -130,7 +139,9 @@ impl Table {
             // All of it goes into one frame, which is written whole or not at all.
             let entries = row.record.map(|record| {
                 let mut entries = LogEntry::saving(id, holder(slot), &record);
-                edits.iter().filter_map(|edit| LogEntry::editing(id, edit)).for_each(|edit| entries.extend(edit));
+                for edit in edits.iter().filter_map(|edit| LogEntry::editing(id, edit)) {
+                    entries.extend(edit);
+                }
                 entries
             });
             Ok((saved, entries))
@@ -143,9 +154,9 @@ impl Table {
         if holder(self.index.find([&*id].into_iter()).pop().flatten()).row().epoch != Some(epoch) {
             return Ok(None);
         }
-        let places = self.index.entries(&id).into_iter().flat_map(|all| page(all, after, |at| at.length as usize));
-        let entries = places.map(|(_, place)| {
-            let bytes = Bytes::from(read(&mut self.log, *place)?);
+        let extents = self.index.entries(&id).into_iter().flat_map(|all| page(all, after, |at| at.length as usize));
+        let entries = extents.map(|(_, extent)| {
+            let bytes = Bytes::from(read(&mut self.log, *extent)?);
             let parts = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::parts);
             let (key, value) = parts.ok_or_else(unreadable)?;
             Ok((bytes.slice_ref(key), bytes.slice_ref(value)))
@@ -157,7 +168,8 @@ impl Table {
         let results = self.run(Request::Holds, held.into_iter(), |_, id, slot, epoch| {
             let mut row = holder(slot).row();
             let removes = row.epoch == Some(epoch) && slot.is_some_and(|slot| slot.content.is_vacant());
-            let (is_released, action) = (row.release(epoch), if removes { Action::Remove } else { Action::Hand });
+            let is_released = row.release(epoch);
+            let action = if removes { Action::Remove } else { Action::Hand };
             let entry = LogEntry { action, id, holder: Holder::of(&row), state: &[] };
             Ok(((), (is_released || removes).then(|| entry.encode())))
         });
@@ -182,7 +194,10 @@ impl Table {
         self.begin_change()?;
         self.with_reserve(|table| {
             table.log.seal_before(position)?;
-            table.log.removable().map(|segment| table.clean_segment(segment)).transpose().map(|_| true)
+            if let Some(segment) = table.log.removable() {
+                table.clean_segment(segment)?;
+            }
+            Ok(true)
         })
     }
 
@@ -206,7 +221,11 @@ impl Table {
 
     fn erase_segment(&mut self, Erasure { deletions, left, damaged_until }: &mut Erasure) -> io::Result<bool> {
         // A backup must not mix segments from before and after a step.
-        if self.log.has_snapshot() || self.clean_before(if self.is_wasteful() { left.end } else { *damaged_until })? {
+        if self.log.has_snapshot() {
+            return Ok(true);
+        }
+        let cleaned_until = if self.is_wasteful() { left.end } else { *damaged_until };
+        if self.clean_before(cleaned_until)? {
             return Ok(true);
         }
         let segment = self.log.segments().find(|segment| segment.end > left.start && segment.start < left.end);
@@ -232,7 +251,8 @@ impl Table {
     ) -> io::Result<Vec<T>> {
         let requests: Vec<_> = requests.map(|(id, request)| (key_of(&id), request)).collect();
         let slots = self.index.find(requests.iter().map(|(id, _)| &**id));
-        let (mut results, mut entries) = (Vec::with_capacity(requests.len()), Vec::with_capacity(requests.len()));
+        let mut results = Vec::with_capacity(requests.len());
+        let mut entries = Vec::with_capacity(requests.len());
         for ((id, request), slot) in requests.into_iter().zip(slots) {
             let (result, entry) = decide(&mut self.log, &id, slot, request)?;
             results.push(result);
@@ -259,7 +279,9 @@ impl Table {
     fn begin_change(&mut self) -> io::Result<()> {
         if let Some(mark) = &self.backup_mark {
             optional(fs::remove_file(mark), mark)?;
-            mark.parent().map(sync_folder).transpose()?;
+            if let Some(folder) = mark.parent() {
+                sync_folder(folder)?;
+            }
         }
         self.backup_mark = None;
         Ok(())
@@ -267,7 +289,11 @@ impl Table {
 
     fn write_to_full_disk(&mut self, kind: Request, entries: &[Vec<u8>], error: io::Error) -> io::Result<()> {
         match kind {
-            Request::Holds => entries.iter().for_each(|entry| self.index.apply_unwritten(entry)),
+            Request::Holds => {
+                for entry in entries {
+                    self.index.apply_unwritten(entry);
+                }
+            }
             Request::Frees => {
                 self.with_reserve(|table| table.write(entries))?;
                 self.make_room();
@@ -302,12 +328,24 @@ impl Table {
 
     /// Cleans the log on a full disk, if that frees enough. Returns `true` if the log has become shorter.
     fn make_room(&mut self) -> bool {
-        let (begun, end, before) = (Instant::now(), self.log.end(), self.log.length());
-        while self.log.length() - self.index.live_length() >= (self.log.length() / OUTDATED_SHARE).max(RESERVE_STEP / 8)
-            && !self.log.has_snapshot()
-            && begun.elapsed() < ROOM_TIME_MAX
-            && self.clean_before(end).inspect_err(|error| self.damage.note(error)).unwrap_or(false)
-        {}
+        let begun = Instant::now();
+        let end = self.log.end();
+        let before = self.log.length();
+        loop {
+            let outdated = self.log.length() - self.index.live_length();
+            let outdated_min = (self.log.length() / OUTDATED_SHARE).max(RESERVE_STEP / 8);
+            if outdated < outdated_min || self.log.has_snapshot() || begun.elapsed() >= ROOM_TIME_MAX {
+                break;
+            }
+            match self.clean_before(end) {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(error) => {
+                    self.damage.note(&error);
+                    break;
+                }
+            }
+        }
         self.log.length() < before
     }
 
@@ -319,14 +357,17 @@ impl Table {
     fn write(&mut self, mut entries: &[Vec<u8>]) -> io::Result<u64> {
         let mut written = 0;
         while !entries.is_empty() {
-            let (mut count, mut length) = (0, 0);
+            let mut count = 0;
+            let mut length = 0;
             while count < entries.len() && length < FRAME_LENGTH {
-                (length, count) = (length + entries[count].len(), count + 1);
+                length += entries[count].len();
+                count += 1;
             }
             self.log.append(&entries[..count], |position, frame| {
                 self.index.apply(position, frame);
             })?;
-            (entries, written) = (&entries[count..], written + length as u64);
+            entries = &entries[count..];
+            written += length as u64;
         }
         Ok(written)
     }
@@ -369,30 +410,36 @@ impl Table {
 
     /// Returns the entries that are still needed of a segment.
     fn scan_live(&self, segment: &Range<u64>) -> io::Result<Vec<Vec<u8>>> {
-        let (mut live, mut has_removals) = (Vec::new(), false);
+        let mut live = Vec::new();
+        let mut has_removals = false;
         self.log.scan(segment.clone(), |position, frame| {
             let mut rows = Vec::new();
             LogEntry::each(position, frame, |entry, position, bytes| match entry.action {
                 Action::Replace => rows.push((entry, position)),
-                Action::Put => live.extend(self.index.is_live(entry, position).then(|| bytes.to_vec())),
+                Action::Put if self.index.is_live(entry, position) => live.push(bytes.to_vec()),
                 Action::Remove | Action::Floor => has_removals = true,
-                Action::Hand | Action::Erase => {}
+                Action::Put | Action::Hand | Action::Erase => {}
             })?;
             for (&(entry, position), slot) in rows.iter().zip(self.index.find(rows.iter().map(|(entry, _)| entry.id))) {
-                let slot = slot.filter(|slot| slot.place.position == position);
-                live.extend(slot.map(|slot| LogEntry { holder: slot.holder, ..entry }.encode()));
+                if let Some(slot) = slot
+                    && slot.extent.position == position
+                {
+                    live.push(LogEntry { holder: slot.holder, ..entry }.encode());
+                }
             }
             Some(())
         })?;
-        live.extend(has_removals.then(|| LogEntry::floor(self.index.removed())));
+        if has_removals {
+            live.push(LogEntry::floor(self.index.removed()));
+        }
         Ok(live)
     }
 
     /// Returns the entries that are still needed of a damaged segment, if each matches its own checksum.
     fn read_live(&mut self, segment: &Range<u64>) -> io::Result<Vec<Vec<u8>>> {
         let mut live = vec![LogEntry::floor(self.index.removed())];
-        for place in self.index.live_in(segment) {
-            let bytes = read(&mut self.log, place)?;
+        for extent in self.index.live_in(segment) {
+            let bytes = read(&mut self.log, extent)?;
             let entry = LogEntry::decode(&mut Fields(&bytes)).ok_or_else(unreadable)?;
             live.push(LogEntry { holder: holder(self.index.slot(entry.id)), ..entry }.encode());
         }
@@ -404,8 +451,8 @@ fn unreadable() -> io::Error {
     io::Error::other("an entry of the log cannot be read")
 }
 
-fn read(log: &mut Log, place: Place) -> io::Result<Vec<u8>> {
-    log.read(place.position, place.length, place.checksum)
+fn read(log: &mut Log, extent: Extent) -> io::Result<Vec<u8>> {
+    log.read(extent.position, extent.length, extent.checksum)
 }
 
 fn holder(slot: Option<Slot>) -> Holder {

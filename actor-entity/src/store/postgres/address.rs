@@ -48,8 +48,12 @@ const CONNECT_TIME_MAX: Duration = Duration::from_secs(8);
 
 impl Address {
     pub(super) fn parse(address: &str) -> Result<Self, StoreError> {
-        let (mut names, mut ips, mut ports) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut ssl, mut password, mut others) = (Ssl::default(), None, String::new());
+        let mut names = Vec::new();
+        let mut ips = Vec::new();
+        let mut ports = Vec::new();
+        let mut ssl = Ssl::default();
+        let mut password = None;
+        let mut others = String::new();
         let mut parameters = parameters_of(address)?;
         // If a password has `@` and `/`, a part of it is taken for the host.
         let may_show_hosts = !parameters.iter().any(|(name, value)| name == "dbname" && value.contains(&b'@'));
@@ -61,7 +65,7 @@ impl Address {
             }
             let invalid = |expected: &str| bad(format_args!("`{name}` must be {expected}"));
             let value = String::from_utf8(value).map_err(|_| invalid("UTF-8"))?;
-            let file = || Some(PathBuf::from(&value)).filter(|_| !value.is_empty());
+            let file = || if value.is_empty() { None } else { Some(PathBuf::from(&value)) };
             match (&*name, &*value) {
                 ("host" | "hostaddr" | "port", "") | ("keepalives_count", "0") => {}
                 ("host", _) => names.extend(value.split(',').map(str::to_owned)),
@@ -128,7 +132,8 @@ fn hosts(names: &[String], ips: &[IpAddr], ports: &[u16], may_show: bool) -> Res
         return Err(bad("`port` must be one number, or one for each host"));
     }
     let host = |number: usize| {
-        let (ip, port) = (ips.get(number).copied(), ports.get(number).or(ports.first()).copied().unwrap_or(PORT));
+        let ip = ips.get(number).copied();
+        let port = ports.get(number).or(ports.first()).copied().unwrap_or(PORT);
         let name = names.get(number).filter(|name| !name.is_empty()).cloned().or(ip.map(|ip| ip.to_string()));
         let name = name.ok_or_else(|| bad("`host` is missing"))?;
         let label = if may_show { format!("{name} port {port}") } else { format!("host {}", number + 1) };
@@ -150,7 +155,7 @@ impl Ssl {
     fn meaning(self) -> Result<(Encryption, TlsOptions), StoreError> {
         let is_system = self.roots.as_ref().is_some_and(|roots| roots.as_os_str() == "system");
         let mode = self.mode.as_deref().unwrap_or(if is_system { "verify-full" } else { "prefer" });
-        let roots = self.roots.filter(|_| !is_system).map(Pem::File);
+        let roots = if is_system { None } else { self.roots.map(Pem::File) };
         let with_roots = if roots.is_some() { Verify::Chain } else { Verify::Nothing };
         let (encryption, verify) = match mode {
             "disable" => (Encryption::Never, Verify::Nothing),

@@ -65,7 +65,8 @@ impl Dialer {
             LoadBalanceHosts::Random => RandomState::new().hash_one(()) as usize % hosts.len(),
             _ => self.latest().host,
         };
-        let found = first_of(hosts.len(), |turn| Box::pin(self.clone().try_host((first + turn) % hosts.len()))).await;
+        let found =
+            first_of(hosts.len(), |position| Box::pin(self.clone().try_host((first + position) % hosts.len()))).await;
         let (connection, latest) = found.map_err(|why| StoreError::new(format_args!("cannot connect to {why}")))?;
         let mut known = self.latest();
         let timeline =
@@ -82,14 +83,16 @@ impl Dialer {
     /// Notes that a proxy has led a connection to the server with this timeline.
     pub(super) fn has_moved(&self, connection: &mut Connection, timeline: Option<u32>) {
         let mut latest = self.latest();
-        (latest.timeline, connection.timeline) = (latest.timeline.max(timeline), timeline);
+        latest.timeline = latest.timeline.max(timeline);
+        connection.timeline = timeline;
     }
 
     async fn try_host(self: Arc<Self>, number: usize) -> Result<(Connection, Latest), StoreError> {
-        let (host, limit) = (&self.address.hosts[number], self.address.connect_timeout);
+        let host = &self.address.hosts[number];
+        let limit = self.address.connect_timeout;
         let connecting = async {
             let ips = ips_of(host).await?;
-            first_of(ips.len(), |turn| Box::pin(self.clone().try_ip(number, ips[turn]))).await
+            first_of(ips.len(), |position| Box::pin(self.clone().try_ip(number, ips[position]))).await
         };
         let late = |_| Err(StoreError::new(format_args!("it has not answered within {} s", limit.as_secs())));
         let connected = timeout(limit, connecting).await.unwrap_or_else(late);
@@ -110,6 +113,7 @@ impl Dialer {
         let timeline = ask(&format!("SELECT {TIMELINE}")).await?.as_deref().and_then(timeline_of);
         let system = ask(SYSTEM).await?.and_then(|text| text.parse().ok());
         let latest = *self.latest();
+        // Timelines cannot be compared if another database system has taken the place of the latest one.
         let is_replaced = number == latest.host && system.zip(latest.system).is_some_and(|(new, old)| new != old);
         if !is_replaced && timeline.is_some() && timeline < latest.timeline {
             return Err(StoreError::new(FORMER_PRIMARY));
@@ -128,7 +132,8 @@ impl Dialer {
             let tls = (mode != SslMode::Disable).then(|| self.address.tls.clone());
             open(config, Endpoint { name: host.name.clone(), ip, port: host.port, tls })
         };
-        let (plain, encryption) = (open_with(NoTls), self.address.encryption);
+        let plain = open_with(NoTls);
+        let encryption = self.address.encryption;
         let mode = match encryption {
             Encryption::Never => SslMode::Disable,
             Encryption::Allowed | Encryption::Preferred => SslMode::Prefer,
@@ -184,27 +189,28 @@ async fn first_of<T: Send + 'static>(
     count: usize,
     attempt: impl Fn(usize) -> BoxFuture<'static, Result<T, StoreError>>,
 ) -> Result<T, StoreError> {
-    let (mut running, mut errors) = (JoinSet::new(), vec![None; count]);
-    let begin = |running: &mut JoinSet<_>, turn: usize, pause: Option<Duration>| {
-        let attempt = attempt(turn);
+    let mut running = JoinSet::new();
+    let mut errors = vec![None; count];
+    let begin = |running: &mut JoinSet<_>, position: usize, pause: Option<Duration>| {
+        let attempt = attempt(position);
         running.spawn(async move {
             if let Some(pause) = pause {
                 sleep(pause).await;
             }
-            (turn, attempt.await)
+            (position, attempt.await)
         });
     };
     let mut later = 0..count;
     while errors.contains(&None) {
-        if let Some(turn) = later.next() {
-            begin(&mut running, turn, None);
+        if let Some(position) = later.next() {
+            begin(&mut running, position, None);
         }
         let Ok(Some(ended)) = timeout(HEAD_START, running.join_next()).await else { continue };
         match ended.map_err(StoreError::new)? {
             (_, Ok(value)) => return Ok(value),
-            (turn, Err(error)) => {
-                errors[turn] = Some(error.to_string());
-                begin(&mut running, turn, Some(AGAIN_PAUSE));
+            (position, Err(error)) => {
+                errors[position] = Some(error.to_string());
+                begin(&mut running, position, Some(AGAIN_PAUSE));
             }
         }
     }

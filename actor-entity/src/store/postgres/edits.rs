@@ -20,7 +20,8 @@ type Columns<'a, Key> = (Vec<i64>, Vec<Key>, Vec<&'a [u8]>);
 
 impl<'a> EditColumns<'a> {
     pub(super) fn add(&mut self, number: i64, edits: &'a [Edit]) {
-        let (mut put, mut ranges) = (BTreeMap::<&[u8], &[u8]>::new(), Vec::new());
+        let mut put = BTreeMap::<&[u8], &[u8]>::new();
+        let mut ranges = Vec::new();
         for edit in edits {
             if let Some((from, to)) = edit.removed() {
                 remove_range(&mut put, from, to);
@@ -37,6 +38,7 @@ impl<'a> EditColumns<'a> {
                 continue;
             }
             let from = from.max(std::mem::replace(&mut covered, to));
+            // The range is split around each key that is put in it.
             let mut first = Cow::Borrowed(from);
             for (&key, _) in put.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to))) {
                 self.removed.extend([(number, std::mem::replace(&mut first, successor(key).into()), key)]);

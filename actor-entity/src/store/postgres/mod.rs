@@ -2,6 +2,7 @@
 
 mod address;
 mod cancel;
+mod channel_binding;
 mod columns;
 mod connection;
 mod connector;
@@ -33,7 +34,7 @@ use self::{
     dialer::Dialer,
     edits::EditColumns,
     parameters::bad,
-    pool::{Failure, Pool, Value},
+    pool::{ConnectionPool, Failure, Value},
     schema::{Schema, no_floor},
     statements::{
         ADD_FLOOR, CLAIM, CLAIM_ABOVE_FLOOR, CLAIMS_MAX, DUE, DUE_OF_KIND, KEYS, KINDS, LOAD, LOCKED, READ, RELEASE,
@@ -108,7 +109,7 @@ const REMOVAL_LOCK_WAIT: Duration = Duration::from_millis(200);
 /// `synchronous_commit = local` as it is, and cannot make up for `fsync = off`.
 #[derive(Clone)]
 pub struct PostgresStore {
-    pool: Arc<Pool>,
+    pool: Arc<ConnectionPool>,
     schema: Arc<Schema>,
 }
 
@@ -181,7 +182,7 @@ impl PostgresStore {
             first.cancel().await;
             return Err(StoreError::new("the database has not answered; is `distributed_actor_entities` locked?"));
         };
-        Ok(Self { schema: Arc::new(schema?), pool: Arc::new(Pool::new(dialer, first)) })
+        Ok(Self { schema: Arc::new(schema?), pool: Arc::new(ConnectionPool::new(dialer, first)) })
     }
 
     /// Runs a statement that locks the rows of `ids`. `others` are its parameters from the fourth on.
@@ -210,10 +211,13 @@ impl PostgresStore {
     async fn take(&self, owner: NodeId, claims: &[(usize, Claim)]) -> Result<Vec<(i64, i64)>, StoreError> {
         let ids: Vec<_> = claims.iter().map(|(_, claim)| &claim.id).collect();
         let replaces: Vec<_> = claims.iter().map(|(_, claim)| claim.replaces.map_or(0, number_of)).collect();
-        let (owner, removes_rows) = (owner.to_bits().to_be_bytes().to_vec(), self.schema.removes_rows());
+        let owner = owner.to_bits().to_be_bytes().to_vec();
+        let removes_rows = self.schema.removes_rows();
         let values = [(&replaces as _, Type::INT8_ARRAY), (&owner as _, Type::BYTEA)];
-        let (statement, wait) = (if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM }, wait());
+        let statement = if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM };
+        let wait = wait();
         let mut won = self.write(statement, wait, &ids, &values).await;
+        // The epoch of a new row is null if the row of the floor is missing.
         if removes_rows && matches!(won, Err(Failure::Null(_))) {
             self.pool.query(ADD_FLOOR, &[]).await.map_err(|error| no_floor(&error))?;
             won = self.write(statement, wait, &ids, &values).await;
@@ -231,15 +235,19 @@ impl PostgresStore {
         claims: &[(usize, Claim)],
         results: &mut [Option<Claimed>],
     ) -> Result<(), StoreError> {
+        // The epoch that each claim has won, or 0 if it has lost. It is negative if the row has no state to read.
         let mut won = vec![0; claims.len()];
         for (number, epoch) in self.take(owner, claims).await? {
             won[position_of(number, claims.len())?] = epoch;
         }
         let mut unread = Vec::new();
         for ((position, claim), won) in claims.iter().zip(won) {
-            match Epoch::new(won.unsigned_abs()).filter(|_| won < 0) {
-                Some(epoch) => results[*position] = Some(Claimed::Won { epoch, record: None }),
-                None => unread.push((*position, &claim.id, won)),
+            if won < 0
+                && let Some(epoch) = Epoch::new(won.unsigned_abs())
+            {
+                results[*position] = Some(Claimed::Won { epoch, record: None });
+            } else {
+                unread.push((*position, &claim.id, won));
             }
         }
         if unread.is_empty() {
@@ -250,12 +258,17 @@ impl PostgresStore {
         let values =
             [(&kinds as _, Type::TEXT_ARRAY), (&keys as _, Type::TEXT_ARRAY), (&epochs as _, Type::INT8_ARRAY)];
         for row in &self.pool.query(LOAD, &values).await? {
-            let ((position, id, won), epoch) = (unread[position_of(column(row, 0)?, unread.len())?], epoch_of(row)?);
+            let (position, id, won) = unread[position_of(column(row, 0)?, unread.len())?];
+            let epoch = epoch_of(row)?;
             results[position] = if number_of(epoch) == won {
                 Some(Claimed::Won { epoch, record: record_of(row)? })
             } else {
-                let (owner, version) = (owner_of(row, 1)?, version_in(column(row, 6)?));
-                owner.inspect(|_| Versions::current().found(id, version)).map(|owner| Claimed::Held { epoch, owner })
+                let owner = owner_of(row, 1)?;
+                let version = version_in(column(row, 6)?);
+                if owner.is_some() {
+                    Versions::current().found(id, version);
+                }
+                owner.map(|owner| Claimed::Held { epoch, owner })
             };
         }
         if epochs.iter().any(|won| *won > 0) {
@@ -280,7 +293,8 @@ impl PostgresStore {
 impl StateStore for PostgresStore {
     fn claim(&self, owner: NodeId, claims: Vec<Claim>) -> BoxFuture<'_, Result<Vec<Claimed>, StoreError>> {
         Box::pin(async move {
-            let (mut results, versions) = (vec![None; claims.len()], Versions::current());
+            let mut results = vec![None; claims.len()];
+            let versions = Versions::current();
             let mut claims: Vec<_> = claims.into_iter().enumerate().collect();
             claims.sort_unstable_by(|(_, left), (_, right)| left.id.cmp(&right.id));
             while !claims.is_empty() {
@@ -329,7 +343,8 @@ impl StateStore for PostgresStore {
 
     fn due(&self, now: u64, limit: usize) -> BoxFuture<'_, Result<Vec<EntityId>, StoreError>> {
         Box::pin(async move {
-            let (now, limit) = (time_of(now), i64::try_from(limit).unwrap_or(i64::MAX));
+            let now = time_of(now);
+            let limit = i64::try_from(limit).unwrap_or(i64::MAX);
             let due = self.pool.query(DUE, &[(&now, Type::INT8), (&limit, Type::INT8)]).await?;
             due.iter().map(id_of).collect()
         })
@@ -344,7 +359,8 @@ impl StateStore for PostgresStore {
     ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
         Box::pin(async move {
             let (time, key) = after.as_ref().map_or((-1, ""), |(time, id)| (time_of(*time), id.key()));
-            let (now, rows_max) = (time_of(now), i64::try_from(limit).unwrap_or(i64::MAX));
+            let now = time_of(now);
+            let rows_max = i64::try_from(limit).unwrap_or(i64::MAX);
             let values = [
                 (&kind as _, Type::TEXT),
                 (&now as _, Type::INT8),
@@ -353,9 +369,9 @@ impl StateStore for PostgresStore {
                 (&rows_max as _, Type::INT8),
             ];
             let due = self.pool.query(DUE_OF_KIND, &values).await?;
-            let next = match due.last().filter(|_| due.len() == limit) {
-                Some(last) => Some((column::<i64>(last, 2)?.unsigned_abs(), id_of(last)?)),
-                None => None,
+            let next = match due.last() {
+                Some(last) if due.len() == limit => Some((column::<i64>(last, 2)?.unsigned_abs(), id_of(last)?)),
+                _ => None,
             };
             Ok(DuePage { ids: due.iter().map(id_of).collect::<Result<_, _>>()?, next })
         })
@@ -368,7 +384,8 @@ impl StateStore for PostgresStore {
             }
             // No key lies between a text and the same text with a zero byte.
             let after = range.after.as_deref().and_then(|after| after.split('\0').next());
-            let (behind, limit) = (behind_prefix(&range.prefix), i64::try_from(limit).unwrap_or(i64::MAX));
+            let behind = behind_prefix(&range.prefix);
+            let limit = i64::try_from(limit).unwrap_or(i64::MAX);
             let values = [
                 (&range.kind as _, Type::TEXT),
                 (&range.prefix as _, Type::TEXT),
@@ -448,9 +465,11 @@ impl EntryStore for PostgresStore {
             let versions = Versions::current();
             let bases: Vec<_> = ids.iter().map(|id| Some(versions.base(id)?.get().to_be_bytes().to_vec())).collect();
             let mut edits = EditColumns::default();
-            changes.iter().zip(1..).for_each(|((_, (_, of_change)), number)| edits.add(number, of_change));
-            let (EditColumns { removed, put }, firsts) = (&edits, edits.removed.1.iter().map(|first| &**first));
-            let firsts: Vec<&[u8]> = firsts.collect();
+            for ((_, (_, of_change)), number) in changes.iter().zip(1..) {
+                edits.add(number, of_change);
+            }
+            let EditColumns { removed, put } = &edits;
+            let firsts: Vec<&[u8]> = removed.1.iter().map(|first| &**first).collect();
             let values = [
                 (&epochs as _, Type::INT8_ARRAY),
                 (&states as _, Type::BYTEA_ARRAY),
@@ -464,6 +483,7 @@ impl EntryStore for PostgresStore {
                 (&put.1 as _, Type::BYTEA_ARRAY),
                 (&put.2 as _, Type::BYTEA_ARRAY),
             ];
+            // The first five values describe the rows, and the others their edits.
             let (statement, values) = if edits.is_empty() { (SAVE, &values[..5]) } else { (SAVE_WITH, &values[..]) };
             let written = match self.write(statement, wait(), &ids, values).await {
                 Ok(words) => words,
@@ -484,7 +504,9 @@ impl EntryStore for PostgresStore {
         after: Option<Bytes>,
     ) -> BoxFuture<'_, Result<Option<EntryPage>, StoreError>> {
         Box::pin(async move {
-            let (kind, key, epoch) = (id.kind(), id.key(), number_of(epoch));
+            let kind = id.kind();
+            let key = id.key();
+            let epoch = number_of(epoch);
             let first = after.map(|after| successor(&after)).unwrap_or_default();
             let values = [
                 (&kind as _, Type::TEXT),
@@ -494,7 +516,8 @@ impl EntryStore for PostgresStore {
                 (&(PAGE_COUNT_MAX as i64) as _, Type::INT8),
                 (&(PAGE_LENGTH as i64) as _, Type::INT8),
             ];
-            let (rows, mut page) = (self.pool.query(READ, &values).await?, Vec::new());
+            let rows = self.pool.query(READ, &values).await?;
+            let mut page = Vec::new();
             for row in &rows {
                 if let Some(key) = column::<Option<Vec<u8>>>(row, 0)? {
                     page.push((key.into(), column::<Vec<u8>>(row, 1)?.into()));

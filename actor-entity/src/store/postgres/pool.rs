@@ -39,10 +39,17 @@ pub(super) enum Failure {
     Other(StoreError),
 }
 
-pub(super) struct Pool {
+pub(super) struct ConnectionPool {
     dialer: Arc<Dialer>,
     idle: Mutex<Idle>,
     free: Arc<Semaphore>,
+}
+
+/// Whether a statement locks rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Access {
+    Read,
+    Write,
 }
 
 struct Idle {
@@ -51,7 +58,7 @@ struct Idle {
     failures: u64,
 }
 
-impl Pool {
+impl ConnectionPool {
     pub(super) fn new(dialer: Arc<Dialer>, first: Connection) -> Self {
         let idle = Mutex::new(Idle { connections: vec![first], failures: 0 });
         Self { dialer, idle, free: Arc::new(Semaphore::new(CONNECTIONS_MAX)) }
@@ -59,19 +66,19 @@ impl Pool {
 
     /// Runs a statement that locks no rows.
     pub(super) async fn query(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, StoreError> {
-        Ok(self.run(sql, values, false).await?)
+        Ok(self.run(sql, values, Access::Read).await?)
     }
 
     /// Runs a statement that locks rows, and returns its pairs of numbers.
     pub(super) async fn write(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<(i64, i64)>, Failure> {
-        Ok(pairs_of(self.run(sql, values, true).await?.first().ok_or_else(damaged)?)?)
+        Ok(pairs_of(self.run(sql, values, Access::Write).await?.first().ok_or_else(damaged)?)?)
     }
 
     /// Runs a statement, and repeats it if the server has rolled it back because it got in the way of another.
     ///
     /// The statement leaves nothing behind in the session, which a proxy may pass to another client. If the future is
     /// dropped, the statement is cancelled.
-    async fn run(&self, sql: &str, values: &[Value<'_>], writes: bool) -> Result<Vec<Row>, Failure> {
+    async fn run(&self, sql: &str, values: &[Value<'_>], access: Access) -> Result<Vec<Row>, Failure> {
         let mut pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(100));
         loop {
             let permit = self.free.clone().acquire_owned().await.map_err(StoreError::new)?;
@@ -87,16 +94,18 @@ impl Pool {
             let mut running = RunningQuery { pool: self, used: None };
             let (connection, _) = running.used.insert((connection, permit));
             // Behind a proxy, the server may be another one for each statement. So a write also returns its timeline.
-            let checked = (writes && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
+            let checked =
+                (access == Access::Write && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
             let result = connection.client.query_typed(checked.as_deref().unwrap_or(sql), values).await;
-            if let (Some(_), Ok([row])) = (checked, result.as_deref())
+            if checked.is_some()
+                && let Ok([row]) = result.as_deref()
                 && let Some(timeline) = row.try_get(1).ok().and_then(timeline_of)
                 && Some(timeline) != connection.timeline
             {
                 self.dialer.has_moved(connection, Some(timeline));
             }
-            let (has_skipped_standby, is_current) =
-                (connection.has_skipped_standby(), self.dialer.is_current(connection));
+            let has_skipped_standby = connection.has_skipped_standby();
+            let is_current = self.dialer.is_current(connection);
             running.end(is_current && result.as_ref().err().is_none_or(is_about_statement), failures);
             match result {
                 Err(error) if was_rolled_back(&error) => sleep(pauses.take()).await,
@@ -155,11 +164,12 @@ impl From<Failure> for StoreError {
 
 /// A statement without an answer. It is cancelled if this is dropped.
 struct RunningQuery<'a> {
-    pool: &'a Pool,
+    pool: &'a ConnectionPool,
     used: Option<(Connection, OwnedSemaphorePermit)>,
 }
 
 impl RunningQuery<'_> {
+    /// Returns the connection to the pool, unless it is not sound, or another one has failed since the statement began.
     fn end(mut self, is_sound: bool, failures_before: u64) {
         let Some((connection, _permit)) = self.used.take() else { return };
         if !is_sound {

@@ -76,8 +76,9 @@ impl<'de> JsonInput<'de> {
             }
             (Token::List, Meaning::Bytes) => {
                 let mut bytes = Vec::new();
+                let is_key = false;
                 while !take_end(reader) {
-                    match self.token(reader, Meaning::Integer, false)? {
+                    match self.token(reader, Meaning::Integer, is_key)? {
                         Token::U64(byte @ ..256) => bytes.push(byte as u8),
                         _ => return Err(Fault::custom("expected bytes: integers from 0 to 255")),
                     }
@@ -94,7 +95,8 @@ impl<'de> JsonInput<'de> {
         let mut rest = reader.rest();
         let value = Piece::take_value(&mut rest).ok_or(Fault::CutOff)?;
         *reader = Reader::new(rest);
-        let (text, mut tokens) = ((self.forms.text)(value).map_err(Fault::custom)?, Vec::new());
+        let text = (self.forms.text)(value).map_err(Fault::custom)?;
+        let mut tokens = Vec::new();
         for piece in [Piece::Object, Piece::Text(RAW_VALUE), Piece::Text(&text), Piece::End] {
             piece.put(&mut tokens);
         }

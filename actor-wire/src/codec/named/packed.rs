@@ -28,18 +28,20 @@ pub(in crate::codec) fn pack(marked: &[u8]) -> Option<Vec<u8>> {
     let (dialect, tokens) = marked.strip_prefix(&MARK)?.split_first()?;
     let mut packer = Packer { out: [&MARK[..], &[PACKED, *dialect]].concat(), ..Packer::default() };
     put_length(tokens.len(), &mut packer.out);
-    let (mut reader, mut count) = (Reader::new(tokens), 0_usize);
+    let mut reader = Reader::new(tokens);
+    let mut count = 0_usize;
     while let before @ [first, ..] = reader.rest() {
         let token = if take_end(&mut reader) { None } else { Some(Token::read(&mut reader).ok()?) };
         let data = before.get(1..before.len().saturating_sub(reader.left()))?;
         packer.add(*first, token, data, tokens.len().saturating_sub(before.len()));
         count = count.saturating_add(1);
+        // A phrase also ends at an `END` that no other one follows, so that the next row begins a phrase of its own.
         if count >= TOKENS_MAX || token.is_none() && reader.rest().first() != Some(&tag::END) || reader.left() == 0 {
             packer.end_phrase();
             count = 0;
         }
     }
-    Some(packer.out).filter(|packed| packed.len() < marked.len())
+    if packer.out.len() < marked.len() { Some(packer.out) } else { None }
 }
 
 #[derive(Default)]
@@ -83,7 +85,10 @@ impl<'a> Packer<'a> {
             return self.phrase.extend_from_slice(text.as_bytes());
         }
         self.phrase.push(tag::TEXT);
-        if let Some(earlier) = earlier.filter(|_| text.len() > 2) {
+        // An odd number is the position of an earlier text, and an even one the length of the text that follows.
+        if let Some(earlier) = earlier
+            && text.len() > 2
+        {
             return put_length(earlier.saturating_mul(2) | 1, &mut self.data);
         }
         put_length(text.len().saturating_mul(2), &mut self.data);
@@ -99,6 +104,7 @@ impl<'a> Packer<'a> {
 
     fn end_phrase(&mut self) {
         let number = self.phrases.get(&self.phrase).copied();
+        // Phrases are numbered from 1. The number 0 announces a new one.
         put_length(number.unwrap_or(0), &mut self.out);
         if number.is_none() {
             put_length(self.phrase.len(), &mut self.out);
@@ -119,17 +125,22 @@ pub(super) fn packed(input: &[u8]) -> Option<Reader<'_>> {
 
 /// Takes a packed value, and returns it from its mark on. Its memory is charged to `budget`.
 pub(super) fn unpack(input: &mut Reader<'_>, budget: &mut Budget<'_>) -> Result<Vec<u8>, Fault> {
-    let (dialect, length) = (input.byte()?, input.count()?);
+    let dialect = input.byte()?;
+    let length = input.count()?;
     budget.charge(length)?;
     let mut out = [&MARK[..], &[dialect]].concat();
-    let (start, end, mut phrases) = (out.len(), out.len().saturating_add(length), Vec::new());
+    let start = out.len();
+    let end = out.len().saturating_add(length);
+    let mut phrases = Vec::new();
     out.try_reserve_exact(length).map_err(|_| Fault::NoMemory(length))?;
     while out.len() < end {
         let phrase = match input.count()?.checked_sub(1) {
             Some(index) => *phrases.get(index).ok_or(Fault::Packing)?,
             None => {
                 let phrase = input.byte_string()?;
-                phrases.extend((phrases.len() < PHRASES_MAX).then_some(phrase));
+                if phrases.len() < PHRASES_MAX {
+                    phrases.push(phrase);
+                }
                 phrase
             }
         };

@@ -5,14 +5,15 @@ use serde::de::Error as _;
 use super::{
     fault_path::{FaultPath, refusal},
     json_input::{JsonInput, Kept, Meaning, RAW_VALUE, integer},
+    read_log::Log,
     token::{Dialect, MARK, Token, skip_value, tag, take_end},
 };
 use crate::codec::{
     CodecError, DecodeContext, Member, Schema, Shape,
-    place::unexpected,
     postcard::{Budget, Fault, Reader},
     schema::Finding,
     source::{Entered, Following, Form, NOWHERE, Name, Parts, Source, Type, Want},
+    source_deserializer::unexpected,
 };
 
 /// The number of options and newtypes around a value that are followed in a peer's schema, which may have a cycle.
@@ -22,25 +23,17 @@ const WRAPPERS_MAX: usize = 64;
 pub(in crate::codec) const JSON_VALUE: &str = "serde_json::value::Value";
 const OPTIONAL_JSON_VALUE: &str = "core::option::Option<serde_json::value::Value>";
 
-/// How a type has read the parts of a value. Each is given by the number of bytes left where it begins, in falling order.
-#[derive(Default)]
-pub(in crate::codec) struct Log {
-    /// The parts that it has passed over, or has read without saying as what.
-    pub(super) untyped: Vec<usize>,
-    /// The lists of bytes for which it would have taken a byte string.
-    pub(super) byte_strings: Vec<usize>,
-    /// `true` if it has failed because a field is not written.
-    pub(in crate::codec) lacks_field: bool,
-}
-
+/// The [`Source`] for values with names, and for a gateway's JSON.
+///
+/// It identifies a position in the input by the number of bytes that are left there.
 pub(in crate::codec) struct NamedReader<'de> {
     pub(super) reader: Reader<'de>,
     pub(super) budget: Budget<'de>,
     pub(super) dialect: Dialect,
-    /// The writer's types, if it has another version of them. Places are their nodes.
+    /// The writer's schema, if it has another version of the type. The numbers of places are then its nodes.
     written: Option<&'de Schema>,
-    /// The open values whose type asks what comes next, and their limit. serde buffers most of them, and then walks the
-    /// buffer on a stack that is not measured.
+    /// The number of open values whose type asks what comes next. It has a limit of its own, because serde buffers most
+    /// such values, and then walks the buffer on a stack that is not measured.
     untyped: u32,
     untyped_max: u32,
     /// The number of bytes that were left where the latest key of a map began.
@@ -98,7 +91,7 @@ impl<'de> NamedReader<'de> {
             reader,
             budget: Budget::new(context.limits(), context.memory(), length, size),
             dialect,
-            written: context.written().filter(|_| json.is_none()),
+            written: if json.is_some() { None } else { context.written() },
             untyped: 0,
             untyped_max: (context.limits().depth_max / 8).max(256),
             key_at: usize::MAX,
@@ -136,7 +129,9 @@ impl<'de> NamedReader<'de> {
     }
 
     fn note_untyped(&mut self, left: usize) {
-        if let Some(log) = self.log.as_mut().filter(|_| self.untyped == 0) {
+        if let Some(log) = &mut self.log
+            && self.untyped == 0
+        {
             log.untyped.push(left);
         }
     }
@@ -301,7 +296,8 @@ impl<'de> NamedReader<'de> {
     /// Does what [`Source::open`] does.
     #[inline(never)]
     fn open_any_form(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
-        let (want, left) = (parts.want, self.reader.left());
+        let want = parts.want;
+        let left = self.reader.left();
         let at = if matches!(want, Want::Any) { NOWHERE } else { self.unwrapped(at, want) };
         parts.at = at;
         let token = match want {
@@ -370,13 +366,15 @@ impl<'de> NamedReader<'de> {
     /// Begins a value whose only part comes next.
     fn open_inner(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         let outer = self.budget.enter(parts.ty.size)?;
-        (parts.form, parts.inner) = (Form::Inner, Entered { outer, ..self.enter(at, parts.ty)? });
+        parts.inner = Entered { outer, ..self.enter(at, parts.ty)? };
+        parts.form = Form::Inner;
         Ok(Token::Some)
     }
 
     /// Begins a value with parts, which the type reads as a `List` or as a `Map`.
     fn open_as(&mut self, kind: Token<'de>, form: Form, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
-        (parts.form, parts.inner.outer) = (form, self.budget.enter(parts.ty.size)?);
+        parts.inner.outer = self.budget.enter(parts.ty.size)?;
+        parts.form = form;
         Ok(kind)
     }
 
@@ -393,8 +391,8 @@ impl<'de> NamedReader<'de> {
     /// Begins the next part. Returns `false` if there is none.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn begin_part(&mut self, parts: &mut Parts<'de>) -> Result<bool, Fault> {
-        let (has_pairs, no_pair) =
-            (parts.form == Form::Pairs, || Fault::custom("expected a key and a value in an array"));
+        let has_pairs = parts.form == Form::Pairs;
+        let no_pair = || Fault::custom("expected a key and a value in an array");
         if has_pairs && !parts.is_over {
             parts.is_in_value = false;
             if parts.position > 0 && !take_end(&mut self.reader) {
@@ -406,7 +404,8 @@ impl<'de> NamedReader<'de> {
             if Token::read(&mut self.reader)? != Token::List {
                 return Err(no_pair());
             }
-            (parts.key, self.key_at) = (self.reader, self.reader.left());
+            parts.key = self.reader;
+            self.key_at = self.reader.left();
         }
         Ok(has_part)
     }
@@ -421,7 +420,8 @@ impl<'de> NamedReader<'de> {
         }
         parts.position = parts.position.saturating_add(1);
         if parts.form != Form::List {
-            (parts.key, self.key_at) = (self.reader, self.reader.left());
+            parts.key = self.reader;
+            self.key_at = self.reader.left();
         }
         true
     }
@@ -437,16 +437,18 @@ impl<'de> NamedReader<'de> {
     /// type has none of the names that the writer has for it.
     fn member(&mut self, parts: &mut Parts<'de>) -> Option<Name<'de>> {
         let mut after = self.reader;
-        (parts.value, self.name_at) = (NOWHERE, after.left());
+        parts.value = NOWHERE;
+        self.name_at = after.left();
         // The usual name needs no check that it is UTF-8.
-        let usual = parts.members.get(parts.position.wrapping_sub(1)).filter(|_| self.json.is_none());
+        let usual = if self.json.is_some() { None } else { parts.members.get(parts.position.wrapping_sub(1)) };
         self.name = usual.and_then(|name| Some((*name, after_text(after, name)?)));
         if self.name.is_some() && self.written.is_none() {
             return Some(Name::Next);
         }
-        let Some(Ok(Token::Text(name))) = self.json.is_none().then(|| Token::read(&mut after)) else {
+        if self.json.is_some() {
             return Some(Name::Next);
-        };
+        }
+        let Ok(Token::Text(name)) = Token::read(&mut after) else { return Some(Name::Next) };
         let member = self.shape(parts.at).members().iter().find(|member| member.has_name(name));
         parts.value = member.map_or(NOWHERE, Member::node);
         if self.name.is_some() || parts.members.contains(&name) {

@@ -23,7 +23,8 @@ const FIELDS_MAX: usize = 64;
 /// numbers in `unchecked` is the number of bytes left.
 pub(super) fn renamed<'a>(sent: &'a [u8], read: &'a [u8], unchecked: &[usize]) -> Option<[&'a str; 2]> {
     let mut search = Search { whole: [sent, read], sent: Reader::new(sent), unchecked, surplus: None, found: None };
-    search.value(read, false, 0);
+    let is_unchecked = false;
+    search.value(read, is_unchecked, 0);
     search.found
 }
 
@@ -47,7 +48,8 @@ impl<'a> Search<'a, '_> {
             self.sent = Reader::new(rest);
             return Some(());
         }
-        let (is_unchecked, inside) = (is_unchecked || self.is_unchecked(), depth.saturating_add(1));
+        let is_unchecked = is_unchecked || self.is_unchecked();
+        let inside = depth.saturating_add(1);
         let mut parts = Reader::new(read.get(1..)?);
         match (self.sent.rest().first()?, read.first()?) {
             (&tag::MAP, &tag::MAP) if depth < DEPTH_MAX => self.entries(parts, is_unchecked, inside),
@@ -77,7 +79,8 @@ impl<'a> Search<'a, '_> {
                 self.value(value, is_unchecked, depth)?;
                 continue;
             }
-            let (counts, value) = (is_unchecked || self.is_unchecked(), take(&mut self.sent)?);
+            let counts = is_unchecked || self.is_unchecked();
+            let value = take(&mut self.sent)?;
             if counts && lost.len() < FIELDS_MAX {
                 lost.push((key, value));
             }
@@ -91,9 +94,13 @@ impl<'a> Search<'a, '_> {
         // The reader knows the alias, and has the value under its own name.
         lost.retain(|(_, value)| {
             let kept = absent.iter().position(|(.., other)| !is_nothing(value) && is_equal(value, other));
-            kept.map(|kept| absent.remove(kept)).is_none()
+            if let Some(kept) = kept {
+                absent.remove(kept);
+            }
+            kept.is_none()
         });
-        // A set has another order after it was read, so these may be two different elements.
+        // A set has another order after it was read, so the two maps may be different elements of it. So a name counts
+        // as lost only if the whole value has it less often than before, and as gained only if it has it more often.
         let surplus = self.surplus.get_or_insert_with(|| surplus(self.whole));
         let surplus = |key| Some((text(key)?, surplus.get(text(key)?).copied().unwrap_or(-1)));
         self.found = lost.iter().find_map(|(key, value)| {
@@ -101,7 +108,7 @@ impl<'a> Search<'a, '_> {
             let fitting = absent.iter().filter(|(.., default)| could_hold(default, value));
             fitting.filter_map(|(_, key, _)| surplus(key)).find(|(_, more)| *more > 0).map(|(other, _)| [lost, other])
         });
-        self.found.is_none().then_some(())
+        if self.found.is_some() { None } else { Some(()) }
     }
 
     fn is_unchecked(&self) -> bool {
@@ -113,7 +120,7 @@ fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
     let texts = |value| {
         let mut value = take(&mut Reader::new(value)).unwrap_or_default();
         let pieces = std::iter::from_fn(move || {
-            // A piece has another meaning for this tag.
+            // Skipped here, because `Piece` would read this tag as `VERBATIM`.
             while let [tag::SOME, rest @ ..] = value {
                 value = rest;
             }
@@ -126,14 +133,17 @@ fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
         surplus.entry(text).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
     }
     for text in texts(sent) {
-        surplus.get_mut(text).into_iter().for_each(|count| *count = count.saturating_sub(1));
+        if let Some(count) = surplus.get_mut(text) {
+            *count = count.saturating_sub(1);
+        }
     }
     surplus
 }
 
 /// Takes the next value. Returns `None` at the end of a list or a map.
 fn take<'a>(reader: &mut Reader<'a>) -> Option<Tokens<'a>> {
-    let (before, mut after) = (reader.rest(), *reader);
+    let before = reader.rest();
+    let mut after = *reader;
     skip_value(&mut after).ok()?;
     *reader = after;
     before.get(..before.len().saturating_sub(after.left()))
@@ -162,8 +172,10 @@ fn is_equal(sent: Tokens<'_>, read: Tokens<'_>) -> bool {
 
 /// Returns a hash of all parts of a value but its keys and its `None`s. The width of an integer does not count.
 fn data(value: Tokens<'_>) -> Option<u64> {
+    let mut reader = Reader::new(value);
     // For each open value: `None` for a list or a tuple, and for a map whether a key comes next.
-    let (mut reader, mut open, mut sum) = (Reader::new(value), Vec::<Option<bool>>::new(), 0_u64);
+    let mut open = Vec::<Option<bool>>::new();
+    let mut sum = 0_u64;
     while reader.left() > 0 {
         if take_end(&mut reader) {
             open.pop();

@@ -24,8 +24,8 @@ use crate::{
     },
 };
 
-/// Values are packed in a message that would be longer, and so would not fit the default limit with its header. Others keep
-/// a form that all readers of names know, because their message may be stored or passed on.
+/// A longer message would not fit the default limit together with its header, so its values are packed. Those of a
+/// shorter one keep a form that all readers of names know, because the message may be stored or passed on.
 const PLAIN_LENGTH_MAX: usize = 4 * 1024 * 1024 - 16 * 1024;
 
 /// Replaces what `out` has from `start` on with an encoding in which `value` comes back.
@@ -42,8 +42,9 @@ pub(super) fn choose(
     start: usize,
 ) -> Result<(), CodecError> {
     let was_planned = is_as_planned(&first, plan, out);
-    let (written, failure) = (out.split_off(start), first.err().map(CodecError::new));
-    if let Some(error) = failure.clone().filter(|_| wants_names) {
+    let written = out.split_off(start);
+    let failure = first.err().map(CodecError::new);
+    if wants_names && let Some(error) = failure {
         return Err(error);
     }
     Trial::run(|| {
@@ -72,6 +73,7 @@ pub(super) fn choose(
         match (named, failure) {
             // The first attempt may not have reached all references and streams.
             (Ok(Ok(_)), Some(error)) if Trial::has_met_any() => return Err(error),
+            // The value takes no bytes.
             (Ok(Ok(None)), _) => {}
             (Ok(Ok(_)), _) if out.reads == Reads::Compact => {
                 return Err(no_names(format_args!("this `{}`", ty.name())));
@@ -95,11 +97,12 @@ pub(super) fn choose(
 /// references completes it, and must travel like the later ones.
 fn fits_completed_plan(value: &dyn Subject, ty: UserType, first: &Plan) -> bool {
     let plan = Plan::of(ty);
-    !ptr::eq(plan, first) && {
-        let mut out = EncodeBuffer::new();
-        let written = value.write_compact(Serializer::new(&mut out, plan));
-        is_as_planned(&written, plan, &out)
+    if ptr::eq(plan, first) {
+        return false;
     }
+    let mut out = EncodeBuffer::new();
+    let written = value.write_compact(Serializer::new(&mut out, plan));
+    is_as_planned(&written, plan, &out)
 }
 
 /// Appends a `serde_json::Value`, which needs names, and which comes back without a check unless it is unusual. Returns

@@ -138,7 +138,7 @@ impl Plan {
     /// Returns `true` if fields with this signature are read correctly, although it is not the expected one.
     pub(super) fn accepts(&self, signature: u64) -> bool {
         let is_possible = self.signatures.contains(&signature);
-        // Each socket address has to come here.
+        // That of a socket address is not remembered, so that each such value is checked for a scope.
         if is_possible && !self.is_socket_address {
             self.signature.store(signature, Ordering::Relaxed);
         }
@@ -207,7 +207,11 @@ fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan 
         plans.insert(id, known);
         known
     });
-    RECENT.with(|recent| recent.get(slot(id)).map(|slot| slot.set(Some((id, known)))));
+    RECENT.with(|recent| {
+        if let Some(slot) = recent.get(slot(id)) {
+            slot.set(Some((id, known)));
+        }
+    });
     known
 }
 
@@ -258,7 +262,8 @@ type PlannedParts = (&'static [Plan], &'static [u64]);
 
 impl Builder<'_> {
     fn plan(&mut self, node: u32, depth: u32) -> Plan {
-        let (shape, inside) = (self.schema.shape(node), depth.saturating_add(1));
+        let shape = self.schema.shape(node);
+        let inside = depth.saturating_add(1);
         let (kind, parts): (_, Vec<u32>) = match shape {
             _ if depth > SHALLOW || self.schema.has(node, Quirk::AsksSometimes) => return Plan::leaf(0),
             Shape::Newtype(_, inner) => return self.plan(*inner, inside),

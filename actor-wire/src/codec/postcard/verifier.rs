@@ -72,7 +72,8 @@ impl<'a> Verifier<'a> {
     /// Returns the number of scopes in the human-readable form, if the binary one has fewer.
     fn scopes(&self) -> Option<usize> {
         let [(_, Ok(binary)), (_, Ok(readable))] = &self.forms[..] else { return None };
-        Some(count_scopes(readable)).filter(|count| *count > 0 && *count > count_scopes(binary))
+        let count = count_scopes(readable);
+        if count > 0 && count > count_scopes(binary) { Some(count) } else { None }
     }
 
     pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
@@ -82,16 +83,20 @@ impl<'a> Verifier<'a> {
             if input.len() != PADDING.len() {
                 return Err("its `Deserialize` reads less or more than its `Serialize` writes".into());
             }
-            self.compare(copy, false)
+            let has_names = false;
+            self.compare(copy, has_names)
         })
     }
 
-    /// Returns the value with names, or why the human-readable dialect does not carry it. If no dialect carries it
-    /// unchanged and the type `may_convert` it, the first one counts in which the type alone has changed it.
+    /// Returns the value with names, or why the human-readable dialect does not carry it.
     ///
-    /// The binary one comes first, because its forms are those of the type's schema, by which gateways read it.
+    /// If no dialect carries it unchanged, `may_convert` accepts the first dialect in which only the type's own
+    /// `Deserialize` has changed the value.
+    ///
+    /// The binary dialect is tried first, because its forms are those of the type's schema, by which gateways read it.
     pub(super) fn named(&self, may_convert: bool) -> Result<Named, String> {
-        let (mut why, mut converted) = (String::new(), None);
+        let mut why = String::new();
+        let mut converted = None;
         for dialect in [Dialect::Binary, Dialect::Readable, Dialect::Json] {
             let loss = match self.in_dialect(dialect) {
                 Ok(named) => return Ok(named),
@@ -102,13 +107,17 @@ impl<'a> Verifier<'a> {
                 why = loss.why;
             }
         }
-        converted.filter(|_| may_convert).ok_or(why)
+        match converted {
+            Some(named) if may_convert => Ok(named),
+            _ => Err(why),
+        }
     }
 
     /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.
     pub(super) fn incomplete(&self) -> Option<Named> {
         let (dialect, Ok(form)) = self.forms.first()? else { return None };
-        let (bytes, mut log) = (marked(*dialect, &form.bytes), Log::default());
+        let bytes = marked(*dialect, &form.bytes);
+        let mut log = Log::default();
         (self.ty.with_slot)(&mut |copy| {
             let _ = named::deserialize(copy, &mut bytes.clone(), &self.context, Some(&mut log));
         });
@@ -125,7 +134,9 @@ impl<'a> Verifier<'a> {
             }
         };
         let form = form.as_ref().map_err(ToString::to_string)?;
-        let (bytes, mut log, mut is_converted) = (marked(dialect, &form.bytes), Log::default(), false);
+        let bytes = marked(dialect, &form.bytes);
+        let mut log = Log::default();
+        let mut is_converted = false;
         let verdict = self.with_copy(&mut |copy| {
             let mut input = bytes.clone();
             named::deserialize(copy, &mut input, &self.context, Some(&mut log)).map_err(|error| error.to_string())?;
@@ -138,7 +149,8 @@ impl<'a> Verifier<'a> {
             {
                 return Err("a `SocketAddr` loses its scope".into());
             }
-            self.compare(copy, true).inspect_err(|_| {
+            let has_names = true;
+            self.compare(copy, has_names).inspect_err(|_| {
                 // The dialect of JSON loses information by itself.
                 is_converted = dialect != Dialect::Json
                     && write(dialect, &|writer| copy.write(writer)).is_ok_and(|again| {
@@ -156,7 +168,9 @@ impl<'a> Verifier<'a> {
     /// human-readable form has then lost something, which a conversion beside it must not excuse.
     fn is_like_binary_copy(&self, copy: &dyn Slot) -> bool {
         let Some((dialect, Ok(form))) = self.forms.first() else { return true };
-        let (bytes, mut log, mut is_like) = (marked(*dialect, &form.bytes), Log::default(), true);
+        let bytes = marked(*dialect, &form.bytes);
+        let mut log = Log::default();
+        let mut is_like = true;
         (self.ty.with_slot)(&mut |other| {
             if named::deserialize(other, &mut bytes.clone(), &self.context, Some(&mut log)).is_ok()
                 && let Ok(ours) = write(*dialect, &|writer| copy.write(writer))
@@ -173,7 +187,7 @@ impl<'a> Verifier<'a> {
         let mut verdict = Ok(());
         let is_same_variant = self.value.is_variant_of_copy(&mut |copy| verdict = check(copy));
         verdict?;
-        // What is borrowed arrives owned.
+        // A `Cow` that is borrowed arrives owned, which is another variant.
         if is_same_variant || self.ty.name().contains("Cow<") {
             return Ok(());
         }

@@ -58,7 +58,8 @@ impl MethodTypes {
     #[doc(hidden)]
     pub const UNDESCRIBED: Self = Self {
         describe: |_| {
-            let (value, error) = (Schema::opaque::<()>(), Schema::opaque::<()>());
+            let value = Schema::opaque::<()>();
+            let error = Schema::opaque::<()>();
             MethodSchema { method: "".into(), parameters: Vec::new(), value, error }
         },
     };
@@ -97,11 +98,13 @@ impl MethodTypes {
     }
 
     fn find_out(self, context: &DecodeContext) -> Known {
-        let (address, structures) = (self.describe as usize, || lock(&STRUCTURES));
+        let address = self.describe as usize;
+        let structures = || lock(&STRUCTURES);
         if let Some(known) = structures().get(&address) {
             return *known;
         }
-        let schema = context.scope(|| (self.describe)(false));
+        let with_defaults = false;
+        let schema = context.scope(|| (self.describe)(with_defaults));
         let results = postcard::to_allocvec(&(&schema.value, &schema.error)).unwrap_or_default();
         let mut bytes = postcard::to_allocvec(&schema).unwrap_or_default();
         let values = schema.parameters().map(|(_, value)| value).chain([&schema.value, &schema.error]);
@@ -131,7 +134,8 @@ impl MethodTypes {
     /// Describes the types, and which of their fields have defaults.
     #[must_use]
     pub fn schema(self, context: &DecodeContext) -> MethodSchema {
-        context.scope(|| (self.describe)(true))
+        let with_defaults = true;
+        context.scope(|| (self.describe)(with_defaults))
     }
 }
 
@@ -236,7 +240,8 @@ impl MethodSchema {
     /// # Errors
     /// If this program cannot read the caller's arguments, or the caller cannot read the results.
     pub fn accept(&self, caller: &Self) -> Result<Vec<Option<Arc<Schema>>>, Mismatch> {
-        self.accept_with(caller, false)
+        let reads_names = false;
+        self.accept_with(caller, reads_names)
     }
 
     /// Like [`accept`](Self::accept), for a caller that may read values with names. Version 0.1.0 does not.
@@ -265,6 +270,7 @@ impl MethodSchema {
         caller: &Self,
     ) -> Result<Option<Arc<Schema>>, Mismatch> {
         let has = |schema: &Self, name: &str| schema.parameters.iter().any(|(known, _)| **known == *name);
+        // For a parameter that the caller does not send, a schema without nodes reads as `None`.
         let Some((their_name, theirs)) = caller.parameters.get(index) else {
             return match ours.shape(0) {
                 Shape::Option(_) => Ok(Some(Arc::new(Schema::of(Vec::new())))),
@@ -305,9 +311,10 @@ impl MethodSchema {
     /// If this program cannot read it.
     #[doc(hidden)]
     pub fn result_of(&self, callee: &Self, is_value: bool) -> Result<Option<Arc<Schema>>, Mismatch> {
-        match is_value {
-            true => written(&callee.value, &self.value, "the result", Rules::WITH_NAMES),
-            false => written(&callee.error, &self.error, "the error", Rules::WITH_NAMES),
+        if is_value {
+            written(&callee.value, &self.value, "the result", Rules::WITH_NAMES)
+        } else {
+            written(&callee.error, &self.error, "the error", Rules::WITH_NAMES)
         }
     }
 

@@ -108,7 +108,8 @@ impl<'de> Reading<'de> {
     fn skip(&mut self, at: u32) -> Result<(), Fault> {
         // A schema can promise any number of values that take no bytes.
         self.input.budget.charge(1)?;
-        let (outer, before) = (self.input.budget.enter(0)?, self.input.reader.left());
+        let outer = self.input.budget.enter(0)?;
+        let before = self.input.reader.left();
         match self.shape(at) {
             Shape::Unit | Shape::Follows(_) => {}
             Shape::Bool | Shape::U8 | Shape::I8 => drop(self.input.reader.byte()?),
@@ -205,7 +206,8 @@ impl<'de> Source<'de> for Reading<'de> {
             _ => None,
         };
         if let Some(inner) = inner {
-            (parts.form, parts.inner) = (Form::Inner, self.enter(inner, parts.ty)?);
+            parts.inner = self.enter(inner, parts.ty)?;
+            parts.form = Form::Inner;
             return Ok(Token::Some);
         }
         let (at, shape) = self.unwrapped(at, parts.want)?;
@@ -274,7 +276,8 @@ impl<'de> Source<'de> for Reading<'de> {
     /// Returns the name of the next field that the reader knows, and passes over those before it.
     fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
         while let Some(field) = self.shape(parts.at).members().get(parts.position) {
-            (parts.position, parts.value) = (parts.position.saturating_add(1), field.node);
+            parts.position = parts.position.saturating_add(1);
+            parts.value = field.node;
             if self.schema.finding(parts.at) == Finding::Known {
                 return Ok(Some(Name::Text(field.name())));
             }

@@ -203,7 +203,9 @@ impl Schema {
                 variants[position].push(name);
             }
         }
-        variants.iter_mut().for_each(|names| crate::sort_by_key(names, |name| !self.has(node, Quirk::OwnName(name))));
+        for names in variants.iter_mut() {
+            crate::sort_by_key(names, |name| !self.has(node, Quirk::OwnName(name)));
+        }
         variants
     }
 
@@ -286,15 +288,19 @@ impl Schema {
                 field.node = (self.nodes.len() + gaps.len() - 1) as u32;
             }
         }
-        (!gaps.is_empty()).then(|| {
-            nodes.append(&mut gaps);
-            Self::of(nodes)
-        })
+        if gaps.is_empty() {
+            return None;
+        }
+        nodes.append(&mut gaps);
+        Some(Self::of(nodes))
     }
 
     /// Encodes the nodes and the findings of one of the parts.
     pub(in crate::codec) fn encode_part(&self, root: u32) -> Vec<u8> {
-        let (mut nodes, mut findings) = (self.nodes.clone(), self.findings.clone());
+        let mut nodes = self.nodes.clone();
+        let mut findings = self.findings.clone();
+        // The part becomes the whole value, which is node 0. So the two nodes swap places, and all references to them,
+        // too.
         nodes.swap(0, root as usize);
         if !findings.is_empty() {
             findings.swap(0, root as usize);
@@ -314,7 +320,8 @@ impl Schema {
 
     /// Returns `true` if all values are written as nothing.
     pub(crate) fn takes_no_bytes(&self) -> bool {
-        let (mut seen, mut open) = (HashSet::new(), vec![0]);
+        let mut seen = HashSet::new();
+        let mut open = vec![0];
         while let Some(node) = open.pop() {
             match self.shape(node) {
                 Shape::Unit | Shape::Follows(_) => {}
@@ -347,13 +354,11 @@ impl Schema {
 
     /// Returns `false` for a newtype of itself, which would be read forever.
     fn ends(&self, mut node: u32) -> bool {
-        self.nodes.iter().any(|_| match self.shape(node) {
-            Shape::Newtype(_, inner) => {
-                node = *inner;
-                false
-            }
-            _ => true,
-        })
+        for _ in 0..self.nodes.len() {
+            let Shape::Newtype(_, inner) = self.shape(node) else { return true };
+            node = *inner;
+        }
+        false
     }
 }
 

@@ -59,10 +59,13 @@ impl<'de> Source<'de> for Tracer {
             }
         }
         if is_read {
-            self.learned += u32::from(self.is_json && !self.at(at).was_read);
+            if self.is_json && !self.at(at).was_read {
+                self.learned += 1;
+            }
             let named = self.named(at);
             self.at(named).is_wanted = false;
-            (self.at(at).is_wanted, self.at(at).was_read) = (false, true);
+            self.at(at).is_wanted = false;
+            self.at(at).was_read = true;
         } else if !matches!(self.given, Given::Stranger) {
             self.at(at).failures += 1;
             self.failed.push(at);
@@ -104,7 +107,8 @@ impl<'de> Source<'de> for Tracer {
                 if !self.as_lists.contains(&self.nodes[parts.at as usize].ty) {
                     return Ok(Token::Map);
                 }
-                (parts.form, parts.length) = (Form::List, parts.members.len());
+                parts.form = Form::List;
+                parts.length = parts.members.len();
                 return Ok(Token::List);
             }
             Want::Enum => return Ok(Token::Map),
@@ -121,7 +125,8 @@ impl<'de> Source<'de> for Tracer {
                 }
             }
         };
-        (parts.form, parts.inner) = (Form::Inner, self.enter(inner, parts.ty)?);
+        parts.inner = self.enter(inner, parts.ty)?;
+        parts.form = Form::Inner;
         Ok(Token::Some)
     }
 
@@ -186,7 +191,9 @@ impl<'de> Source<'de> for Tracer {
             return Err(Fault::NotSelfDescribing);
         }
         // Only the identifiers of a derived impl are known to be enums.
-        if let (Given::Variant(node, position), true) = (self.given, ty.contains("::__Field")) {
+        if let Given::Variant(node, position) = self.given
+            && ty.contains("::__Field")
+        {
             self.at(node).aliases.chosen(position, number());
         }
         Ok(())
@@ -222,12 +229,14 @@ impl Tracer {
             Shape::Map(key, value) => (key, value),
             _ => return Err(self.refuse(parts.at)),
         };
-        (parts.value, parts.length) = (value, (self.is_worth_a_look(key) || self.is_worth_a_look(value)).into());
+        parts.value = value;
+        parts.length = (self.is_worth_a_look(key) || self.is_worth_a_look(value)).into();
         Ok(if is_map { Token::Map } else { Token::List })
     }
 
     fn tuple(&mut self, parts: &mut Parts<'_>) -> Result<Token<'static>, Fault> {
-        let (at, length) = (parts.at, parts.length);
+        let at = parts.at;
+        let length = parts.length;
         if length > LENGTH_MAX {
             return Err(self.refuse(at));
         }
@@ -237,7 +246,8 @@ impl Tracer {
         });
         let is_free = self.finds_notes && self.omitted.is_none() && !self.is_cut;
         if is_free && self.at(at).may_be_shorter && self.is_complete(&shape) {
-            (parts.form, self.is_cut) = (Form::Cut, true);
+            parts.form = Form::Cut;
+            self.is_cut = true;
             parts.length = self.at(at).shortest.unwrap_or(length).saturating_sub(1);
         }
         Ok(Token::List)
@@ -245,7 +255,8 @@ impl Tracer {
 
     /// Learns from a tuple that was given without its last fields, and ends the run.
     fn end_cut(&mut self, parts: &Parts<'_>, is_read: bool) -> Result<(), Fault> {
-        (self.given, self.learned) = (Given::Stranger, self.learned + 1);
+        self.given = Given::Stranger;
+        self.learned += 1;
         let node = self.at(parts.at);
         node.may_be_shorter = is_read && parts.length > 1;
         if !is_read {
@@ -257,7 +268,9 @@ impl Tracer {
 
     /// Begins a struct, or the fields of a variant, which have no type. Returns their node.
     fn fields(&mut self, at: u32, parts: &Parts<'_>) -> u32 {
-        let (name, members, ty) = (parts.name, parts.members, (parts.want == Want::Struct).then_some(parts.ty.name));
+        let name = parts.name;
+        let members = parts.members;
+        let ty = (parts.want == Want::Struct).then_some(parts.ty.name);
         let node = ty.map_or(at, |ty| self.type_at(at, ty, name, members.len()));
         let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
         let own = self.at(node);
@@ -277,7 +290,8 @@ impl Tracer {
     }
 
     fn next_field(&mut self, parts: &mut Parts<'_>) -> Option<&'static str> {
-        let (at, node) = (parts.at, &self.nodes[parts.at as usize]);
+        let at = parts.at;
+        let node = &self.nodes[parts.at as usize];
         let fields = node.shape.as_ref().map_or(&[][..], Shape::members);
         // What cannot be made up comes last, so that all other fields are seen.
         let is_given = |field: &usize| match self.omitted {
@@ -291,7 +305,8 @@ impl Tracer {
         });
         let field = *order.get(parts.position)?;
         self.given = Given::Field(at, field);
-        (parts.position, parts.value) = (parts.position + 1, fields[field].node);
+        parts.position += 1;
+        parts.value = fields[field].node;
         node.members.iter().copied().find(|name| *name == fields[field].name())
     }
 
@@ -301,15 +316,18 @@ impl Tracer {
         let shape = self.shape(node, |tracer| Shape::Enum(of.name.into(), tracer.members(of.members)));
         if self.with_defaults && !self.is_json && self.omitted.is_none() && self.at(node).stranger.is_none() {
             let content = self.node();
-            (self.at(node).stranger, self.given) = (Some(content), Given::Stranger);
+            self.at(node).stranger = Some(content);
+            self.given = Given::Stranger;
             self.learned += 1;
             return Ok((Name::Text("?"), content));
         }
         self.at(node).aliases.names = of.members;
-        if let Some(name) =
-            self.at(node).aliases.untried(&shape).filter(|_| self.finds_aliases && self.omitted.is_none())
+        if let Some(name) = self.at(node).aliases.untried(&shape)
+            && self.finds_aliases
+            && self.omitted.is_none()
         {
-            (self.probed, self.given) = (Some(node), Given::Stranger);
+            self.probed = Some(node);
+            self.given = Given::Stranger;
             return Ok((Name::Text(name), node));
         }
         let variants = shape.members();
@@ -318,7 +336,8 @@ impl Tracer {
             variants.iter().position(|variant| is_free(&self.nodes[variant.node as usize]))
         };
         let new = find(|content| content.shape.is_none() && content.named.is_none());
-        let (wanted, read) = (find(|content| content.is_wanted), find(|content| content.was_read));
+        let wanted = find(|content| content.is_wanted);
+        let read = find(|content| content.was_read);
         // Inside itself, an enum has to come to an end.
         let is_inside = self.nodes[node as usize].open > 0;
         let choice = if is_inside { read.or(new) } else { new.or(wanted).or(read) };
@@ -331,8 +350,11 @@ impl Tracer {
         self.keep_open(content);
         self.given = Given::Variant(node, index);
         // JSON names variants, and so each alias counts as one.
-        let name = of.members.get(index).filter(|_| self.is_json);
-        Ok((name.map_or(Name::Index(index as u32), |name| Name::Text(name)), content))
+        let name = match of.members.get(index) {
+            Some(name) if self.is_json => Name::Text(name),
+            _ => Name::Index(index as u32),
+        };
+        Ok((name, content))
     }
 
     /// Returns `true` if all parts had been seen when this run began.
@@ -402,7 +424,8 @@ impl Tracer {
 
     /// Returns `true` if there is more to learn in the content of an option, a list or a map.
     fn is_worth_a_look(&self, at: u32) -> bool {
-        let (place, named) = (&self.nodes[at as usize], &self.nodes[self.named(at) as usize]);
+        let place = &self.nodes[at as usize];
+        let named = &self.nodes[self.named(at) as usize];
         place.is_wanted && named.is_wanted && named.open == 0
     }
 }

@@ -35,15 +35,21 @@ const RUNS_MAX: usize = 4000;
 const STEPS_MAX: u32 = 200_000;
 const DEPTH_MAX: usize = 64;
 
+/// Whether a trace also finds out which fields a value can do without.
+const WITH_DEFAULTS: bool = true;
+const WITHOUT_DEFAULTS: bool = false;
+
 /// Returns the structure of a type. `with_defaults` also finds out which fields a value can do without, which takes one
 /// more run for each field.
 pub(in crate::codec) fn trace(ty: UserType, with_defaults: bool) -> Schema {
-    trace_with(ty, with_defaults, with_defaults)
+    let with_aliases = with_defaults;
+    trace_with(ty, with_defaults, with_aliases)
 }
 
 /// Returns the structure without defaults, but with the names of the variants that have aliases.
 pub(in crate::codec) fn trace_for_writing(ty: UserType) -> Schema {
-    trace_with(ty, false, true)
+    let with_aliases = true;
+    trace_with(ty, WITHOUT_DEFAULTS, with_aliases)
 }
 
 fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
@@ -55,11 +61,14 @@ fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
         && !tracer.is_json
         && tracer.nodes.iter().any(|node| node.aliases.are_suspected(node.shape.as_ref()))
     {
-        let named = Tracer { finds_aliases: true, ..Tracer::new(true, ty) }.run(ty).0;
+        let named = Tracer { finds_aliases: true, ..Tracer::new(WITH_DEFAULTS, ty) }.run(ty).0;
         // Only a trace with defaults notes the types.
-        let is_same = |node: u32| match with_defaults {
-            true => named.type_name(node) == schema.type_name(node),
-            false => names(named.shape(node)).eq(names(schema.shape(node))),
+        let is_same = |node: u32| {
+            if with_defaults {
+                named.type_name(node) == schema.type_name(node)
+            } else {
+                names(named.shape(node)).eq(names(schema.shape(node)))
+            }
         };
         let found = named.quirks.iter().filter(|(node, quirk)| {
             is_same(*node)
@@ -83,11 +92,12 @@ fn names(shape: &Shape) -> impl Iterator<Item = &str> {
 /// Returns a hash of the structure of a type with structs that read no names, which are given lists to see their fields.
 fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
     first.nameless().next()?;
-    let mut next = Tracer::new(false, ty);
-    let (mut as_lists, mut schema) = (Vec::new(), next.run(ty).0);
+    let mut next = Tracer::new(WITHOUT_DEFAULTS, ty);
+    let mut as_lists = Vec::new();
+    let mut schema = next.run(ty).0;
     while next.nameless().any(|ty| !as_lists.contains(&ty)) {
         as_lists.extend(next.nameless());
-        next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(false, ty) };
+        next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(WITHOUT_DEFAULTS, ty) };
         schema = next.run(ty).0;
     }
     (!as_lists.is_empty()).then(|| hash_bytes(&postcard::to_allocvec(&schema).unwrap_or_default()))
@@ -194,12 +204,17 @@ impl Tracer {
 
     /// Returns the structure, and the position that each node has in it.
     fn run(&mut self, ty: UserType) -> (Schema, HashMap<u32, u32>) {
-        let (mut schema, mut copies) = (Schema::of(Vec::new()), HashMap::new());
+        let mut schema = Schema::of(Vec::new());
+        let mut copies = HashMap::new();
         // Values are written by the structure that is found without defaults, so trying them must not hide any of it.
         let tries_defaults = self.tries_defaults();
-        self.with_defaults &= !tries_defaults;
+        if tries_defaults {
+            self.with_defaults = false;
+        }
         let is_learned = self.learn(ty);
-        self.with_defaults |= tries_defaults;
+        if tries_defaults {
+            self.with_defaults = true;
+        }
         if !is_learned || tries_defaults && !self.learn_again(ty) {
             // The type relies on the values that its own program writes.
             return (Schema::of(vec![Shape::opaque(self.at(ROOT).ty)]), copies);
@@ -218,7 +233,8 @@ impl Tracer {
             if !self.at(ROOT).is_wanted || self.steps > STEPS_MAX {
                 break;
             }
-            let (before, mut result) = (self.learned, Ok(()));
+            let before = self.learned;
+            let mut result = Ok(());
             let mut attempt = |slot: &mut dyn Slot| result = slot.fill(self).map(|()| self.sample(slot));
             if catch_panic(|| (ty.with_slot)(&mut attempt)).is_err() {
                 return false;
@@ -233,7 +249,9 @@ impl Tracer {
 
     fn learn_again(&mut self, ty: UserType) -> bool {
         self.steps = 0;
-        self.nodes.iter_mut().for_each(|node| node.is_given_up = false);
+        for node in &mut self.nodes {
+            node.is_given_up = false;
+        }
         self.learn(ty)
     }
 
@@ -259,7 +277,9 @@ impl Tracer {
         {
             self.finds_notes = !copies.is_empty();
             // What was found before a panic holds.
-            let _ = self.finds_notes && self.learn_again(ty);
+            if self.finds_notes {
+                self.learn_again(ty);
+            }
         }
         for (at, node) in (0..).zip(&self.nodes) {
             let Some(&copy) = copies.get(&at) else { continue };
@@ -293,7 +313,8 @@ impl Tracer {
 
     fn forget_tagged_contents(&mut self) {
         for at in 0..self.nodes.len() {
-            let (ty, mut shape) = (self.nodes[at].ty, self.nodes[at].shape.take());
+            let ty = self.nodes[at].ty;
+            let mut shape = self.nodes[at].shape.take();
             if let Some(Shape::Struct(_, fields)) = &mut shape {
                 for field in fields {
                     if self.is_tagged_content(&self.nodes[at], field) {
@@ -312,15 +333,20 @@ impl Tracer {
         self.open.clear();
         self.failed.clear();
         self.chosen.clear();
-        (self.given, self.probed, self.is_cut) = (Given::Nothing, None, false);
+        self.given = Given::Nothing;
+        self.probed = None;
+        self.is_cut = false;
         for node in &mut self.nodes {
-            (node.open, node.is_wanted, node.is_incomplete) = (0, false, false);
+            node.open = 0;
+            node.is_wanted = false;
+            node.is_incomplete = false;
         }
         if self.with_defaults {
             // A type that contains itself is wanted until all its defaults are known, and its parts are, too.
-            self.mark(false);
+            self.mark(WITHOUT_DEFAULTS);
             for node in &mut self.nodes {
-                (node.is_incomplete, node.is_wanted) = (node.is_wanted, false);
+                node.is_incomplete = node.is_wanted;
+                node.is_wanted = false;
             }
         }
         self.mark(self.with_defaults);
@@ -328,7 +354,8 @@ impl Tracer {
 
     fn mark(&mut self, with_defaults: bool) {
         let mut has_changed = true;
-        while std::mem::take(&mut has_changed) {
+        while has_changed {
+            has_changed = false;
             for node in (0..self.nodes.len()).rev() {
                 if !self.nodes[node].is_wanted && self.wants(&self.nodes[node], with_defaults) {
                     self.nodes[node].is_wanted = true;
@@ -359,8 +386,9 @@ impl Tracer {
         // A field that cannot be made up fails each run, and must not end the search for defaults in the others.
         let first = if self.tries_defaults() { &self.chosen[..] } else { &[] };
         let mut places = first.iter().rev().chain(&self.failed).chain(self.chosen.iter().rev()).copied();
-        let place = places.find(|place| !self.nodes[*place as usize].is_given_up);
-        place.map(|place| self.at(place).is_given_up = true).is_some()
+        let Some(place) = places.find(|place| !self.nodes[*place as usize].is_given_up) else { return false };
+        self.at(place).is_given_up = true;
+        true
     }
 
     /// Learns from the end of a run.
@@ -393,6 +421,7 @@ impl Tracer {
         self.at(at).own_names.push(name);
         if let Some(Shape::Struct(_, fields)) = &mut self.at(at).shape {
             let same = fields.iter().position(|field| field.has_name(name)).filter(|same| *same != alias);
+            // Without another field of that name, the alias belongs to its neighbour.
             let into = same.unwrap_or(if alias > 0 { alias - 1 } else { 1 });
             let names = fields[alias].names.clone();
             fields[into].names.extend(names);
@@ -459,15 +488,19 @@ impl Tracer {
         if matches!(schema.nodes[position], Shape::Opaque(_)) && self.always_asks(node, DEPTH_MAX) {
             schema.quirks.push((position as u32, Quirk::AsksAlways));
         }
-        let own_names = self.nodes[node as usize].own_names.iter().map(|name| Quirk::OwnName(name));
-        let quirks = own_names.chain((self.is_json || self.with_defaults).then_some(Quirk::Type(ty)));
-        let is_open = self.nodes[node as usize].stranger.is_some_and(|content| self.nodes[content as usize].was_read);
-        let quirks = quirks.chain(is_open.then_some(Quirk::Open));
-        let quirks = quirks.chain(self.nodes[node as usize].aliases.quirks(&self.samples));
-        schema.quirks.extend(quirks.map(|quirk| (position as u32, quirk)));
-        if self.nodes[node as usize].is_by_hand {
-            schema.quirks.push((position as u32, Quirk::ByHand));
+        let Node { own_names, stranger, aliases, is_by_hand, .. } = &self.nodes[node as usize];
+        let mut quirks: Vec<_> = own_names.iter().map(|name| Quirk::OwnName(name)).collect();
+        if self.is_json || self.with_defaults {
+            quirks.push(Quirk::Type(ty));
         }
+        if stranger.is_some_and(|content| self.nodes[content as usize].was_read) {
+            quirks.push(Quirk::Open);
+        }
+        quirks.extend(aliases.quirks(&self.samples));
+        if *is_by_hand {
+            quirks.push(Quirk::ByHand);
+        }
+        schema.quirks.extend(quirks.into_iter().map(|quirk| (position as u32, quirk)));
         position as u32
     }
 

@@ -43,14 +43,15 @@ pub(super) use ended;
 pub(super) use type_of;
 
 /// Reads the value at one place.
-pub(super) struct Place<'a, 'de> {
+pub(super) struct SourceDeserializer<'a, 'de> {
     pub(super) source: &'a mut dyn Source<'de>,
     pub(super) at: u32,
 }
 
-impl<'de> Place<'_, 'de> {
+impl<'de> SourceDeserializer<'_, 'de> {
     fn list<V: Visitor<'de>>(self, want: Want, length: usize, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(want, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(want, type_of!(V::Value));
         parts.length = length;
         let value = match source.open(self.at, parts) {
             Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
@@ -66,8 +67,11 @@ impl<'de> Place<'_, 'de> {
         members: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(want, type_of!(V::Value)));
-        (parts.visitor, parts.name, parts.members) = (type_name::<V>(), name, members);
+        let source = self.source;
+        let parts = &mut Parts::new(want, type_of!(V::Value));
+        parts.visitor = type_name::<V>();
+        parts.name = name;
+        parts.members = members;
         let value = match source.open(self.at, parts) {
             Ok(Token::Map) => visitor.visit_map(Fields { source, parts }),
             Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
@@ -85,7 +89,7 @@ macro_rules! scalars {
     )*};
 }
 
-impl<'de> Deserializer<'de> for Place<'_, 'de> {
+impl<'de> Deserializer<'de> for SourceDeserializer<'_, 'de> {
     type Error = Fault;
 
     scalars!(deserialize_u8 U8 deserialize_u16 U16 deserialize_u32 U32 deserialize_u64 U64 deserialize_u128 U128);
@@ -115,7 +119,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Bytes, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Bytes, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
             Ok(Token::Bytes(bytes)) => return visitor.visit_borrowed_bytes(bytes),
             Ok(Token::List) => visitor.visit_seq(Elements { source, parts }),
@@ -143,16 +148,17 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
             Following::Nothing => visitor.visit_unit(),
             Following::Written(schema) => visitor.visit_bytes(&schema),
             Following::MadeUp(entered) => {
-                let value = visitor.visit_newtype_struct(Place { source: self.source, at: entered.at });
+                let value = visitor.visit_newtype_struct(SourceDeserializer { source: self.source, at: entered.at });
                 ended!(self.source, leave(entered), value)
             }
         }
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Option, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Option, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
-            Ok(Token::Some) => visitor.visit_some(Place { source, at: parts.inner.at }),
+            Ok(Token::Some) => visitor.visit_some(SourceDeserializer { source, at: parts.inner.at }),
             Ok(_) => return visitor.visit_none(),
             Err(fault) => return Err(fault),
         };
@@ -160,10 +166,11 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Newtype, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Newtype, type_of!(V::Value));
         parts.name = name;
         let value = match source.open(self.at, parts) {
-            Ok(Token::Some) => visitor.visit_newtype_struct(Place { source, at: parts.inner.at }),
+            Ok(Token::Some) => visitor.visit_newtype_struct(SourceDeserializer { source, at: parts.inner.at }),
             Ok(Token::Map) => visitor.visit_map(Elements { source, parts }),
             other => return Err(unexpected(other, &visitor)),
         };
@@ -188,7 +195,8 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Map, type_of!(V::Value)));
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Map, type_of!(V::Value));
         let value = match source.open(self.at, parts) {
             Ok(Token::Map) => visitor.visit_map(Elements { source, parts }),
             other => return Err(unexpected(other, &visitor)),
@@ -211,8 +219,10 @@ impl<'de> Deserializer<'de> for Place<'_, 'de> {
         members: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, Fault> {
-        let (source, parts) = (self.source, &mut Parts::new(Want::Enum, type_of!(V::Value)));
-        (parts.name, parts.members) = (name, members);
+        let source = self.source;
+        let parts = &mut Parts::new(Want::Enum, type_of!(V::Value));
+        parts.name = name;
+        parts.members = members;
         if let Err(fault) = source.open(self.at, parts) {
             return Err(fault);
         }
@@ -278,7 +288,7 @@ fn read<'de, S: DeserializeSeed<'de>>(
     {
         return seed.deserialize(compact);
     }
-    let value = seed.deserialize(Place { source, at: entered.at });
+    let value = seed.deserialize(SourceDeserializer { source, at: entered.at });
     ended!(source, leave(entered), value)
 }
 
@@ -390,14 +400,14 @@ impl<'de> VariantAccess<'de> for Fields<'_, 'de> {
 
     fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Fault> {
         match self.source.content(self.parts) {
-            Ok(at) => Place { source: self.source, at }.list(Want::TupleStruct, length, visitor),
+            Ok(at) => SourceDeserializer { source: self.source, at }.list(Want::TupleStruct, length, visitor),
             Err(fault) => Err(fault),
         }
     }
 
     fn struct_variant<V: Visitor<'de>>(self, members: &'static [&'static str], visitor: V) -> Result<V::Value, Fault> {
         match self.source.content(self.parts) {
-            Ok(at) => Place { source: self.source, at }.fields(Want::StructVariant, "", members, visitor),
+            Ok(at) => SourceDeserializer { source: self.source, at }.fields(Want::StructVariant, "", members, visitor),
             Err(fault) => Err(fault),
         }
     }
@@ -435,7 +445,7 @@ macro_rules! keys {
         match $key.name {
             Name::Text(name) => StrDeserializer::new(name).$deserialize($($argument),*),
             Name::Index(index) => U32Deserializer::new(index).$deserialize($($argument),*),
-            Name::Next => Place { source: $key.source, at: NOWHERE }.$deserialize($($argument),*),
+            Name::Next => SourceDeserializer { source: $key.source, at: NOWHERE }.$deserialize($($argument),*),
         }
     };
 }
