@@ -8,6 +8,7 @@ pub use actor_core::{
     Overflowed, Pace, Parameter, Peer, Permit, Postcard, Protocol, ProtocolContext, Proxy, ReminderHandler, RemoteCall,
     Reply, RequirementOf, RestartableActor, ResultHandler, Returned, Schema, Segments, Settings, Spawn, SpawnSystem,
     Started, Statistics, Target, TerminationHandler, ThrownOf, TraceParent, Transform, ValueOf, WeakAnyLocal,
-    WeakLocal, encode_result, execute_distributed_target, spawn, spawn_with, try_spawn_with,
+    WeakLocal, encode_result, execute_distributed_target, reserve, shutdown, spawn, spawn_cloned, spawn_pool,
+    spawn_with, try_spawn_with,
 };
 pub use actor_transport::Foreign;

@@ -54,11 +54,13 @@ pub use self::{
         inputs::Attachment,
         link::LinkSignal,
         options::{Decide, Overflow, Overflowed, SpawnOptions, Transform},
-        reserved::Reserved,
+        reserved::{Reserved, reserve},
         restartable::RestartableActor,
+        shutdown::shutdown,
         spawn::{spawn, spawn_with, try_spawn_with},
         start::{Orphan, Spawn, SpawnSystem},
         timers::Timer,
+        worker_pool::{cloning::spawn_cloned, spawn_pool},
     },
     scheduler::{dispatcher::Dispatcher, next_task::wake_later, yielding::yield_now},
     statistics::{
@@ -87,14 +89,14 @@ pub use self::{
     },
     cell::mailbox::KEPT_LENGTH_MAX,
     lifecycle::{
-        draining::{Drain, await_ready_work, stop_parents_first},
-        reserved::reserve,
-        worker_pool::{WorkerFactory, cloning::spawn_cloned},
+        draining::await_ready_work,
+        shutdown::{Shutdown, ShutdownSteps, await_stopped},
+        worker_pool::WorkerFactory,
     },
     scheduler::{
         budget::poll_without_budget,
-        coarse_clock::{expire_coarse_clock, park_until_clock_is_read, wake_watchdog},
-        next_task::{release_woken_task, rescue_stranded},
+        coarse_clock::wake_watchdog,
+        next_task::release_woken_task,
         pool::RoundsLook,
         round::{look_at_rounds, run_ready_actors},
         tick::{next_tick, tick_now},
@@ -103,6 +105,7 @@ pub use self::{
     system::{
         any_result::{AnyResult, Awaited, AwaitedResult, typed as typed_result},
         instance::find_instance_method,
+        internals::Internals,
     },
     tidy_list::push_and_tidy,
 };
@@ -119,6 +122,13 @@ pub use actor_wire::{
 };
 #[doc(hidden)]
 pub use actor_wire::{Credential, EntityNames, NameTable};
+
+/// Items with which a node is watched. Do not use them directly.
+#[doc(hidden)]
+#[cfg(not(target_family = "wasm"))]
+pub mod __watchdog {
+    pub use crate::scheduler::watchdog::{Finding, Watched, forget, wake_worker, watch};
+}
 
 /// Items with which gateways pass JSON. Do not use them directly.
 #[doc(hidden)]

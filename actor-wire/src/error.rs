@@ -537,7 +537,6 @@ fn outcome_in_words(outcome: Outcome) -> &'static str {
 ///
 #[doc = include_str!("examples/network_error.md")]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-#[error("the connection to node {node} was lost: {why}")]
 pub struct NetworkError {
     node: NodeId,
     why: Box<str>,
@@ -550,12 +549,38 @@ impl NetworkError {
         Self { node, why: why.into() }
     }
 
+    /// Creates the error of an actor system that cannot reach an actor, although no connection was lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_node(why: impl Into<Box<str>>) -> Self {
+        Self::new(NO_NODE, why)
+    }
+
     /// Returns the node whose connection was lost.
     #[must_use]
     pub fn node(&self) -> NodeId {
         self.node
     }
+
+    /// Returns `false` for an error [without a node](Self::without_node).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_node(&self) -> bool {
+        self.node != NO_NODE
+    }
 }
+
+impl Display for NetworkError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.has_node() {
+            write!(f, "the connection to node {} was lost: ", self.node)?;
+        }
+        f.write_str(&self.why)
+    }
+}
+
+/// The node of a [`NetworkError`] that concerns none. Nodes draw their ids at random, or count them up.
+const NO_NODE: NodeId = NodeId::from_bits(u128::MAX - 0x6e6f_6e65);
 
 /// An alias of [`NetworkError`].
 pub type ConnectionLost = NetworkError;

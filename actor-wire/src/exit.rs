@@ -70,6 +70,8 @@ pub enum Terminated {
     /// It failed for this reason: for example, it could not start, or it called `ctx.fail(error)`.
     Failed(Box<ExitReason>),
     /// Its node was lost, could not be reached, or has refused to stop it. Whether the actor still runs there is unknown.
+    ///
+    /// An actor system that cannot watch or stop remote actors reports this, too. The text then names what it lacks.
     NodeLost(NetworkError),
     /// There is no such actor: it ended long ago, or never existed.
     NoSuchActor,

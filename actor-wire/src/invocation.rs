@@ -12,6 +12,10 @@ pub trait InvocationEncoder: Send + 'static {
     /// The system's error.
     type Error;
 
+    /// `true` for the encoder of a node, whose calls can return streams.
+    #[doc(hidden)]
+    const CARRIES_STREAMS: bool = false;
+
     /// Reserved for methods with generic parameters of their own, and never called: such methods cannot be distributed.
     ///
     /// It is not called for the parameters of a generic actor either. A system tells `Cell<u8>` from `Cell<u16>` by the

@@ -3,10 +3,12 @@
 use std::{
     fmt,
     future::poll_fn,
+    panic::{RefUnwindSafe, UnwindSafe},
     pin::Pin,
+    ptr,
     sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        Arc, Mutex, OnceLock, Weak,
+        atomic::{AtomicBool, Ordering},
     },
     task::{Poll, Waker},
 };
@@ -23,8 +25,14 @@ pub struct CancelToken(Arc<CancelState>);
 #[derive(Default)]
 struct CancelState {
     cancelled: Latch,
-    /// The ticket of a call that had to wait in its actor's mailbox; 0 for none.
-    ticket: AtomicU64,
+    /// The actor in whose mailbox a call had to wait, and its ticket there.
+    queued: OnceLock<(Weak<dyn QueuesCalls>, u64)>,
+}
+
+/// An actor of any system, for the tokens of its queued calls.
+pub(crate) trait QueuesCalls: Send + Sync {
+    /// Removes the call with this ticket from the mailbox, and has a task answer it.
+    fn cancel_queued(self: Arc<Self>, ticket: u64);
 }
 
 impl CancelToken {
@@ -35,8 +43,16 @@ impl CancelToken {
     }
 
     /// Cancels the call or task. Does nothing if that has ended.
+    ///
+    /// A call that waits in a mailbox frees its place there at once. Its handler gets
+    /// [`Cancelled`](crate::SystemError::Cancelled) from another task, so the caller may hold a lock that the handler takes.
     pub fn cancel(&self) {
-        self.0.cancelled.set();
+        self.set_cancelled();
+        if let Some((actor, ticket)) = self.0.queued.get()
+            && let Some(actor) = actor.upgrade()
+        {
+            actor.cancel_queued(*ticket);
+        }
     }
 
     /// Returns `true` if the token was cancelled.
@@ -50,12 +66,18 @@ impl CancelToken {
         self.or_cancelled(future).await;
     }
 
-    pub(crate) fn set_ticket(&self, ticket: u64) {
-        self.0.ticket.store(ticket, Ordering::Relaxed);
+    pub(crate) fn set_cancelled(&self) {
+        self.0.cancelled.set();
     }
 
-    pub(crate) fn ticket(&self) -> Option<u64> {
-        Some(self.0.ticket.load(Ordering::Relaxed)).filter(|ticket| *ticket != 0)
+    pub(crate) fn set_ticket(&self, actor: Weak<impl QueuesCalls + 'static>, ticket: u64) {
+        let _ = self.0.queued.set((actor, ticket));
+    }
+
+    /// Returns the call's ticket, if it was queued for `actor`.
+    pub(crate) fn ticket_at(&self, actor: &dyn QueuesCalls) -> Option<u64> {
+        let (known, ticket) = self.0.queued.get()?;
+        ptr::addr_eq(known.as_ptr(), actor).then_some(*ticket)
     }
 
     /// Returns the output of a future, or `None` if the token is cancelled first.
@@ -74,6 +96,10 @@ impl CancelToken {
         self.0.cancelled.poll(waker)
     }
 }
+
+/// A token uses its actor only to withdraw a call, under the lock of the mailbox.
+impl UnwindSafe for CancelState {}
+impl RefUnwindSafe for CancelState {}
 
 impl fmt::Debug for CancelToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -26,7 +26,7 @@ use crate::{
     SystemError, Target,
     call::{CallOptions, CallStage, begun_already, has_budget, record, refused},
     cell::{ActorCell, Job, Refused, Ticket},
-    system::{RemoteNotes, instance::info_of, local_method::not_encoded, method::types_of, report},
+    system::{RemoteNotes, instance::info_of, internals, local_method::not_encoded, method::types_of, report},
 };
 
 /// A one-way message: a future that completes when the message is accepted.
@@ -243,6 +243,7 @@ fn send_job<M: Method<A>, A: ?Sized + Callable>(
         if const { M::INFO.is_local() } {
             not_encoded();
         }
+        let _runtime = target.enter_runtime();
         return RemoteMessage::of::<M, A>(target, args, &mut options)?.send(
             target.system(),
             target.id(),
@@ -362,7 +363,8 @@ impl<S: ActorSystem> RemoteMessage<S> {
     /// it fails there, it becomes a dead letter.
     fn send(self, system: &S, id: &S::ActorId, notes: Option<&OnceLock<Arc<RemoteNotes>>>) -> Result<(), S::Error> {
         let method = self.method;
-        let mut sending = self.cast(system.only_way_to(id).map_or_else(|| system.unguarded(), Clone::clone), id);
+        let mut sending =
+            self.cast(internals::only_way_to(system, id).map_or_else(|| system.unguarded(), Clone::clone), id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
             if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)
                 && notes.is_some_and(|notes| !notes.get_or_init(Arc::default).has_refused.swap(true, Relaxed))
@@ -377,7 +379,7 @@ impl<S: ActorSystem> RemoteMessage<S> {
                 report(&sender, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));
             }
         };
-        system.execute_delivery(Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
+        internals::execute_delivery(system, Box::pin(waiting)).map_err(|_| SystemError::ShuttingDown.into())
     }
 }
 

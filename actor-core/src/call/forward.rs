@@ -14,6 +14,7 @@ use bytes::Bytes;
 use super::{
     CallOptions,
     frame::{Frame, within},
+    peer_answer::PanicPolicy,
     spans,
 };
 use crate::{
@@ -240,7 +241,10 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
     match result {
         Ok(value) => M::Reply::answer(Ok(value), handler),
         Err(CallError::Actor(error)) => M::Reply::answer(Err(error), handler),
-        Err(CallError::System(error)) => handler.on_failure(system_error(&error)),
+        Err(CallError::System(error)) => {
+            let panics = PanicPolicy::of(actor.system());
+            handler.on_failure(panics.apply(system_error(&error)));
+        }
     }
 }
 

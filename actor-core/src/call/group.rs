@@ -11,7 +11,9 @@ use std::{
 
 use actor_wire::{lock, now_or_never};
 
-use crate::{ActorRef, Callable, IdOf, SystemError, Termination, WeakRef, scheduler::future_set::FutureSet};
+use crate::{
+    ActorRef, Callable, IdOf, SystemError, Termination, WeakRef, scheduler::future_set::FutureSet, system::abilities,
+};
 
 /// The maximum number of members of a group.
 const MEMBERS_MAX: usize = 65_536;
@@ -138,10 +140,16 @@ impl<A: ?Sized + Callable> Members<A> {
 
 /// Returns `true` if the actor is known to have ended. Polls the watch of a remote actor.
 fn has_ended<A: ?Sized + Callable>(actor: &ActorRef<A>, ended: &mut Option<Termination>) -> bool {
-    match (ActorRef::local(actor), ended) {
-        (Some(local), _) => local.0.has_ended(),
-        (None, Some(ended)) => now_or_never(ended).is_some(),
-        (None, None) => false,
+    if let Some(local) = ActorRef::local(actor) {
+        return local.0.has_ended();
+    }
+    match ended.as_mut().and_then(now_or_never) {
+        // The system cannot tell, so the member stays until it leaves.
+        Some(how) if abilities::is_unwatched(&how) => {
+            *ended = None;
+            false
+        }
+        how => how.is_some(),
     }
 }
 

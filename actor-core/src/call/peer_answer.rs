@@ -8,7 +8,7 @@ use super::reply_cell::ReplyReceiver;
 use crate::{ActorSystem, ResultHandler, SystemError, system::any_result::AnyResult};
 
 /// The result handler of a call from another node. `None` once it was used.
-pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>);
+pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>, PanicPolicy);
 
 enum Answering<S: ActorSystem> {
     Now(S::ResultHandler),
@@ -16,9 +16,35 @@ enum Answering<S: ActorSystem> {
     Later(S::ResultHandler, Option<Box<dyn AnyResult<S>>>),
 }
 
+/// Whether a system's handlers get the text of a panic.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum PanicPolicy {
+    WithText,
+    WithoutText,
+}
+
+impl PanicPolicy {
+    /// A node shows the text in its own statistics first, and then removes it.
+    #[inline(always)]
+    pub(crate) fn of(system: &impl ActorSystem) -> Self {
+        let keeps_text = system.internals().is_some() || system.settings().send_panic_text;
+        if keeps_text { Self::WithText } else { Self::WithoutText }
+    }
+
+    /// Returns the error as a handler may see it.
+    pub(crate) fn apply(self, error: SystemError) -> SystemError {
+        match error {
+            SystemError::Panicked { method, .. } if self == Self::WithoutText => {
+                SystemError::Panicked { method, message: None }
+            }
+            error => error,
+        }
+    }
+}
+
 impl<S: ActorSystem> PeerAnswer<S> {
-    pub(crate) fn new(handler: Option<S::ResultHandler>) -> Self {
-        Self(Mutex::new(handler.map(Answering::Now)))
+    pub(crate) fn new(handler: Option<S::ResultHandler>, panics: PanicPolicy) -> Self {
+        Self(Mutex::new(handler.map(Answering::Now)), panics)
     }
 
     pub(crate) fn answer(&self, result: &mut dyn AnyResult<S>) {
@@ -48,7 +74,7 @@ impl<S: ActorSystem> ReplyReceiver for PeerAnswer<S> {
 
     fn fail(&self, error: SystemError) {
         if let Some(Answering::Now(handler) | Answering::Later(handler, _)) = self.take() {
-            handler.on_failure(error);
+            handler.on_failure(self.1.apply(error));
         }
     }
 

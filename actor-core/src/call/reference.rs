@@ -17,9 +17,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
-    Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    Local, Protocol, ProtocolContext, Proxy, SystemFailure, Target, Terminated, Trial, WeakLocal,
     lifecycle::end_listeners::Ended,
-    system::{RemoteNotes, TargetPlace, protocol::SupertraitOf},
+    system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
 };
 
 /// A reference to an actor, on this node or another one.
@@ -95,12 +95,13 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 
     /// Returns a reference to the same actor, whose calls and messages carry `credential`, such as a token.
     ///
-    /// Only the hook of `NodeBuilder::admit` on the actor's node sees the credential. The method does not, and it is in no
+    /// Only the hook of `NodeBuilder::admit` on the actor's node sees the credential. An actor system of your own finds it with
+    /// [`CallHeader::credential`](crate::CallHeader::credential). The method does not see it, and it is in no
     /// log, trace or stored post. Clones of the reference have it, and so does its conversion to a protocol. A copy in a
     /// message to another node does not.
     ///
     /// - Calls within one node are not checked, and `stop`, links and live values carry no credential.
-    /// - A node of version 0.1.2 or earlier, or an actor system other than `Node`, gets the calls without it.
+    /// - A node of version 0.1.2 or earlier gets the calls without it.
     /// - It has to fit into 8 KiB together with the call's metadata. Otherwise the call fails with `Unencodable`.
     /// - It is readable on a connection without encryption, and on the nodes that relay a connection.
     ///
@@ -126,7 +127,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             id: target.id().clone(),
             system: target.system().clone(),
             local: target.as_local().map(Local::downgrade),
-            name: if target.as_local().is_none() { target.system().hold_name(target.id()) } else { None },
+            name: if target.as_local().is_none() { internals::hold_name(target.system(), target.id()) } else { None },
             credential: target.credential().cloned(),
             notes: target.notes().map(|notes| notes.get_or_init(Arc::default).clone()),
         }
@@ -141,7 +142,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// such an actor, ask its supervisor.
     ///
     /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::NodeLost`], with the
-    /// text of [`Unauthorized`](crate::SystemError::Unauthorized).
+    /// text of [`Unauthorized`](crate::SystemError::Unauthorized). An actor system that cannot stop or watch remote actors says so
+    /// in the same way.
     ///
     #[doc = include_str!("../examples/stop.md")]
     pub fn stop(&self) -> Termination {
@@ -179,7 +181,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// - **An actor of another node** is alive until this node learns of its end, or loses the connection to its node. After a
     ///   reconnect it is alive again. The first call of this function begins a [watch](Self::terminated), so the result is `true`
     ///   until the answer has arrived. The watch lasts as long as this reference and its clones, also weak ones, and counts
-    ///   towards `Limits::watches_max`. With an actor system other than `Node`, the result is always `true`.
+    ///   towards `Limits::watches_max`. With an actor system other than `Node`, it is alive until a watch reports its end.
     /// - **A service or an entity** is always alive, because the next call finds it again.
     ///
     /// The actor may end right afterwards, so a call can fail all the same. This is an associated function, so that it hides no
@@ -191,7 +193,9 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             TargetPlace::Local(local) => return local.0.may_return() || local.0.mailbox.takes_input(),
             TargetPlace::Remote(remote) => remote,
         };
-        let Some(is_connected) = remote.system.is_connected_to(&remote.id).filter(|_| remote.home.is_none()) else {
+        // Only a node knows its connections. Any other system watches again after each loss.
+        let is_connected = remote.system.internals().map_or(Some(true), |node| node.is_connected_to(&remote.id));
+        let Some(is_connected) = is_connected.filter(|_| remote.home.is_none()) else {
             return true;
         };
         let mut watch = lock(&remote.notes.get_or_init(Arc::default).watch);
@@ -308,7 +312,7 @@ impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
         if !Trial::meets(self.system()) {
             self.system().reference_encoded(self.id());
         }
-        match &self.system().encoded_id(self.id()) {
+        match &self.system().internals().and_then(|node| node.encoded_id(self.id())) {
             Some(id) => id.serialize(serializer),
             None => self.id().serialize(serializer),
         }
@@ -323,7 +327,10 @@ impl<'de, A: ?Sized + Callable + 'static> Deserialize<'de> for ActorRef<A> {
         if Trial::is_running() {
             return Ok(Self::from_target(Target::inert(id, system)));
         }
-        let system = system.for_reference(&mut id);
+        let system = match system.internals() {
+            Some(node) => node.for_reference(&mut id),
+            None => system,
+        };
         Ok(match system.resolve::<A>(&id).unwrap_or_default() {
             Some(local) => {
                 // The sender kept the actor alive until now. The local reference takes over.
@@ -393,12 +400,19 @@ pub struct Termination {
 }
 
 impl Termination {
-    /// Returns a future that also completes with `refusal`, because the actor may then never end.
-    pub(crate) fn unless_refused(mut self, refusal: Option<BoxFuture<'static, Terminated>>) -> Self {
-        let Some(mut refusal) = refusal else { return self };
-        let either = poll_fn(move |cx| match Pin::new(&mut self).poll(cx) {
-            Poll::Pending => refusal.as_mut().poll(cx),
-            ended => ended,
+    /// Returns a future that also completes if the request to stop fails, because the actor may then never end.
+    pub(crate) fn unless_refused<F: SystemFailure>(mut self, request: BoxFuture<'static, Result<(), F>>) -> Self {
+        let mut request = Some(request);
+        let either = poll_fn(move |cx| {
+            let ended = Pin::new(&mut self).poll(cx);
+            if matches!(&ended, Poll::Ready(how) if !abilities::is_unwatched(how)) {
+                return ended;
+            }
+            let Some(Poll::Ready(answer)) = request.as_mut().map(|request| request.as_mut().poll(cx)) else {
+                return ended;
+            };
+            request = None;
+            answer.err().and_then(|error| abilities::not_stopped(&error)).map_or(ended, Poll::Ready)
         });
         Self { ended: Ended::Waiting(Box::pin(either)) }
     }

@@ -1,8 +1,8 @@
 //! A call's header as actor systems see it: when the call leaves, on its way, and when it arrives.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
-use actor_wire::{FOR_EVER, Instant, RareFields, now};
+use actor_wire::{FOR_EVER, Instant, RareFields, compat, now};
 use serde::{Deserialize, Serialize};
 
 use super::header::Header;
@@ -23,7 +23,8 @@ pub struct RemoteCall {
     pub trace: Option<TraceParent>,
     /// The types of the arguments and results, which the callee may have in another version.
     pub types: Option<MethodTypes>,
-    /// Set for a call that is to take effect once, however often it is sent.
+    /// Set for a call that is to take effect once, however often it is sent. Only a system that
+    /// [stores results](crate::ActorSystem::stores_results) has to send it.
     pub once: Option<OnceId>,
     /// The rest of the header. The fields above take precedence.
     rare: Option<Arc<RareFields>>,
@@ -64,10 +65,13 @@ impl RemoteCall {
     /// Returns what the callee's system has to know about this call.
     #[must_use]
     pub fn header(&self) -> CallHeader {
+        // Each field is named, so that a new option cannot be forgotten here. Only a node makes calls in JSON.
+        let RareFields { credential, trace: _, once: _, is_json: _ } =
+            self.rare.as_deref().cloned().unwrap_or_default();
         CallHeader {
             timeout: self.timeout,
             chain: self.parent.as_ref().map(CallScope::to_links).unwrap_or_default(),
-            trace: self.trace.map(|trace| trace.to_string()),
+            options: compat::join_options(self.trace, credential.as_ref()),
         }
     }
 
@@ -139,25 +143,51 @@ impl IncomingCall {
     }
 }
 
-/// The timeout, the chain of calls, the metadata and the trace of a call, in a form that serde can encode.
+/// The timeout, the chain of calls, the metadata, the trace and the credential of a call, in a form that serde can encode.
 ///
 /// An actor system takes it from [`RemoteCall::header`] and sends it with the arguments. The receiving system converts
 /// it to the [`IncomingCall`] that it passes to [`execute_distributed_target`](crate::execute_distributed_target).
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallHeader {
     timeout: Duration,
     /// The metadata travels among these links.
     chain: Vec<ChainLink>,
-    /// A W3C `traceparent`.
-    trace: Option<String>,
+    /// The trace and the credential. Released systems expect no further field.
+    #[serde(rename = "trace")]
+    options: Option<String>,
+}
+
+impl CallHeader {
+    /// Returns what the caller has passed to [`ActorRef::with_credential`](crate::ActorRef::with_credential).
+    ///
+    /// The receiving system checks it before it executes the call. The method never sees it.
+    #[must_use]
+    pub fn credential(&self) -> Option<&str> {
+        compat::credential_in(self.options.as_deref()?)
+    }
+
+    fn trace(&self) -> Option<TraceParent> {
+        compat::trace_in(self.options.as_deref()?)
+    }
+}
+
+/// Leaves out the credential.
+impl fmt::Debug for CallHeader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("CallHeader")
+            .field("timeout", &self.timeout)
+            .field("chain", &self.chain)
+            .field("trace", &self.trace())
+            .finish_non_exhaustive()
+    }
 }
 
 /// The call's timeout counts from this conversion. As W3C requires, a malformed trace is dropped.
 impl From<CallHeader> for IncomingCall {
     fn from(header: CallHeader) -> Self {
         let mut call = Self::new(header.timeout);
+        call.trace = header.trace();
         call.parent = CallScope::from_links(header.chain, None);
-        call.trace = header.trace.and_then(|trace| trace.parse().ok());
         call
     }
 }

@@ -5,9 +5,12 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use actor_wire::runtime::EnterGuard;
+
 use crate::{
     ActorSystem, Callable, Credential, DistributedActor, Header, Hold, IdOf, Local, Presence, Protocol, Target,
     cell::{ActorCell, ViewOf},
+    scheduler::actor_runtime::ActorRuntime,
     system::{RemoteNotes, RemoteTarget, TargetPlace},
 };
 
@@ -45,7 +48,8 @@ impl<A: ?Sized + Callable> Target<A> {
         credential: Option<Credential>,
     ) -> Self {
         let notes = OnceLock::new();
-        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, notes })))
+        let runtime = ActorRuntime::of(&system);
+        Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, notes, runtime })))
     }
 
     /// Returns the target with another credential. One that is always local needs none.
@@ -71,6 +75,12 @@ impl<A: ?Sized + Callable> Target<A> {
     /// Returns what is known of an actor whose calls go through the system.
     pub(crate) fn notes(&self) -> Option<&OnceLock<Arc<RemoteNotes>>> {
         if let TargetPlace::Remote(remote) = &self.0 { Some(&remote.notes) } else { None }
+    }
+
+    /// Lets a thread without a runtime start the tasks of a remote reference, until the result is dropped.
+    #[inline]
+    pub(crate) fn enter_runtime(&self) -> Option<EnterGuard<'_>> {
+        if let TargetPlace::Remote(remote) = &self.0 { remote.runtime.as_ref()?.enter() } else { None }
     }
 
     pub(crate) fn id(&self) -> &IdOf<A> {

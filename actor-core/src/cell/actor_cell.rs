@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
 };
 
-use actor_wire::drop_safely;
+use actor_wire::{drop_safely, runtime::EnterGuard};
 
 use super::{
     ActorType, CellState, Envelope, StateOwner,
@@ -31,11 +31,13 @@ use crate::{
     },
     scheduler::{
         abandon::DropInLoop,
+        actor_runtime::ActorRuntime,
+        delegations::Delegations,
         estimate::Estimates,
         pool::RunOnce,
         round::{is_here, submit},
     },
-    system::report,
+    system::{internals, report},
 };
 
 /// One actor in this process.
@@ -64,6 +66,8 @@ pub(crate) struct CellCore<S: ActorSystem> {
     pub(crate) system: S,
     /// Created when it is needed, as for the first listener for the actor's end.
     pub(crate) listeners: OnceLock<Arc<EndListeners<S>>>,
+    /// The runtime that has spawned the actor, unless the system has its own.
+    pub(crate) runtime: Option<Arc<ActorRuntime>>,
 }
 
 /// Options that few actors have.
@@ -82,7 +86,45 @@ type FirstState<'a, S> = dyn FnMut(&Weak<ActorCell<S>>) -> Option<Box<CellState<
 
 impl<S: ActorSystem> CellCore<S> {
     pub(crate) fn new(id: S::ActorId, system: S) -> Self {
-        Self { id, system, listeners: OnceLock::new() }
+        let runtime = ActorRuntime::of(&system);
+        Self { id, system, listeners: OnceLock::new(), runtime }
+    }
+
+    /// Lets this thread start tasks on the actor's runtime, until the result is dropped.
+    #[inline(always)]
+    pub(crate) fn enter_runtime(&self) -> Option<EnterGuard<'_>> {
+        if self.system.internals().is_some() || is_here(&self.system) {
+            return None;
+        }
+        self.runtime.as_ref()?.enter()
+    }
+
+    /// Has the system run a task on the actor's runtime. Returns the task if there is no runtime.
+    pub(crate) fn execute(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
+        let _runtime = self.enter_runtime();
+        self.system.execute(task)
+    }
+
+    /// Returns `true` once the actor's system has begun to shut down.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.system.settings().is_leaving() || self.is_marked_as_leaving()
+    }
+
+    /// Returns `true` once the system waits for its actors, in order to shut down.
+    pub(crate) fn is_draining(&self) -> bool {
+        self.system.settings().is_draining() || self.is_marked_as_leaving()
+    }
+
+    fn is_marked_as_leaving(&self) -> bool {
+        self.listeners.get().is_some_and(|listeners| listeners.is_leaving.load(Relaxed))
+    }
+
+    /// Returns the delegated replies that a shutdown waits for: those of the system's pool, or else the actor's own.
+    pub(crate) fn delegations(&self) -> &Delegations {
+        match &self.system.settings().pool {
+            Some(pool) => &pool.delegated,
+            None => self.listeners().delegations.get_or_init(Box::default),
+        }
     }
 
     pub(crate) fn listeners(&self) -> &Arc<EndListeners<S>> {
@@ -207,7 +249,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Asks the actor to stop, without waiting for its clients.
     pub(crate) fn stop_itself(&self, stop: Stop) {
         // The state may be dropped later. A sender has to learn at once that it has lost its node.
-        if self.system.was_dropped() {
+        if internals::was_dropped(&self.system) {
             self.mailbox.close();
         }
         match self.mailbox.stop(stop) {
@@ -398,19 +440,27 @@ impl<S: ActorSystem> ActorCell<S> {
         let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
         if is_work && is_plain && !here && self.dispatcher().is_none() && !is_here(&self.system) {
             // The system finds the state among its ready work, so it needs no count. A state without a cell ends at its turn.
+            if self.system.internals().is_none() {
+                state.ending = self.count_ending();
+            }
+            let _runtime = self.enter_runtime();
             submit(&self.system, state);
             return self.resign_id();
         }
+        // A node counts such an end. Any other system learns of it by the id, which the actor keeps meanwhile.
+        let keeps_id = (has_remains || self.has_on_stop()) && self.system.internals().is_none() && !self.is_part();
         // Before the id is given back, so that the system knows of the actor at all times.
-        let counted = if is_work { self.system.count_ending(&self.id) } else { None };
-        self.resign_id();
+        let counted = if is_work && !keeps_id { self.count_ending() } else { None };
+        if !keeps_id {
+            self.resign_id();
+        }
         if self.has_on_stop() {
             // The hook may spawn tasks and children. Both clones have to share the listeners.
             self.listeners();
             let core = self.core.clone();
             let actor_type = self.actor_type;
             let mut final_state =
-                DropInLoop(Some(FinalState { state: Some(state), core: Some(core.clone()), counted }));
+                DropInLoop(Some(FinalState { state: Some(state), core: Some(core.clone()), counted, keeps_id }));
             // The thread of a dispatcher ends with its last handle, which may be that of this cell.
             let dispatcher = self.dispatcher().cloned();
             let stopped = async move {
@@ -429,8 +479,16 @@ impl<S: ActorSystem> ActorCell<S> {
             state.ending = counted;
             return self.run_soon(state);
         }
-        let final_state = FinalState { state: Some(state), core, counted };
+        let final_state = FinalState { state: Some(state), core, counted, keeps_id };
         if is_elsewhere { self.run_soon(Box::new(RunOnce(move || drop(final_state)))) } else { drop(final_state) }
+    }
+
+    /// Counts an actor without references as ending, until the result is dropped.
+    fn count_ending(&self) -> Option<Arc<Ending>> {
+        match self.system.internals() {
+            Some(node) => Some(node.count_ending(&self.id)),
+            None => Some(self.runtime.as_ref()?.ending.clone()),
+        }
     }
 
     /// Fails a job that did not run. Its caller receives `error`; without a caller it becomes a dead letter.
@@ -463,7 +521,7 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(super) fn unexpected_end(&self) -> Option<SystemError> {
         let dropped = "its node was dropped; keep the `Node` while you use its actors";
         self.start_failure()
-            .or_else(|| self.system.was_dropped().then(|| SystemError::ended_because(&self.id, &dropped)))
+            .or_else(|| internals::was_dropped(&self.system).then(|| SystemError::ended_because(&self.id, &dropped)))
     }
 
     /// Lets callers read why the actor has not started. If it can get another state, their calls wait for that instead.
@@ -531,8 +589,8 @@ impl<S: ActorSystem> Named for CellCore<S> {
 
     fn run_beside(&self, rest: BoxFuture<'static, ()>) {
         // A shutdown waits for this, as for the actor's methods.
-        let counted = self.system.settings().pool.as_ref().map(|pool| pool.delegated.add());
-        drop(self.system.execute(Box::pin(async move {
+        let counted = self.delegations().add();
+        drop(self.execute(Box::pin(async move {
             rest.await;
             drop(counted);
         })));
@@ -555,6 +613,8 @@ struct FinalState<S: ActorSystem> {
     /// Set if the end has listeners, or may have to wait for tasks or children.
     core: Option<CellCore<S>>,
     counted: Option<Arc<Ending>>,
+    /// `true` if the actor has not given its id back yet.
+    keeps_id: bool,
 }
 
 impl<S: ActorSystem> Drop for FinalState<S> {
@@ -562,7 +622,11 @@ impl<S: ActorSystem> Drop for FinalState<S> {
         let remains = CellState::end(self.state.take());
         if let Some(core) = self.core.take() {
             let counted = self.counted.take();
+            let keeps_id = self.keeps_id;
             remains.when_gone(&core.clone(), None, move || {
+                if keeps_id {
+                    core.system.resign_id(&core.id);
+                }
                 core.announce(&ActorEnd::of(Terminated::Stopped, None), &mut None);
                 drop(counted);
             });

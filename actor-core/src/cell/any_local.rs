@@ -2,15 +2,22 @@
 
 use std::{
     fmt,
+    future::poll_fn,
     sync::Arc,
     task::{Poll, Waker},
 };
 
+use actor_wire::OnDrop;
+
 use crate::{
     ActorState, ActorSystem, AnyLocal, Callable, CancelToken, Incoming, IncomingCall, Local, MethodInfo, MethodTypes,
     ResultHandler, SystemError, Terminated, WeakAnyLocal,
-    call::{enqueue::Stop, scope::Named},
-    cell::ActorCell,
+    call::{
+        cancel::QueuesCalls,
+        enqueue::{EnqueueMode, Stop, WhenFull},
+        scope::Named,
+    },
+    cell::{ActorCell, Job},
     lifecycle::end_listeners::Ended,
 };
 
@@ -72,7 +79,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.mailbox.may_be_stuck() || self.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
     }
 
-    fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
+    pub(crate) fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
         self.0.owner().map(|owner| owner.busy_parts()).unwrap_or_default()
     }
 
@@ -86,8 +93,17 @@ impl<S: ActorSystem> AnyLocal<S> {
         handler: S::ResultHandler,
         mut call: IncomingCall,
     ) -> Option<CancelToken> {
+        if self.is_local_only() {
+            handler.on_failure(self.unknown());
+            return None;
+        }
         let call = Incoming { inline: call.inline, once: call.once.take(), header: call.into_header() };
         self.serve(method, decoder, handler, call)
+    }
+
+    /// Returns the error by which other nodes cannot tell an actor that is closed to them from one that has ended.
+    fn unknown(&self) -> SystemError {
+        SystemError::UnknownActor { actor: self.0.id.to_string().into() }
     }
 
     /// Runs a method like [`execute`](Self::execute), for a system that has the call's header.
@@ -107,26 +123,51 @@ impl<S: ActorSystem> AnyLocal<S> {
         execute(&self.0, decoder, handler, call)
     }
 
-    /// Cancels a call by the token that [`execute`](Self::execute) has returned for it.
+    /// Cancels a call like [`CancelToken::cancel`], which is the usual way.
     ///
-    /// A call that waits in the mailbox fails at once. With [`CancelToken::cancel`] alone, it fails at its turn.
+    /// If the call waits in this actor's mailbox, its handler is called before this returns.
     pub fn cancel(&self, call: &CancelToken) {
-        call.cancel();
-        if let Some(job) = call.ticket().and_then(|ticket| self.0.mailbox.withdraw(ticket)) {
+        let Some(ticket) = call.ticket_at(&*self.0) else { return call.cancel() };
+        call.set_cancelled();
+        if let Some(job) = self.0.mailbox.withdraw(ticket) {
             self.0.refuse(job, SystemError::Cancelled);
         }
+    }
+
+    /// Waits until the actor's mailbox has room for another call or message, or the actor has ended.
+    ///
+    /// A mailbox accepts all that [`execute_distributed_target`] passes to it, however full it is. So the reader of a connection
+    /// waits here before or after each one-way message, and a full mailbox slows its sender.
+    ///
+    /// Waiters get their turns in order with the local senders that wait. No place is reserved, so each waiter may exceed the
+    /// mailbox's length by one. An [`Overflow`](crate::Overflow) policy that refuses, drops or redirects always leaves room.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn room(&self) {
+        let cell = &*self.0;
+        // A policy has to see the message that finds the mailbox full.
+        let has_policy = cell.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some());
+        if cell.mailbox.waiting() < cell.mailbox.room().saturating_add(usize::from(has_policy)) {
+            return;
+        }
+        // A mark stands in line for the next message.
+        let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
+        let Ok(Some(ticket)) = cell.enqueue(Job::mark(()), mode) else { return };
+        let _leave = OnDrop(|| _ = ticket.withdraw(cell));
+        poll_fn(|cx| ticket.poll_admitted(cell, cx.waker())).await;
     }
 
     /// Waits until the mailbox has room for the call for which [`serve`](Self::serve) has returned this token.
     #[doc(hidden)]
     pub fn poll_room(&self, call: &CancelToken, waker: &Waker) -> Poll<()> {
-        call.ticket().map_or(Poll::Ready(()), |ticket| self.0.mailbox.poll_admitted(ticket, waker))
+        call.ticket_at(&*self.0).map_or(Poll::Ready(()), |ticket| self.0.mailbox.poll_admitted(ticket, waker))
     }
 
     /// Removes such a call from the mailbox without answering it. Returns `false` if it has begun.
     #[doc(hidden)]
     pub fn withdraw(&self, call: &CancelToken) -> bool {
-        call.ticket().and_then(|ticket| self.0.mailbox.withdraw(ticket)).is_some()
+        call.ticket_at(&*self.0).and_then(|ticket| self.0.mailbox.withdraw(ticket)).is_some()
     }
 
     /// Asks the actor to stop as soon as its running method has ended.
@@ -197,6 +238,15 @@ impl<S: ActorSystem> AnyLocal<S> {
     }
 }
 
+impl<S: ActorSystem> QueuesCalls for ActorCell<S> {
+    fn cancel_queued(self: Arc<Self>, ticket: u64) {
+        let Some(job) = self.mailbox.withdraw(ticket) else { return };
+        let cell = self.clone();
+        // Without a runtime the task is dropped, and the handler with it.
+        drop(self.execute(Box::pin(async move { cell.refuse(job, SystemError::Cancelled) })));
+    }
+}
+
 impl<S: ActorSystem> fmt::Debug for AnyLocal<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "AnyLocal({})", self.0.name())
@@ -230,6 +280,10 @@ impl<S: ActorSystem> fmt::Debug for WeakAnyLocal<S> {
 ///
 /// Returns when the method has run or is queued. A queued call returns the token that cancels it; `handler` may have
 /// been called by then all the same.
+///
+/// The mailbox accepts the call even if it is full: see [`AnyLocal::room`]. The text of a panic reaches `handler` only with
+/// [`Settings::send_panic_text`](crate::Settings::send_panic_text). A call of an actor that is
+/// [`local_only`](crate::SpawnOptions::local_only) fails with `UnknownActor`.
 pub fn execute_distributed_target<S: ActorSystem>(
     actor: &AnyLocal<S>,
     method: &str,
@@ -239,6 +293,10 @@ pub fn execute_distributed_target<S: ActorSystem>(
 ) -> Option<CancelToken> {
     match actor.method(MethodInfo::hash_of(method)) {
         Some(info) => actor.execute(info, decoder, handler, call),
+        None if actor.is_local_only() => {
+            handler.on_failure(actor.unknown());
+            None
+        }
         None => {
             handler.on_failure(SystemError::UnknownMethod { method: method.into() });
             None

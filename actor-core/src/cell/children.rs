@@ -141,7 +141,7 @@ pub(super) async fn await_children<S: ActorSystem>(
     let mut settled_looks = 0;
     parent.listeners().awaits_children.store(true, Relaxed);
     // A shutdown waits for all actors itself. A supervisor would add up the times of its children's children.
-    while settings.leaving().is_none() {
+    while !parent.is_leaving() {
         let may_work = now() < killed_deadline || !cell.as_ref().is_some_and(|cell| cell.mailbox.was_killed());
         // A child with references stays on the list, because they may be those of a sibling that is ending.
         children.retain_mut(|child| child.look(may_work));

@@ -18,7 +18,7 @@ use crate::{
         enqueue::{EnqueueMode, Tried},
         header::Header,
         parts::CallParts,
-        peer_answer::PeerAnswer,
+        peer_answer::{PanicPolicy, PeerAnswer},
         reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
@@ -165,13 +165,14 @@ fn serve<S: ActorSystem>(
     };
     header.arrive();
     let may_run_now = inline && once.is_none();
-    let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None };
+    let panics = PanicPolicy::of(&cell.system);
+    let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None, panics };
     if !method.can_wait && may_run_now {
         match cell.try_run(info, header.is_bare(), &mut || Ok(header.take()), &mut |actor| call.run(actor, &mut caller))
         {
             Tried::Ran => return None,
             Tried::Panicked(error) | Tried::Refused(error) => {
-                caller.handler?.on_failure(error);
+                caller.handler?.on_failure(panics.apply(error));
                 return None;
             }
             Tried::NotNow => {}
@@ -190,8 +191,11 @@ fn serve<S: ActorSystem>(
     let (receiver, parts) = caller.wait_for(header, once);
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };
     match call.enqueue(cell, receiver, parts, mode) {
-        Ok(Some(Ticket { number, redirected: None, .. })) => caller.cancel.inspect(|cancel| cancel.set_ticket(number)),
-        Ok(_) => caller.cancel,
+        Ok(Some(Ticket { number, redirected, .. })) => {
+            let taker = redirected.as_ref().map_or(cell, |taker| &*taker.0);
+            caller.cancel.inspect(|cancel| cancel.set_ticket(taker.me.clone(), number))
+        }
+        Ok(None) => caller.cancel,
         Err(refused) => {
             refused.fail();
             None
@@ -205,12 +209,13 @@ struct RemoteCaller<S: ActorSystem> {
     permit: Option<Permit>,
     /// Set once the call waits.
     cancel: Option<CancelToken>,
+    panics: PanicPolicy,
 }
 
 impl<S: ActorSystem> RemoteCaller<S> {
     /// Returns the receiver and the parts of a call that waits.
     fn wait_for(&mut self, header: Header, once: Option<Arc<OnceReply>>) -> (Receiver<S>, Box<CallParts>) {
-        let answer = Arc::new(PeerAnswer::new(self.handler.take()));
+        let answer = Arc::new(PeerAnswer::new(self.handler.take(), self.panics));
         let receiver: Arc<dyn ReplyReceiver> = match &once {
             Some(once) => once.clone(),
             None => answer.clone(),

@@ -84,7 +84,7 @@ pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: Meth
         let passed = passed.clone();
         cell.notify(Job::mark(OnDrop(move || passed.set())));
     }
-    drop(cell.system.execute(Box::pin(async move {
+    drop(cell.execute(Box::pin(async move {
         if is_reentrant {
             calls.or_give_up(&system, await_interleaving(&system, &calls, actor)).await;
         } else if kind == MethodKind::Shared {

@@ -195,6 +195,11 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.lock().backlog.as_ref().is_none_or(|backlog| backlog.queue.is_empty())
     }
 
+    /// Returns how many jobs wait for their turn.
+    pub(crate) fn waiting(&self) -> usize {
+        self.lock().backlog.as_ref().map_or(0, |backlog| backlog.queue.len())
+    }
+
     /// Returns `true` if jobs wait, or the actor has to stop.
     #[inline]
     pub(crate) fn needs_attention(&self) -> bool {

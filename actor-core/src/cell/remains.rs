@@ -13,8 +13,11 @@ use super::{
     children::{Child, await_children},
 };
 use crate::{
-    ActorSystem, AnyLocal, BoxFuture, call::cancel::Latch, lifecycle::hooks::within_limit,
-    scheduler::abandon::DropInLoop, system::SharedContext,
+    ActorSystem, AnyLocal, BoxFuture,
+    call::cancel::Latch,
+    lifecycle::hooks::within_limit,
+    scheduler::abandon::DropInLoop,
+    system::{SharedContext, internals},
 };
 
 /// The tasks, children or workers that still exist after a state was dropped.
@@ -71,10 +74,14 @@ impl Remains {
         let mut announce = Some(announce);
         let announce = DropInLoop(Some(OnDrop(move || announce.take().into_iter().for_each(|announce| announce()))));
         // A shutdown waits for such a task.
-        drop(actor.system.execute_delivery(Box::pin(async move {
-            gone.await;
-            drop(announce);
-        })));
+        let _runtime = actor.enter_runtime();
+        drop(internals::execute_delivery(
+            &actor.system,
+            Box::pin(async move {
+                gone.await;
+                drop(announce);
+            }),
+        ));
     }
 }
 

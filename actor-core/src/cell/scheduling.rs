@@ -76,6 +76,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs a task of the actor, on its dispatcher if it has one. Without a runtime the task is dropped.
     pub(crate) fn run_task(&self, task: BoxFuture<'static, ()>) {
+        let _runtime = self.enter_runtime();
         match self.dispatcher() {
             Some(dispatcher) => dispatcher.execute(&self.system, task),
             None => drop(self.system.execute(task)),
@@ -84,6 +85,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs `ready` soon, on the actor's dispatcher if it has one.
     pub(super) fn run_soon(&self, ready: Box<dyn Ready>) {
+        let _runtime = self.enter_runtime();
         match self.dispatcher() {
             Some(dispatcher) => dispatcher.submit(&self.system, ready),
             None => submit(&self.system, ready),

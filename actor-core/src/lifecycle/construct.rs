@@ -9,7 +9,9 @@ use crate::{
     ActorIdentity, ActorRef, ActorSystem, AnyLocal, BoxFuture, CallError, CallScope, CancelToken, Constructor, Context,
     DecoderOf, DistributedActor, ExitReason, FailureOf, HandlerOf, IncomingCall, MethodInfo, MethodTypes, Outcome,
     Reply, ResultHandler, SystemError, Terminated,
-    call::{deadline::Expiry, header::Header, parts::CallParts, scope::Named, spans::callee_span},
+    call::{
+        deadline::Expiry, header::Header, parts::CallParts, peer_answer::PanicPolicy, scope::Named, spans::callee_span,
+    },
     cell::running_job::{Interruption, RunningJob},
     scheduler::{
         estimate::{Estimates, RunMode},
@@ -142,6 +144,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     construction.call.parts.cancel = Some(cancel.clone());
     construction.call.pace = (mode != RunMode::Inline).then(|| pace.clone());
     let (making, cancelled) = (construction.spawn(system.clone()), cancel.clone());
+    let panics = PanicPolicy::of(system);
     let mut task: BoxFuture<'static, ()> = Box::pin(async move {
         let made = making.await.and_then(|made| match made {
             Ok(_) if cancelled.is_cancelled() => Err(SystemError::Cancelled),
@@ -150,7 +153,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
         });
         match made {
             Ok(made) => M::Answer::answer(made, handler),
-            Err(error) => handler.on_failure(error),
+            Err(error) => handler.on_failure(panics.apply(error)),
         }
         drop(permit);
     });

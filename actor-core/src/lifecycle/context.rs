@@ -184,7 +184,7 @@ impl<A: ?Sized + Callable> Context<A> {
         }
         let Some(me) = self.me.upgrade() else { return true };
         let is_abandoned = me.0.as_child().is_some_and(|child| child.is_abandoned());
-        self.system.settings().leaving().is_some() || me.0.mailbox.is_stopping() || is_abandoned
+        me.0.is_leaving() || me.0.mailbox.is_stopping() || is_abandoned
     }
 
     /// Sets whether a supervisor restarts this actor when it has ended, however it ends.

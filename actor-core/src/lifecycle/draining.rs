@@ -3,7 +3,7 @@
 use std::{
     collections::{HashMap, HashSet},
     mem,
-    sync::{Arc, Mutex, atomic::Ordering::Relaxed},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
@@ -105,36 +105,34 @@ impl<S: ActorSystem> AnyLocal<S> {
 }
 
 /// Waits for the actors of a system that shuts down.
-#[doc(hidden)]
 #[derive(Debug)]
-pub struct Drain<S: ActorSystem> {
-    system: S,
+pub(super) struct Drain<S: ActorSystem> {
+    pub(super) system: S,
     /// `true` if the actors have not come to rest in all passes.
     has_given_up: bool,
 }
 
 impl<S: ActorSystem> Drain<S> {
-    /// From now on, inputs take nothing new, except for a single item that a delegated reply may wait for.
-    /// `Context::is_stopping` returns `true`, and the pending methods of `actors` are polled again.
-    #[must_use]
-    pub fn new(system: S, actors: &dyn Fn() -> Vec<AnyLocal<S>>) -> Self {
-        system.settings().pool.iter().for_each(|pool| pool.is_leaving.store(true, Relaxed));
-        actors().iter().for_each(AnyLocal::wake_running);
+    pub(super) fn new(system: S) -> Self {
         Self { system, has_given_up: false }
     }
 
     /// Waits until the actors have run what they have accepted, and what follows from it. `actors` returns all of them.
-    pub async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
-        let Some(pool) = &self.system.settings().pool else { return };
-        let plain = || actors().into_iter().filter(|actor| !actor.is_stored());
-        pool.is_draining.store(true, Relaxed);
+    pub(super) async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
+        let pool = self.system.settings().pool.as_deref();
         let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
         for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
-            let marks: Vec<_> =
-                plain().filter_map(|actor| actor.passed()).chain(pool.delegated.cohort.close()).collect();
+            let mut marks = Vec::new();
+            for actor in actors().into_iter().filter(|actor| !actor.is_stored()) {
+                marks.extend(actor.passed());
+                if pool.is_none() {
+                    marks.extend(actor.0.delegations().cohort.close());
+                }
+            }
+            marks.extend(pool.and_then(|pool| pool.delegated.cohort.close()));
             // A message may have gone from an actor that was not looked at yet to one that was.
-            let is_quiet = marks.is_empty() && pool.is_idle();
+            let is_quiet = marks.is_empty() && pool.is_none_or(|pool| pool.is_idle());
             if mem::replace(&mut was_quiet, is_quiet) && is_quiet {
                 return;
             }
@@ -166,8 +164,7 @@ pub async fn await_ready_work<S: ActorSystem>(system: &S) {
 /// A child stops after its parent, when it has run what the parent's hook has sent. Returns the actors that are stopped at
 /// once, and the children that are stopped later. The caller should not keep the children alive, so that those without other
 /// references end with their parents.
-#[doc(hidden)]
-pub fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
+pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec<AnyLocal<S>>; 2] {
     let families: HashMap<_, _> = actors.iter().filter_map(Family::of).collect();
     let children: HashSet<_> = families.values().flat_map(|family| &family.children).map(|(id, _)| id).collect();
     let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));

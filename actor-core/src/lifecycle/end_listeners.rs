@@ -15,6 +15,7 @@ use crate::{
     ActorSystem, CancelToken, Exit, ExitReason, SystemError, Terminated, WeakAnyLocal,
     call::cancel::CancelOnDrop,
     cell::{caller_polled::CallerSlot, children::AsChild, input_calls::InputCalls},
+    scheduler::delegations::Delegations,
     system::SharedContext,
 };
 
@@ -30,6 +31,10 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     pub(crate) as_child: OnceLock<Box<AsChild>>,
     /// `true` while only its children keep the actor's end from being announced.
     pub(crate) awaits_children: AtomicBool,
+    /// Set by a [`shutdown`](crate::shutdown). Its system may share its settings with others, so it marks each actor.
+    pub(crate) is_leaving: AtomicBool,
+    /// The replies that the actor has delegated, if its system has no pool.
+    pub(crate) delegations: OnceLock<Box<Delegations>>,
     link_state: Mutex<LinkState<S>>,
 }
 
@@ -215,6 +220,8 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             caller_slot: OnceLock::new(),
             as_child: OnceLock::new(),
             awaits_children: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
+            delegations: OnceLock::new(),
             link_state,
         }
     }

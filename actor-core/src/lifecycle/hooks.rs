@@ -25,6 +25,7 @@ use crate::{
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
     scheduler::next_task::begin_long_method,
+    system::abilities,
 };
 
 /// The return type of a method under `#[on_start]`: nothing, or a `Result` of nothing.
@@ -215,6 +216,9 @@ impl<A: DistributedActor> Context<A> {
         let (ended, id, me, state) = (other.terminated(), other.id().clone(), self.me.clone(), self.state_mark());
         Monitor(self.spawn_task(async move {
             let how = ended.await;
+            if abilities::is_unwatched(&how) {
+                return abilities::warn_of_unwatched("monitor", &id);
+            }
             let Some(me) = WeakLocal::upgrade(&me) else { return };
             me.0.notify(unattended(move |actor: &mut A, context| {
                 if state.has_ended() {

@@ -150,8 +150,8 @@ impl<S: ActorSystem> Input<S> {
     pub(super) async fn take<T>(&self, mut source: impl FnMut(&mut TaskContext<'_>) -> Poll<T>) -> Option<T> {
         poll_fn(|cx| {
             let Some(AnyLocal(actor)) = self.wanted() else { return Poll::Ready(None) };
-            if let Some(pool) = actor.system.settings().leaving() {
-                ready!(pool.delegated.poll_any(cx.waker()));
+            if actor.is_leaving() {
+                ready!(actor.delegations().poll_any(cx.waker()));
             }
             ready!(actor.input_calls().poll_resumed(cx.waker()));
             drop(actor);
@@ -162,8 +162,9 @@ impl<S: ActorSystem> Input<S> {
 
     /// Returns the actor, if it takes a further item.
     fn wanted(&self) -> Option<AnyLocal<S>> {
-        let is_over = self.repeats && self.core.system.settings().leaving().is_some();
-        self.living().filter(|actor| !is_over && actor.0.takes_input())
+        let actor = self.living()?;
+        let is_over = self.repeats && actor.0.is_leaving();
+        (!is_over && actor.0.takes_input()).then_some(actor)
     }
 
     /// Returns the actor, unless this state has ended.

@@ -15,6 +15,7 @@ use crate::{
     TerminationHandler, WeakAnyLocal,
     call::enqueue::Stop,
     cell::{ActorCell, CellCore, Job, nothing},
+    system::{abilities, internals},
 };
 
 impl<A: ?Sized + Callable> Context<A> {
@@ -59,7 +60,7 @@ impl<A: ?Sized + Callable> Context<A> {
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
-            let system = other.system().only_way_to(other.id()).unwrap_or(&me.0.system);
+            let system = internals::only_way_to(other.system(), other.id()).unwrap_or(&me.0.system);
             me.0.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
         }
     }
@@ -201,6 +202,9 @@ impl<S: ActorSystem> ActorCell<S> {
         let (mut ended, me) = (system.remote_terminated(&id), self.weak());
         let watch = async move {
             let Some(how) = token.or_cancelled(ended.as_mut()).await else { return };
+            if abilities::is_unwatched(&how) {
+                return abilities::warn_of_unwatched("link", &id);
+            }
             if how == Terminated::NoSuchActor && asked_for_it {
                 // It has ended since. Its own signal says how, unless that is lost: wait for it first.
                 let late = system.sleep_until(after(system.settings().call_timeout));
@@ -214,7 +218,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 me.0.linked_has_ended(&id, &ActorEnd::of(how, None));
             }
         };
-        drop(self.system.execute(Box::pin(watch)));
+        drop(self.execute(Box::pin(watch)));
     }
 
     /// Asks the clients to stop first. Returns `false` if there are none.
@@ -244,7 +248,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 me.stop_present_state(link_state);
             }
         };
-        if self.system.execute(Box::pin(stop)).is_err() {
+        if self.execute(Box::pin(stop)).is_err() {
             return false;
         }
         for (id, client) in clients {
@@ -254,7 +258,7 @@ impl<S: ActorSystem> ActorCell<S> {
                         local.stop();
                     }
                 }
-                LinkedActor::Elsewhere(_, system) => system.remote_stop(&id),
+                LinkedActor::Elsewhere(_, system) => drop(system.request_stop(&id)),
             }
         }
         true

@@ -14,6 +14,7 @@ pub(crate) mod options;
 pub(crate) mod reserved;
 pub(crate) mod restart_state;
 pub(crate) mod restartable;
+pub(crate) mod shutdown;
 pub(crate) mod spawn;
 pub(crate) mod start;
 pub(crate) mod start_gate;

@@ -17,7 +17,9 @@ use crate::{
     cell::{ActorCell, CellCore, access::TypedActor},
 };
 
-/// Returns a reference to an actor that does not exist yet, and what spawns it.
+/// Returns a reference to an actor that does not exist yet, and the [`Reserved`] that spawns it on `system`.
+///
+/// This is for actor systems of your own. The usual way is `Node::reserve`, which describes it.
 pub fn reserve<A: DistributedActor>(system: &A::System) -> (ActorRef<A>, Reserved<A>) {
     let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
     let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, SpawnOptions::<A>::new().into(), None, &mut |_| None);
@@ -77,8 +79,8 @@ impl<S: ActorSystem> Reservation<S> {
         cell.mailbox.revive();
         let this = Arc::new(Self { cell: Mutex::new(Some(cell.clone())), is_taken: CancelToken::new() });
         // A shutdown would wait in vain for the queued calls, unless the reservation is made by work that it waits for.
-        let (watched, ends_at_shutdown) = (this.clone(), !cell.system.settings().is_draining());
-        drop(cell.system.execute(Box::pin(async move {
+        let (watched, ends_at_shutdown) = (this.clone(), !cell.is_draining());
+        drop(cell.execute(Box::pin(async move {
             let stopped = poll_fn(|cx| watched.poll_stopped(ends_at_shutdown, cx.waker()));
             if watched.is_taken.or_cancelled(stopped).await.is_some()
                 && let Some(cell) = watched.take()
@@ -92,9 +94,7 @@ impl<S: ActorSystem> Reservation<S> {
     /// Waits for a request to stop, as a running method would. The lock keeps this from displacing the waker of a real one.
     fn poll_stopped(&self, ends_at_shutdown: bool, waker: &Waker) -> Poll<()> {
         let is_stopped = lock(&self.cell).as_ref().is_none_or(|cell| {
-            cell.mailbox.poll_stop_now(waker)
-                || cell.mailbox.is_stopping()
-                || (ends_at_shutdown && cell.system.settings().is_draining())
+            cell.mailbox.poll_stop_now(waker) || cell.mailbox.is_stopping() || (ends_at_shutdown && cell.is_draining())
         });
         if is_stopped { Poll::Ready(()) } else { Poll::Pending }
     }

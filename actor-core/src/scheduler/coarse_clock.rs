@@ -1,14 +1,14 @@
 //! A clock that takes two instructions to read, so that every method can note when it began.
 //!
-//! The watchdog of the nodes lets its time expire at each look, and the next reader renews it. So a time that stays expired
-//! shows that nothing runs, and the watchdog may sleep until it is read. The clock stands still in a process without a node.
+//! The watchdog lets its time expire at each look, and the next reader renews it. So a time that stays expired
+//! shows that nothing runs, and the watchdog may sleep until it is read. The clock stands still while the watchdog does not run.
 
 use std::{
     sync::{
         Mutex, OnceLock,
         atomic::{AtomicU32, Ordering::Relaxed},
     },
-    thread::{self, Thread},
+    thread::Thread,
     time::Duration,
 };
 
@@ -20,19 +20,19 @@ static MILLIS: AtomicU32 = AtomicU32::new(1);
 static SLEEPERS: Mutex<Vec<Thread>> = Mutex::new(Vec::new());
 
 /// Has the next reader renew the time. Returns `true` if the clock was read since the last call.
-#[doc(hidden)]
-pub fn expire_coarse_clock() -> bool {
+#[cfg(not(target_family = "wasm"))]
+pub(super) fn expire_coarse_clock() -> bool {
     MILLIS.swap(0, Relaxed) != 0
 }
 
 /// Parks this thread until an expired clock is read, or for `time`. Like `thread::park`, it may return earlier.
-#[doc(hidden)]
-pub fn park_until_clock_is_read(time: Duration) {
-    let (mut sleepers, me) = (lock(&SLEEPERS), thread::current());
+#[cfg(not(target_family = "wasm"))]
+pub(super) fn park_until_clock_is_read(time: Duration) {
+    let (mut sleepers, me) = (lock(&SLEEPERS), std::thread::current());
     if MILLIS.load(Relaxed) == 0 {
         sleepers.push(me.clone());
         drop(sleepers);
-        thread::park_timeout(time);
+        std::thread::park_timeout(time);
         lock(&SLEEPERS).retain(|sleeper| sleeper.id() != me.id());
     }
 }

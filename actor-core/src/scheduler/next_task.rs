@@ -210,8 +210,8 @@ pub(super) fn free_next_task(system: &impl ActorSystem) {
 /// Wakes or spawns the tasks that are stranded on any thread. Called by the watchdog, at intervals.
 ///
 /// That does no harm if their thread is not blocked: they only run a little earlier.
-#[doc(hidden)]
-pub fn rescue_stranded() {
+#[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no watchdog"))]
+pub(super) fn rescue_stranded() {
     let threads: Vec<_> = lock(&OF_WORKERS).iter().filter_map(Weak::upgrade).collect();
     for stranded in threads {
         stranded.wake_all();

@@ -20,7 +20,7 @@ use actor_wire::{
     runtime::{Handle, Id, workers},
 };
 
-use super::{delegations::Delegations, shelf::Shelf, tick::Ticker, turns::UNKNOWN_NANOS};
+use super::{delegations::Delegations, shelf::Shelf, spare_thread::SpareThread, tick::Ticker, turns::UNKNOWN_NANOS};
 use crate::catch_panic;
 
 /// How long a system's work stays on one thread after two threads have been in each other's way. Actors that keep
@@ -114,12 +114,17 @@ pub(crate) struct PoolRuntime {
     pub(crate) id: Option<Id>,
     /// `true` if it has more than one worker.
     pub(crate) has_workers: bool,
+    pub(super) spare_thread: SpareThread,
 }
 
 impl PoolRuntime {
     pub(super) fn current() -> Self {
-        Self { id: Handle::try_current().ok().map(|runtime| runtime.id()), has_workers: workers() > 1 }
+        Self { id: current_runtime(), has_workers: workers() > 1, spare_thread: SpareThread::of_this_task() }
     }
+}
+
+pub(super) fn current_runtime() -> Option<Id> {
+    Handle::try_current().ok().map(|runtime| runtime.id())
 }
 
 /// Invariant: while work waits here, a round runs or is about to.

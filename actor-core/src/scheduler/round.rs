@@ -24,14 +24,18 @@ use std::{
     time::Duration,
 };
 
-use actor_wire::{now, runtime::workers};
+use actor_wire::{
+    now,
+    runtime::{Id, workers},
+};
 
 use super::{
     abandon::abandon,
+    actor_runtime::watch_round,
     budget::has_budget_remaining,
     inline::{begin_to_run, is_worker},
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
-    pool::{Pool, PoolState, Queue, Ready, RoundsLook, join, waited},
+    pool::{Pool, PoolState, Queue, Ready, RoundsLook, current_runtime, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
@@ -55,6 +59,9 @@ const COMING_MAX: usize = 64;
 /// a yield would move it to another thread.
 const APART_MAX: Duration = Duration::from_millis(50);
 
+/// The [`key`] of a system, and the runtime of the rounds.
+type PoolKey = (usize, Option<Id>);
+
 thread_local! {
     /// The [`key`] of the system whose round runs on this thread; 0 for none.
     static OF: Cell<usize> = const { Cell::new(0) };
@@ -65,7 +72,7 @@ thread_local! {
     /// ones have to wait for all others.
     static IN_ORDER: Cell<usize> = const { Cell::new(usize::MAX) };
     /// The pool that this thread used last, for systems without a pool of their own.
-    static LAST: RefCell<Option<(usize, Weak<Pool>)>> = const { RefCell::new(None) };
+    static LAST: RefCell<Option<(PoolKey, Weak<Pool>)>> = const { RefCell::new(None) };
 }
 
 /// Runs `ready` soon. If this thread runs a round of the same system, `ready` joins its queue.
@@ -106,11 +113,15 @@ pub fn look_at_rounds(settings: &Settings) -> RoundsLook {
 #[doc(hidden)]
 pub fn run_ready_actors<S: ActorSystem>(system: &S) {
     if let Some(pool) = &system.settings().pool {
-        pool.add(system, |shared| {
-            shared.clear_shelves();
-            shared.coming &= shared.ready.is_empty();
-        });
+        run_work_of(pool, system);
     }
+}
+
+pub(super) fn run_work_of<S: ActorSystem>(pool: &Arc<Pool>, system: &S) {
+    pool.add(system, |shared| {
+        shared.clear_shelves();
+        shared.coming &= shared.ready.is_empty();
+    });
 }
 
 /// Lets all work that is ready on this thread run before what becomes ready now.
@@ -185,7 +196,7 @@ fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
     if let Some(pool) = &system.settings().pool {
         return Cow::Borrowed(pool);
     }
-    let key = key(system.settings());
+    let key = (key(system.settings()), current_runtime());
     // A thread that is ending may have lost this value.
     let last = LAST.try_with(|last| last.borrow().as_ref().filter(|(of, _)| *of == key)?.1.upgrade());
     Cow::Owned(last.ok().flatten().unwrap_or_else(|| {
@@ -273,6 +284,7 @@ impl<S: ActorSystem> Future for Round<S> {
             self.ready = ready;
         }
         let (mut ready, mut is_over) = (mem::take(&mut self.ready), false);
+        let _watched = watch_round(&self.system, &self.pool);
         let held = HeldWakes::begin(self.system.settings());
         with_queue(self.system.settings(), &self.pool, &mut ready, &mut || is_over = self.run());
         drop(held);

@@ -10,7 +10,7 @@ use std::{
 use crate::{
     ActorSystem, CallScope, Callable, CancelToken, ExitReason, Hold, IdOf, Presence,
     cell::{ActorCell, ViewOf},
-    scheduler::cohort::Cohort,
+    scheduler::{actor_runtime::ActorRuntime, cohort::Cohort},
 };
 
 /// The context of a running method: its actor, its system and its caller.
@@ -72,6 +72,8 @@ pub(crate) struct RemoteTarget<A: ?Sized + Callable> {
     pub(crate) credential: Option<crate::Credential>,
     /// Created when it is first needed, and shared with the weak references that are made from this one.
     pub(crate) notes: OnceLock<Arc<RemoteNotes>>,
+    /// The runtime on which the reference was made, unless the system has its own.
+    pub(crate) runtime: Option<Arc<ActorRuntime>>,
 }
 
 /// What a reference has learned of an actor on another node.

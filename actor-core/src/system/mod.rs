@@ -1,5 +1,6 @@
 //! The trait of actor systems. The files beside this one define what it names: actors, their handles, and their methods.
 
+pub(crate) mod abilities;
 mod actor;
 pub(crate) mod answer;
 pub(crate) mod any_result;
@@ -13,6 +14,7 @@ pub(crate) mod error_form;
 pub(crate) mod extension;
 mod handles;
 pub(crate) mod instance;
+pub(crate) mod internals;
 pub(crate) mod local_method;
 pub(crate) mod method;
 pub(crate) mod packed;
@@ -28,6 +30,7 @@ use tokio::sync::Notify;
 pub use self::{actor::*, entry::*, handles::*};
 use self::{
     any_result::{Awaited, untyped},
+    internals::Internals,
     thread_safety::SendSyncSystem,
 };
 use crate::{
@@ -50,9 +53,47 @@ impl Drop for Ending {
     }
 }
 
-/// An actor system: it assigns ids to actors, resolves references, and delivers calls to remote actors.
+/// An actor system: it gives actors their ids, resolves ids to references, and delivers calls to remote actors.
 ///
-/// The type that implements it is a handle that is `Send`, `Sync` and cheap to clone: every reference has a clone of it.
+/// `Node` is one. The manual's page "Writing an actor system" builds another one. A system has these parts:
+///
+/// | part | duty |
+/// |---|---|
+/// | ids | [`assign_id`](Self::assign_id) names a new actor. [`actor_ready`](Self::actor_ready) enters it into the system's table, and [`resign_id`](Self::resign_id) removes it. |
+/// | [`resolve`](Self::resolve) | Returns the local actor with an id, or `None` if the actor is remote. |
+/// | [`remote_call`](Self::remote_call) | Sends a call, and returns its result. [`remote_call_void`](Self::remote_call_void) sends a one-way message. |
+/// | the [encoder](InvocationEncoder) | Records the arguments on the caller's side. |
+/// | the [decoder](InvocationDecoder) | Reads them on the actor's side, for [`execute_distributed_target`](crate::execute_distributed_target). |
+/// | the [handler](ResultHandler) | Sends the method's result back. |
+///
+/// The type that implements the trait is a handle that is `Send`, `Sync` and cheap to clone: every reference has a clone of it.
+///
+/// # What every system gets
+/// All that needs no network works with the trait's defaults: mailboxes, deadlines, hooks, timers, children, local links,
+/// dispatchers and supervisors, also for callers on threads without a runtime. These take the place of the methods of `Node`:
+///
+/// - [`spawn`](crate::spawn), [`spawn_with`](crate::spawn_with), [`spawn_pool`](crate::spawn_pool),
+///   [`spawn_cloned`](crate::spawn_cloned) and [`reserve`](crate::reserve) start actors.
+/// - [`shutdown`](crate::shutdown) ends them in order.
+///
+/// # Optional abilities
+/// | ability | methods | what a user sees without it |
+/// |---|---|---|
+/// | watching | [`remote_terminated`](Self::remote_terminated) | `terminated()` of a remote actor returns [`NodeLost`](Terminated::NodeLost) at once, with a text that names this method. Links and monitors log a warning, and miss the end. `is_alive` stays `true`. |
+/// | stopping | [`remote_stop`](Self::remote_stop) and [`remote_stop_after_queue`](Self::remote_stop_after_queue), or [`request_stop`](Self::request_stop) and [`request_stop_after_queue`](Self::request_stop_after_queue) | The actor goes on. A warning is logged, and `stop()` returns such a `NodeLost`. |
+/// | killing | [`remote_kill`](Self::remote_kill) | `kill` fails with `UnknownMethod`, and logs a warning. |
+/// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
+/// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. |
+/// | slowing senders | wait for [`AnyLocal::room`] | One-way messages from other nodes fill a mailbox without limit. |
+/// | credentials | check [`CallHeader::credential`](crate::CallHeader::credential) | Each call is admitted. |
+/// | dead letters | [`dead_letter`](Self::dead_letter) | One-way messages that fail are not reported. |
+/// | own limits and values | [`settings`](Self::settings) | The default [`Settings`] apply, and `ctx.get` finds nothing. |
+/// | own tasks and timers | [`execute`](Self::execute), [`sleep_until`](Self::sleep_until) | An actor runs on the tokio runtime that has spawned it. |
+/// | statistics | [`statistics`](Self::statistics) | Nothing is counted. |
+/// | remote spawn | the trait [`SpawnSystem`](crate::SpawnSystem) | `spawn_on` and `exactly_once` do not compile. |
+///
+/// Only a `Node` sends streams. With another system, a remote call whose arguments or result contain a `Streaming` fails with
+/// [`Unencodable`](SystemError::Unencodable) before it is sent.
 ///
 /// # Contract
 /// - For each actor, [`assign_id`](Self::assign_id) is called once, before the actor can be reached. Then
@@ -92,13 +133,10 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     fn actor_ready<A: DistributedActor<System = Self>>(&self, id: &Self::ActorId, actor: WeakLocal<A>);
 
     /// Removes an actor that has ended or failed to start.
+    ///
+    /// An actor that has lost its last reference keeps its id until its method under `#[on_stop]`, its tasks and its children
+    /// have ended. Its weak reference cannot be upgraded meanwhile.
     fn resign_id(&self, id: &Self::ActorId);
-
-    /// Called before an actor without references resigns its id. The result is dropped when the actor has ended.
-    #[doc(hidden)]
-    fn count_ending(&self, _id: &Self::ActorId) -> Option<Arc<Ending>> {
-        None
-    }
 
     /// Returns the local actor with this id, or `None` to make a remote reference.
     ///
@@ -131,6 +169,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// - If the future is dropped, the receiving system must cancel the [`CancelToken`](crate::CancelToken) of the call.
     /// - Decode the reply with [`Reply::decode_value`] or [`Reply::decode_error`]. If that fails, return
     ///   [`SystemError::BadReply`].
+    /// - The caller polls the future, and may be on a thread without a runtime. tokio's channels work there, but its timers and
+    ///   `tokio::spawn` do not: use [`sleep_until`](Self::sleep_until), and the `Handle` of your runtime.
     fn remote_call<R: Reply<Self::Requirement>>(
         &self,
         target: &Self::ActorId,
@@ -151,12 +191,18 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         header: Header,
         waker: &Waker,
     ) -> Awaited<'a, Self> {
+        if let Err(error) = abilities::check_reply::<R, Self>(self, method) {
+            return untyped::<R, Self>(std::future::ready(Err(CallError::System(error.into()))));
+        }
         untyped::<R, Self>(self.remote_call::<R>(target, method, invocation, RemoteCall::of(header, Some(types))))
     }
 
     /// Sends a recorded invocation one way. Completes when the message is handed over, without waiting for the method.
     ///
     /// The message travels like a [call](Self::remote_call), but is never cancelled, and has no reply.
+    ///
+    /// The future may wait for room, which slows a sender that awaits `cast()`. `send()` does not wait: it polls the future once,
+    /// and leaves the rest to a task. So fail with [`Overloaded`](SystemError::Overloaded) if too many messages wait.
     fn remote_call_void(
         &self,
         target: &Self::ActorId,
@@ -165,24 +211,36 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         call: RemoteCall,
     ) -> impl Future<Output = Result<(), Self::Error>> + Send;
 
-    /// Asks a remote actor to stop. The default does nothing, for systems that do not support this.
-    fn remote_stop(&self, target: &Self::ActorId) {}
-
-    /// Asks a remote actor to stop after the calls and messages that were sent to it before. The default does nothing.
-    fn remote_stop_after_queue(&self, target: &Self::ActorId) {}
-
-    /// Does what [`remote_stop`](Self::remote_stop) does. The result, if any, completes only if the request is refused.
-    #[doc(hidden)]
-    fn request_stop(&self, target: &Self::ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        self.remote_stop(target);
-        None
+    /// Passes a request to stop a remote actor to [`AnyLocal::stop`] there. The default logs a warning.
+    ///
+    /// If the other node may refuse, implement [`request_stop`](Self::request_stop) instead.
+    fn remote_stop(&self, target: &Self::ActorId) {
+        abilities::cannot_stop("remote_stop", target);
     }
 
-    /// Does what [`remote_stop_after_queue`](Self::remote_stop_after_queue) does, with the result of `request_stop`.
-    #[doc(hidden)]
-    fn request_stop_after_queue(&self, target: &Self::ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        self.remote_stop_after_queue(target);
-        None
+    /// Passes a request to [`AnyLocal::stop_after_queue`] there, behind the calls and messages that were sent before. The default
+    /// logs a warning.
+    fn remote_stop_after_queue(&self, target: &Self::ActorId) {
+        abilities::cannot_stop("remote_stop_after_queue", target);
+    }
+
+    /// Asks a remote actor to stop, and reports a refusal. The default calls [`remote_stop`](Self::remote_stop).
+    ///
+    /// Send the request even if the future is never polled. Unless the request fails, the future need not complete.
+    ///
+    /// # Errors
+    /// If the actor goes on running. [`stop`](crate::ActorRef::stop) then returns [`Terminated::NodeLost`], with the error's text.
+    fn request_stop(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
+        abilities::request_stop("remote_stop", || self.remote_stop(target))
+    }
+
+    /// Asks a remote actor to stop after its queue, and reports a refusal like [`request_stop`](Self::request_stop). The default
+    /// calls [`remote_stop_after_queue`](Self::remote_stop_after_queue).
+    ///
+    /// # Errors
+    /// If the actor goes on running.
+    fn request_stop_after_queue(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
+        abilities::request_stop("remote_stop_after_queue", || self.remote_stop_after_queue(target))
     }
 
     /// Passes a request to [kill](crate::ActorRef::kill) a remote actor to [`AnyLocal::kill`] there, and returns its result.
@@ -190,20 +248,29 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Send the request even if the future is never polled. The default fails with
     /// [`UnknownMethod`](SystemError::UnknownMethod).
     fn remote_kill(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
+        abilities::warn_of_default("remote_kill", target);
         Box::pin(async { Err(SystemError::UnknownMethod { method: "kill".into() }.into()) })
     }
 
-    /// Waits for the end of a remote actor. The default returns `NoSuchActor` at once.
+    /// Waits for the end of a remote actor, which [`AnyLocal::terminated`] reports there.
+    ///
+    /// Begin to watch at the first poll, at the latest. Return [`NoSuchActor`](Terminated::NoSuchActor) only if the actor's node
+    /// does not know it, and [`NodeLost`](Terminated::NodeLost) if that node cannot be reached. The default returns a `NodeLost`
+    /// at once, which says that the system cannot watch. Links, monitors and groups do not take that one for an end.
     fn remote_terminated(&self, target: &Self::ActorId) -> BoxFuture<'static, Terminated> {
-        Box::pin(std::future::ready(Terminated::NoSuchActor))
+        Box::pin(std::future::ready(abilities::unwatched()))
     }
 
     /// Tells a remote actor that the local actor `from` is or was linked to it.
     ///
     /// The remote system passes the signal to [`AnyLocal::link_signal`](crate::AnyLocal::link_signal). Signals must
     /// arrive in the order in which they were sent. A signal that cannot be delivered is lost. The default sends
-    /// nothing: links from this system then carry exits in one direction only.
-    fn remote_link(&self, target: &Self::ActorId, from: &Self::ActorId, signal: LinkSignal) {}
+    /// nothing, and logs a warning for each new link: links from this system then carry exits in one direction only.
+    fn remote_link(&self, target: &Self::ActorId, from: &Self::ActorId, signal: LinkSignal) {
+        if matches!(signal, LinkSignal::Link | LinkSignal::Depend) {
+            abilities::warn_of_default("remote_link", target);
+        }
+    }
 
     /// Returns the settings of the local runtime.
     fn settings(&self) -> &Settings {
@@ -211,6 +278,9 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     }
 
     /// Runs an actor's task. The default uses the current tokio runtime.
+    ///
+    /// That is the runtime which has spawned the actor, if the caller's thread has none. It is also preferred to another one if it
+    /// has worker threads, and has not ended. An actor that was spawned outside any runtime needs one on its callers' threads.
     ///
     /// # Errors
     /// Returns the task if there is no runtime to run it.
@@ -224,23 +294,12 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         }
     }
 
-    /// Calls `run`, in which a worker of a pool may compute for long.
-    #[doc(hidden)]
-    fn compute(&self, run: &mut dyn FnMut()) {
-        run();
-    }
-
-    /// Runs a task that delivers a message, or reports a dead letter or an end. A shutdown may wait for such tasks.
-    #[doc(hidden)]
-    fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
-        self.execute(task)
-    }
-
-    /// Waits until the deadline. The default uses the clock of the current tokio runtime, and waits forever if there is
-    /// none. If that runtime has ended, it waits no longer.
+    /// Waits until the deadline. The default uses the clock of the current tokio runtime, and waits no longer if that runtime
+    /// has ended. On a thread without a runtime, it waits in real time.
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+        #[cfg(not(target_family = "wasm"))]
         if runtime::Handle::try_current().is_err() {
-            return Box::pin(std::future::pending());
+            return Box::pin(crate::scheduler::alarm::sleep_until(deadline));
         }
         Box::pin(runtime::sleep_until_or_end(deadline.into()))
     }
@@ -278,31 +337,9 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         self.clone()
     }
 
-    /// Returns this handle of a reference if no other one leads to its actor. Such a handle is [unguarded](Self::unguarded).
-    #[doc(hidden)]
-    fn only_way_to(&self, _id: &Self::ActorId) -> Option<&Self> {
-        None
-    }
-
-    /// Returns the handle for a reference that is decoded. May replace an id that its sender must not use.
-    #[doc(hidden)]
-    fn for_reference(&self, _id: &mut Self::ActorId) -> Self {
-        self.clone()
-    }
-
-    /// Returns the id under which the reference with this handle is encoded now, unless that is its own.
-    #[doc(hidden)]
-    fn encoded_id(&self, _id: &Self::ActorId) -> Option<Self::ActorId> {
-        None
-    }
-
-    /// Returns `true` if the system has stopped its actors because its last handle was dropped. Errors then say so.
-    #[doc(hidden)]
-    fn was_dropped(&self) -> bool {
-        false
-    }
-
     /// Called when a reference to `id` is encoded on this thread, into an invocation or a reply of this system.
+    ///
+    /// To keep the actor alive for the receiver, keep it from here until the receiver's [`hold`](Self::hold) takes over.
     fn reference_encoded(&self, id: &Self::ActorId) {}
 
     /// Keeps an actor alive while a reference to it exists on this node.
@@ -313,15 +350,10 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
         None
     }
 
-    /// Returns whether the node of a remote actor is connected now. `None` if a watch cannot tell whether the actor is alive.
+    /// Returns what only a node does. The result is constant for a type, so the tests of it cost nothing.
     #[doc(hidden)]
-    fn is_connected_to(&self, id: &Self::ActorId) -> Option<bool> {
-        None
-    }
-
-    /// Keeps an id known that stands for a name, while a weak reference has it.
-    #[doc(hidden)]
-    fn hold_name(&self, id: &Self::ActorId) -> Option<Hold> {
+    #[inline(always)]
+    fn internals(&self) -> Option<&dyn Internals<Self>> {
         None
     }
 }

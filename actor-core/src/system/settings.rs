@@ -3,7 +3,10 @@
 use std::{
     any::Any,
     fmt,
-    sync::{Arc, atomic::Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -115,7 +118,9 @@ impl Settings {
     #[cold]
     fn shortened(&self, timeout: Duration) -> Duration {
         let limit = self.call_timeout_max;
-        if self.pool.as_ref().is_some_and(|pool| !pool.has_shortened.swap(true, Relaxed)) {
+        static WITHOUT_POOL: AtomicBool = AtomicBool::new(false);
+        let has_warned = self.pool.as_ref().map_or(&WITHOUT_POOL, |pool| &pool.has_shortened);
+        if !has_warned.swap(true, Relaxed) {
             tracing::warn!(
                 target: "distributed_actor",
                 "a timeout of {timeout:?} was shortened to {limit:?}; to allow more, raise \
@@ -125,12 +130,12 @@ impl Settings {
         limit
     }
 
-    /// Returns the system's pool, once the system has begun to shut down.
-    pub(crate) fn leaving(&self) -> Option<&Pool> {
-        self.pool.as_deref().filter(|pool| pool.is_leaving.load(Relaxed))
+    /// Returns `true` once the node with these settings has begun to shut down.
+    pub(crate) fn is_leaving(&self) -> bool {
+        self.pool.as_ref().is_some_and(|pool| pool.is_leaving.load(Relaxed))
     }
 
-    /// Returns `true` once the system waits for its actors, in order to shut down.
+    /// Returns `true` once the node waits for its actors, in order to shut down.
     pub(crate) fn is_draining(&self) -> bool {
         self.pool.as_ref().is_some_and(|pool| pool.is_draining.load(Relaxed))
     }

@@ -22,16 +22,14 @@ pub enum Answer {
 #[derive(Debug)]
 pub struct LoopbackReply<Q = Postcard> {
     method: Box<str>,
-    /// `true` if the caller may see the text of a panic.
-    with_panic_text: bool,
     waiting: Option<oneshot::Sender<Answer>>,
     requirement: PhantomData<fn() -> Q>,
 }
 
 impl<Q> LoopbackReply<Q> {
-    pub(super) fn new(method: &str, with_panic_text: bool) -> (Self, oneshot::Receiver<Answer>) {
+    pub(super) fn new(method: &str) -> (Self, oneshot::Receiver<Answer>) {
         let (waiting, answer) = oneshot::channel();
-        (Self { method: method.into(), with_panic_text, waiting: Some(waiting), requirement: PhantomData }, answer)
+        (Self { method: method.into(), waiting: Some(waiting), requirement: PhantomData }, answer)
     }
 
     fn encoded<T>(&mut self, value: &T, make: impl FnOnce(Bytes) -> Answer)
@@ -75,12 +73,6 @@ impl<Q: 'static> ResultHandler for LoopbackReply<Q> {
     }
 
     fn on_failure(mut self, error: SystemError) {
-        let error = match error {
-            SystemError::Panicked { method, .. } if !self.with_panic_text => {
-                SystemError::Panicked { method, message: None }
-            }
-            error => error,
-        };
         self.answer(Answer::Failed(error));
     }
 }

@@ -274,6 +274,12 @@ impl<Q: 'static> ActorSystem for LoopbackSystem<Q> {
         }
     }
 
+    fn remote_stop_after_queue(&self, target: &ActorId) {
+        if let Ok(actor) = self.local(target) {
+            actor.stop_after_queue();
+        }
+    }
+
     fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
         match self.local(target) {
             Ok(actor) => {
@@ -348,7 +354,7 @@ fn deliver<Q: 'static>(
     incoming.parent = call.parent.as_ref().and_then(|parent| CallScope::from_links(parent.to_links(), None));
     incoming.trace = call.trace;
     let decoder = LoopbackDecoder::new(body, DecodeContext::new(system.unguarded()));
-    let (reply, answer) = LoopbackReply::new(method.name(), system.settings().send_panic_text);
+    let (reply, answer) = LoopbackReply::new(method.name());
     let cancel = execute_distributed_target(&actor, method.name(), decoder, reply, incoming);
     Ok(Pending { answer, cancel })
 }
@@ -362,7 +368,7 @@ async fn deliver_raw<Q: 'static>(
 ) -> Answer {
     let call = RemoteCall::new(system.settings().call_timeout);
     let decoder = LoopbackDecoder::new(arguments, DecodeContext::new(system.unguarded()));
-    let (reply, answer) = LoopbackReply::new(method.name(), system.settings().send_panic_text);
+    let (reply, answer) = LoopbackReply::new(method.name());
     let cancel = actor.execute(method, decoder, reply, IncomingCall::new(call.timeout));
     Pending { answer, cancel }.answer(system, &call).await.unwrap_or_else(Answer::Failed)
 }

@@ -8,7 +8,7 @@ use std::{
 
 use actor_core::{
     ActorId, ActorRef, Callable, DistributedActor, MethodSchema, MethodTypes, NodeId, Reserved, SpawnOptions,
-    SystemError, WorkerFactory, reserve, spawn, spawn_with, try_spawn_with,
+    SystemError, reserve, spawn, spawn_with, try_spawn_with,
 };
 
 use super::{Guard, HandleRole, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
@@ -154,7 +154,7 @@ impl Node {
         workers: usize,
         factory: impl Fn() -> A + Send + Sync + 'static,
     ) -> ActorRef<A> {
-        WorkerFactory::new(workers, factory).spawn(self)
+        actor_core::spawn_pool(self, workers, factory)
     }
 
     /// Spawns a server that runs each call on a clone of its own, as tarpc does.

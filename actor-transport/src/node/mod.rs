@@ -19,7 +19,6 @@ pub(crate) mod link;
 pub(crate) mod own_runtime;
 pub(crate) mod runtimes;
 pub(crate) mod shutdown;
-mod spare_thread;
 pub(crate) mod stalls;
 pub(crate) mod streams;
 pub(crate) mod system;

@@ -16,7 +16,7 @@ use actor_wire::{
 #[cfg(not(target_family = "wasm"))]
 pub(super) use tokio::task::block_in_place;
 
-use super::{own_runtime::OwnRuntime, spare_thread::SpareThread, stalls::Stalls};
+use super::{own_runtime::OwnRuntime, stalls::Stalls};
 
 /// Wraps each task of a node, so that a simulation can suspend them.
 pub(crate) type WrapTask = Box<dyn Fn(BoxFuture<'static, ()>) -> BoxFuture<'static, ()> + Send + Sync>;
@@ -35,7 +35,6 @@ pub(crate) struct Runtimes {
     /// if the method calls `block_in_place`.
     pub(super) allows_takeover: bool,
     pub(super) stalls: Arc<Stalls>,
-    pub(super) spare_thread: SpareThread,
     pub(crate) wrap_task: Option<WrapTask>,
 }
 
@@ -46,8 +45,7 @@ impl Runtimes {
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
         let workers = runtime::workers_of(&io);
         let (allows_takeover, has_workers) = (workers > 0, workers > 1);
-        let spare_thread = SpareThread::of(&actors);
-        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), spare_thread, wrap_task: None }
+        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), wrap_task: None }
     }
 
     /// Runs a task that serves connections or the membership.

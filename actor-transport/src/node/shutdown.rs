@@ -1,16 +1,14 @@
 //! Ends a node, at once or gracefully.
 
 use std::{
-    future::poll_fn,
     pin::pin,
     sync::{Arc, Weak, atomic::Ordering},
-    task::Poll,
     time::Duration,
 };
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, CallScope, Drain, Ending, WeakAnyLocal, await_ready_work, in_method, later,
-    stop_parents_first,
+    ActorId, AnyLocal, BoxFuture, CallScope, Ending, Shutdown, ShutdownSteps, await_ready_work, await_stopped,
+    in_method, later,
 };
 use actor_wire::{
     Instant, now,
@@ -33,16 +31,10 @@ const DRAIN_POLL: Duration = Duration::from_millis(5);
 /// Time for extensions to save their state, if slow calls have used up the drain time. What takes longer is saved while
 /// the other actors stop.
 const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
-/// Time for the messages that hooks have sent, if the drain time is used up.
-const LAST_MESSAGES_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time for the states and tasks of the last actors to be dropped. One that blocks its thread is left behind.
 const END_TIME_MAX: Duration = Duration::from_secs(1);
-/// How often a shutdown looks for actors that have appeared or begun to end meanwhile, such as those that hooks spawn.
-const ROUNDS_MAX: u32 = 8;
 /// Checks, a millisecond apart, whether another thread has begun the end of an actor whose last reference it has dropped.
 const UNCOUNTED_POLLS_MAX: u32 = 100;
-/// Lets a hook that uses all of its time end by its own limit.
-const HOOK_MARGIN: Duration = Duration::from_millis(100);
 
 impl Inner {
     /// `handle` keeps the node from being closed by the drop of other handles meanwhile.
@@ -51,7 +43,7 @@ impl Inner {
         let _ = self.state.compare_exchange(running, draining, Ordering::AcqRel, Ordering::Acquire);
         self.actors.note_shutdown();
         let node = handle.clone();
-        let actors = Drain::new(Node::without_guard(self.clone()), &|| self.actors.all());
+        let actors = Shutdown::begin(Node::without_guard(self.clone()), &NodeSteps::of(self));
         let stages = Box::pin(async move { node.inner.shut_down_in_stages(actors).await });
         if self.is_called_by_own_actor() {
             // The shutdown waits for this method, and for its actor's hook.
@@ -84,7 +76,7 @@ impl Inner {
     }
 
     /// Each stage has time of its own, so that a slow call takes none from the stages after it.
-    async fn shut_down_in_stages(self: &Arc<Self>, mut actors: Drain<Node>) {
+    async fn shut_down_in_stages(self: &Arc<Self>, mut actors: Shutdown<Node>) {
         if self.stage() == NodeStage::Closed {
             let _parting = self.parting.lock().await;
             self.drop_connections().await;
@@ -122,10 +114,8 @@ impl Inner {
     }
 
     /// Waits for these actors of a closed node, and for those without references. The time counts from this call.
-    fn last_ends(self: &Arc<Self>, mut actors: Vec<AnyLocal<Node>>) -> BoxFuture<'static, ()> {
-        // An actor that can get another state ends forever only if a supervisor sees to that.
-        actors.retain(|actor| !actor.may_return() || (actor.is_supervised() && !actor.is_stored()));
-        let ended = all_ended(&actors);
+    fn last_ends(self: &Arc<Self>, actors: Vec<AnyLocal<Node>>) -> BoxFuture<'static, ()> {
+        let ended = await_stopped(actors);
         let deadline = later(now(), END_TIME_MAX);
         let inner = self.clone();
         Box::pin(async move {
@@ -153,16 +143,13 @@ impl Inner {
     /// Returns the ends of actors without references, with their deadlines. Each has the time of a hook only once.
     fn awaited_endings(&self) -> Vec<(Weak<Ending>, Instant)> {
         let endings = self.actors.endings().into_iter();
-        let timed = endings.map(|(ending, begun_before)| (ending, later(begun_before, self.hook_time())));
+        let hook_time = Shutdown::<Node>::hook_time(&self.settings);
+        let timed = endings.map(|(ending, begun_before)| (ending, later(begun_before, hook_time)));
         timed.filter(|(_, deadline)| now() < *deadline).collect()
     }
 
-    fn hook_time(&self) -> Duration {
-        self.limits.hook_time_max.saturating_add(HOOK_MARGIN)
-    }
-
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
-    async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) -> Instant {
+    async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>) -> Instant {
         let _ = runtime::timeout_at(deadline.into(), await_promises(self)).await;
         self.drain(deadline, actors, Link::serves_calls).await;
         let time = self.limits.drain_time_max;
@@ -177,7 +164,7 @@ impl Inner {
         self.drain(deadline, actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
         // Otherwise the end of an actor could look like the end of its stream.
         self.peers.links().iter().for_each(|link| link.with(|session| session.cut_streams(true)));
-        self.stop_in_order(deadline, is_saved, actors).await
+        actors.run_hooks(&NodeSteps { inner: self, is_saved }, deadline).await
     }
 
     async fn take_step(self: &Arc<Self>, step: ShutdownStep) {
@@ -194,106 +181,11 @@ impl Inner {
     }
 
     /// Waits until no link `is_busy`, and the calls and messages that were accepted have run.
-    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>, is_busy: fn(&Link) -> bool) {
+    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>, is_busy: fn(&Link) -> bool) {
         while now() < deadline && self.peers.links().iter().any(|link| is_busy(link)) {
             runtime::sleep(DRAIN_POLL).await;
         }
-        self.drain_actors(deadline, actors).await;
-    }
-
-    /// The hook of an actor without references counts as accepted work: it may still call its children, and other actors.
-    async fn drain_actors(self: &Arc<Self>, deadline: Instant, actors: &mut Drain<Node>) {
-        let drained = async {
-            for _ in 0..ROUNDS_MAX {
-                actors.wait(&|| self.actors.all()).await;
-                if self.unless_closed(self.await_unreferenced()).await != Some(true) {
-                    break;
-                }
-            }
-        };
-        if now() < deadline {
-            let _ = runtime::timeout_at(deadline.into(), drained).await;
-        }
-    }
-
-    /// Runs the `on_stop` hooks, and what they send and spawn. Supervisors stop their own children.
-    ///
-    /// Returns the deadline, which is later if the messages of hooks need time.
-    async fn stop_in_order(
-        self: &Arc<Self>,
-        mut deadline: Instant,
-        is_saved: bool,
-        actors: &mut Drain<Node>,
-    ) -> Instant {
-        // All rounds together get the time of the parents' hooks, and that of their children's.
-        let hooks_end = later(deadline.max(now()), self.hook_time().saturating_mul(2));
-        for round in 0..ROUNDS_MAX {
-            let hooks = async {
-                let (mut running, has_waited) = self.running_actors().await;
-                let mut ends = Vec::new();
-                if round > 0 {
-                    // These have had their time.
-                    running.retain(|actor| !actor.is_stopping());
-                } else if !is_saved {
-                    ends.extend(self.extensions.iter().filter_map(|it| it.shut_down(self, ShutdownStep::Stop)));
-                }
-                self.run_hooks(running, ends, deadline).await || has_waited
-            };
-            let has_run_hooks = runtime::timeout_at(hooks_end.into(), hooks).await.unwrap_or(true);
-            if !has_run_hooks {
-                break;
-            }
-            deadline = deadline.max(later(now(), LAST_MESSAGES_TIME_MIN));
-            self.drain_actors(deadline, actors).await;
-            // The hooks may have sent messages to entities, which have to be found first.
-            let _ = runtime::timeout_at(deadline.into(), self.take_step(ShutdownStep::Save)).await;
-            if now() >= hooks_end {
-                break;
-            }
-        }
-        deadline
-    }
-
-    /// Returns all actors, once those without references have ended. Also returns `true` if it has waited for any of these.
-    async fn running_actors(&self) -> (Vec<AnyLocal<Node>>, bool) {
-        let mut has_waited = false;
-        for _ in 0..ROUNDS_MAX {
-            // Listed first, so that an actor which loses its last reference now is found in one of the two ways.
-            let running = self.actors.all();
-            if !self.actors.has_uncounted() && self.awaited_endings().is_empty() {
-                return (running, has_waited);
-            }
-            drop(running);
-            self.unless_closed(self.await_unreferenced()).await;
-            has_waited = true;
-        }
-        (self.actors.all(), has_waited)
-    }
-
-    /// Stops those of `actors` that have hooks, and waits for them and for `ends`. Returns `false` if there are none.
-    async fn run_hooks(
-        &self,
-        actors: Vec<AnyLocal<Node>>,
-        mut ends: Vec<BoxFuture<'static, ()>>,
-        deadline: Instant,
-    ) -> bool {
-        let [first, children] = stop_parents_first(&actors);
-        let has_hooks = !first.is_empty() || !children.is_empty();
-        ends.extend([all_ended(&first), all_ended(&children)]);
-        let children: Vec<_> = children.into_iter().map(|child| child.downgrade()).collect();
-        drop((actors, first));
-        self.cancel_overdue_calls();
-        let ended = poll_fn(|cx| {
-            ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
-            if ends.is_empty() { Poll::Ready(()) } else { Poll::Pending }
-        });
-        if runtime::timeout_at(deadline.max(later(now(), self.hook_time())).into(), ended).await.is_err() {
-            // A slow parent does not cost its children their hooks.
-            let children: Vec<_> = children.iter().filter_map(WeakAnyLocal::upgrade).collect();
-            children.iter().for_each(AnyLocal::stop);
-            let _ = runtime::timeout_at(later(now(), self.hook_time()).into(), all_ended(&children)).await;
-        }
-        has_hooks
+        actors.drain(&NodeSteps::of(self), deadline).await;
     }
 
     /// Cancels the calls of peers that are left after the drain, if their actors have to stop in order.
@@ -339,12 +231,50 @@ impl Inner {
     }
 }
 
-/// Waits for the ends of these actors.
-fn all_ended(actors: &[AnyLocal<Node>]) -> BoxFuture<'static, ()> {
-    let ends: Vec<_> = actors.iter().map(AnyLocal::terminated).collect();
-    Box::pin(async {
-        for end in ends {
-            end.await;
+/// A node's part in the end of its actors.
+struct NodeSteps<'a> {
+    inner: &'a Arc<Inner>,
+    /// `false` if the extensions have not saved their state in time, and go on with that while the actors stop.
+    is_saved: bool,
+}
+
+impl<'a> NodeSteps<'a> {
+    fn of(inner: &'a Arc<Inner>) -> Self {
+        Self { inner, is_saved: true }
+    }
+}
+
+impl ShutdownSteps<Node> for NodeSteps<'_> {
+    fn actors(&self) -> Vec<AnyLocal<Node>> {
+        self.inner.actors.all()
+    }
+
+    fn has_unreferenced(&self) -> bool {
+        self.inner.actors.has_uncounted() || !self.inner.awaited_endings().is_empty()
+    }
+
+    fn await_unreferenced(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { self.inner.unless_closed(self.inner.await_unreferenced()).await == Some(true) })
+    }
+
+    /// Uses the caller's runtime, because that of the node may have ended.
+    fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+        Box::pin(runtime::sleep_until(deadline.into()))
+    }
+
+    fn beside_first_hooks(&self) -> Vec<BoxFuture<'static, ()>> {
+        if self.is_saved {
+            return Vec::new();
         }
-    })
+        self.inner.extensions.iter().filter_map(|it| it.shut_down(self.inner, ShutdownStep::Stop)).collect()
+    }
+
+    fn hooks_are_due(&self) {
+        self.inner.cancel_overdue_calls();
+    }
+
+    /// The hooks may have sent messages to entities, which have to be found first.
+    fn after_hooks(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.inner.take_step(ShutdownStep::Save))
+    }
 }

@@ -8,14 +8,14 @@ use std::{
 
 use actor_core::{
     ActorId, ActorSystem, Awaited, BoxFuture, CallError, Callable, Codec, DeadLetter, DistributedActor, EncodeBuffer,
-    Ending, EntityNames, Header, Hold, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply, Postcard,
-    RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
+    Ending, EntityNames, Header, Hold, Internals, LinkSignal, Local, MethodInfo, MethodTypes, OnceNumbers, OnceReply,
+    Postcard, RemoteCall, Reply, ResultHandler, Settings, Statistics, SystemError, Terminated, WeakLocal, typed_result,
 };
 use actor_wire::Instant;
 
 use super::{
     Node,
-    actors::signals::{Signal, kill, signal},
+    actors::signals::{Signal, kill, request, signal},
     calls::{
         any_value::{Encodable, Thrown},
         arguments::{NodeDecoder, NodeEncoder},
@@ -61,10 +61,6 @@ impl ActorSystem for Node {
         } else if let Some(route) = self.inner.extensions.route(id) {
             route.resign(&self.inner, id);
         }
-    }
-
-    fn count_ending(&self, id: &ActorId) -> Option<Arc<Ending>> {
-        Some(self.inner.actors.count_ending(id.instance()))
     }
 
     fn resolve<A: Callable<System = Self> + ?Sized + 'static>(
@@ -130,12 +126,12 @@ impl ActorSystem for Node {
         signal(self, target, Signal::StopAfterQueue);
     }
 
-    fn request_stop(&self, target: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        signal(self, target, Signal::Stop)
+    fn request_stop(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+        request(self, target, Signal::Stop)
     }
 
-    fn request_stop_after_queue(&self, target: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        signal(self, target, Signal::StopAfterQueue)
+    fn request_stop_after_queue(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+        request(self, target, Signal::StopAfterQueue)
     }
 
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
@@ -159,19 +155,6 @@ impl ActorSystem for Node {
     fn execute(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
         self.inner.runtimes.run(task);
         Ok(())
-    }
-
-    fn compute(&self, run: &mut dyn FnMut()) {
-        let runtimes = &self.inner.runtimes;
-        runtimes.spare_thread.compute(&runtimes.actors, run);
-    }
-
-    fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
-        let counted = self.inner.deliveries.clone();
-        self.execute(Box::pin(async move {
-            task.await;
-            drop(counted);
-        }))
     }
 
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
@@ -204,22 +187,6 @@ impl ActorSystem for Node {
         Self::without_guard(self.inner.clone())
     }
 
-    fn only_way_to(&self, id: &ActorId) -> Option<&Self> {
-        self.guest_at(id.node()).map(|_| self)
-    }
-
-    fn for_reference(&self, id: &mut ActorId) -> Self {
-        self.handle_for(id)
-    }
-
-    fn encoded_id(&self, id: &ActorId) -> Option<ActorId> {
-        self.alias_of(id)
-    }
-
-    fn was_dropped(&self) -> bool {
-        self.inner.was_dropped.load(Ordering::Relaxed)
-    }
-
     fn reference_encoded(&self, id: &ActorId) {
         if let Some(route) = self.inner.extensions.route(id) {
             EntityNames::note(id.node(), || route.description(id));
@@ -238,6 +205,41 @@ impl ActorSystem for Node {
             Some(route) => route.hold(&self.inner, id),
             None => Some(self.inner.hold(id)?),
         }
+    }
+
+    #[inline(always)]
+    fn internals(&self) -> Option<&dyn Internals<Self>> {
+        Some(self)
+    }
+}
+
+impl Internals<Self> for Node {
+    fn count_ending(&self, id: &ActorId) -> Arc<Ending> {
+        self.inner.actors.count_ending(id.instance())
+    }
+
+    fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
+        let counted = self.inner.deliveries.clone();
+        self.execute(Box::pin(async move {
+            task.await;
+            drop(counted);
+        }))
+    }
+
+    fn only_way_to(&self, id: &ActorId) -> Option<&Self> {
+        self.guest_at(id.node()).map(|_| self)
+    }
+
+    fn for_reference(&self, id: &mut ActorId) -> Self {
+        self.handle_for(id)
+    }
+
+    fn encoded_id(&self, id: &ActorId) -> Option<ActorId> {
+        self.alias_of(id)
+    }
+
+    fn was_dropped(&self) -> bool {
+        self.inner.was_dropped.load(Ordering::Relaxed)
     }
 
     fn is_connected_to(&self, id: &ActorId) -> Option<bool> {

@@ -5,15 +5,17 @@
 //! | what | travels as | file |
 //! |---|---|---|
 //! | metadata, the id of a post, and the options of a call except its trace | parts of the chain of calls | `chain.rs` |
+//! | a credential between other actor systems | a second line of the trace | `call_header.rs` |
 //! | a refusal that the calling node acts on | another error, with a fixed reason | `refusal.rs` |
 //! | the search for an entity, and news about its store | the look-up of a name that no actor can have | `look_up.rs` |
 //! | the request for a receipt | the watch of an actor that does not exist | this one |
 
+mod call_header;
 mod chain;
 mod look_up;
 mod refusal;
 
-pub use self::{chain::*, look_up::*, refusal::*};
+pub use self::{call_header::*, chain::*, look_up::*, refusal::*};
 
 /// An instance number that no actor has. Nodes of all releases answer a watch of it at once, when they have served all
 /// requests before it. Unlike a call, that needs no slot, credit or permission.

@@ -37,6 +37,22 @@ use crate::{
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
 };
 
+/// Spawns `workers` actors on `system`, behind one reference with one queue. Each call goes to a worker that is free.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn_pool`, which describes it.
+///
+/// # Panics
+/// If `workers` is 0.
+#[must_use = "a pool ends when the last reference to it is dropped"]
+#[track_caller]
+pub fn spawn_pool<A: DistributedActor>(
+    system: &A::System,
+    workers: usize,
+    factory: impl Fn() -> A + Send + Sync + 'static,
+) -> ActorRef<A> {
+    WorkerFactory::new(workers, factory).spawn(system)
+}
+
 /// The number of a pool's workers, and the function that makes them.
 pub struct WorkerFactory<A: Callable> {
     count: usize,

@@ -13,6 +13,7 @@ use crate::{
     scheduler::{
         budget::without_budget,
         next_task::{begin_long_method, note_possible_wake, release_stranded},
+        spare_thread,
     },
 };
 
@@ -71,7 +72,7 @@ impl<S: ActorSystem> Drop for Turn<S> {
 pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
     release_stranded(system);
     let _method = begin_long_method();
-    system.compute(run);
+    spare_thread::compute(system.settings(), run);
     note_possible_wake();
 }
 

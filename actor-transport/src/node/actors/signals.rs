@@ -2,11 +2,11 @@
 
 use std::{future::pending, sync::Arc};
 
-use actor_core::{ActorId, BoxFuture, Header, LinkSignal, Outcome, SystemError, Terminated};
+use actor_core::{ActorId, BoxFuture, Header, LinkSignal, NetworkError, Outcome, SystemError};
 use actor_wire::{compat::is_unknown_operation, now_or_never};
 use tokio::sync::oneshot;
 
-use super::watch::{LinkingActors, WATCH, not_reached};
+use super::watch::{LinkingActors, WATCH};
 use crate::node::{
     Inner, Link, Node,
     calls::operation::{NODE_INSTANCE, Needs, Operation, Permission, Responder},
@@ -37,7 +37,16 @@ pub(crate) enum Signal {
 }
 
 /// Completes if a peer refuses to stop an actor, and never otherwise.
-type Refusal = BoxFuture<'static, Terminated>;
+type Refusal = BoxFuture<'static, NetworkError>;
+
+/// Sends a request to stop like [`signal`]. The result fails if a peer refuses it.
+pub(crate) fn request(node: &Node, target: &ActorId, sent: Signal) -> BoxFuture<'static, Result<(), SystemError>> {
+    let refusal = signal(node, target, sent);
+    Box::pin(async {
+        let Some(refusal) = refusal else { return Ok(()) };
+        Err(SystemError::Network(refusal.await))
+    })
+}
 
 /// Sends a signal to an actor, wherever it runs, even if the result is dropped. A signal that cannot be delivered is lost.
 pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refusal> {
@@ -84,7 +93,7 @@ fn send_stop(link: Arc<Link>, instance: u64) -> Refusal {
     STOP.tell(&link, &instance);
     Box::pin(async move {
         match STOP.ask_within(&link, &NODE_INSTANCE, link.inner.settings.call_timeout_max).await {
-            Err(error @ SystemError::Unauthorized { .. }) => not_reached(link.peer(), &error),
+            Err(error @ SystemError::Unauthorized { .. }) => NetworkError::new(link.peer(), error.to_string()),
             _ => pending().await,
         }
     })
@@ -100,7 +109,7 @@ fn send_stop_after_queue(link: &Arc<Link>, instance: u64) -> Refusal {
         match told.await {
             // A node that shuts down stops the actor anyway.
             Ok(Err(SystemError::ShuttingDown)) => pending().await,
-            Ok(Err(error)) if error.outcome() == Outcome::NotExecuted => not_reached(peer, &error),
+            Ok(Err(error)) if error.outcome() == Outcome::NotExecuted => NetworkError::new(peer, error.to_string()),
             _ => pending().await,
         }
     })

@@ -124,7 +124,7 @@ fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
     now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
 }
 
-pub(super) fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
+fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 

@@ -52,6 +52,8 @@ impl InvocationEncoder for NodeEncoder {
     type Requirement = Postcard;
     type Error = SystemError;
 
+    const CARRIES_STREAMS: bool = true;
+
     fn record_argument<T: 'static>(&mut self, value: &T) -> Result<(), SystemError>
     where
         Postcard: Codec<T>,

@@ -20,8 +20,10 @@ use crate::{
     lifecycle::{hooks, options::CellOptions},
 };
 
-/// Spawns a server whose calls each run on a clone of it: see `Node::spawn_cloned`.
-#[doc(hidden)]
+/// Spawns a server on `system` that runs each call on a clone of its own.
+///
+/// This is for actor systems of your own. The usual way is `Node::spawn_cloned`, which describes it.
+#[must_use = "a server ends when the last reference to it is dropped"]
 pub fn spawn_cloned<A: DistributedActor + Clone>(system: &A::System, server: A) -> ActorRef<A> {
     let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
     let mut parts = Some((server, core.clone()));

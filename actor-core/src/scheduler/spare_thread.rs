@@ -11,13 +11,28 @@ use actor_wire::{
     runtime::{self, Handle},
 };
 
+use super::{actor_runtime::ActorRuntime, inline::is_worker};
+use crate::Settings;
+
 /// How long a method waits for another one to leave its thread. That is about what an added thread costs.
 const WAIT_TIME_MAX: Duration = Duration::from_micros(20);
 /// Added threads are tokio's threads for blocking work, of which there are 512 by default. File I/O and DNS need some, too.
 const ADDED_MAX: usize = 128;
 
+/// Calls `run`, in which a worker of a pool of the system with these settings may compute for long.
+pub(crate) fn compute(settings: &Settings, run: &mut dyn FnMut()) {
+    if let Some(runtime) = settings.pool.as_ref().and_then(|pool| pool.runtime.get()) {
+        return runtime.spare_thread.compute(run);
+    }
+    match ActorRuntime::current() {
+        Some(runtime) if runtime.has_workers() && is_worker() => runtime.spare_thread.compute(run),
+        _ => run(),
+    }
+}
+
 /// Counts the threads on which workers of pools run a method.
-pub(super) struct SpareThread {
+#[derive(Default)]
+pub(crate) struct SpareThread {
     /// The threads of the runtime, or 0 if it cannot add one.
     threads: usize,
     taken: AtomicUsize,
@@ -26,13 +41,19 @@ pub(super) struct SpareThread {
 
 impl SpareThread {
     pub(super) fn of(runtime: &Handle) -> Self {
-        let threads = runtime::workers_of(runtime);
-        Self { threads, taken: AtomicUsize::new(0), added: AtomicUsize::new(0) }
+        Self { threads: runtime::workers_of(runtime), ..Self::default() }
     }
 
-    /// Calls `run`. If that would take the last thread of `runtime`, another thread takes the place of this one.
-    #[cfg_attr(target_family = "wasm", allow(unused_variables, reason = "a page has no threads"))]
-    pub(super) fn compute(&self, runtime: &Handle, run: &mut dyn FnMut()) {
+    /// Returns the counters for the runtime of this task. A task in a `LocalSet` cannot give its thread away.
+    pub(super) fn of_this_task() -> Self {
+        match Handle::try_current() {
+            Ok(runtime) if runtime::workers_of(&runtime) > 0 && is_worker() => Self::of(&runtime),
+            _ => Self::default(),
+        }
+    }
+
+    /// Calls `run`. If that would take the last thread of the runtime, another thread takes the place of this one.
+    fn compute(&self, run: &mut dyn FnMut()) {
         if self.threads == 0 {
             return run();
         }
@@ -50,7 +71,12 @@ impl SpareThread {
         let Some(_added) = count(&self.added, ADDED_MAX) else { return run() };
         // Within `block_on`, the method has a budget, as it has on any task.
         #[cfg(not(target_family = "wasm"))]
-        tokio::task::block_in_place(|| runtime.block_on(async { run() }));
+        match Handle::try_current() {
+            Ok(runtime) if runtime::workers_of(&runtime) > 0 => {
+                tokio::task::block_in_place(|| runtime.block_on(async { run() }));
+            }
+            _ => run(),
+        }
     }
 }
 

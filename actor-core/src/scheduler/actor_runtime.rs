@@ -1,0 +1,164 @@
+//! The runtimes on which actors were spawned, for systems that do not keep one themselves.
+//!
+//! The default of [`ActorSystem::execute`] uses the current runtime, and a plain thread has none. So each actor remembers the
+//! runtime that has spawned it, and enters that before it starts a task.
+
+use std::{
+    cell::RefCell,
+    future::pending,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+};
+
+use actor_wire::{
+    OnDrop, lock,
+    runtime::{EnterGuard, Handle, IN_PAGE, workers_of},
+};
+
+#[cfg(not(target_family = "wasm"))]
+use super::watchdog::{self, Finding, Watched};
+use super::{pool::Pool, round::run_work_of, spare_thread::SpareThread};
+use crate::{ActorSystem, BoxFuture, Ending};
+
+/// The runtimes that have not ended.
+static RUNTIMES: Mutex<Vec<Arc<ActorRuntime>>> = Mutex::new(Vec::new());
+
+thread_local! {
+    /// The runtime that this thread has looked up last.
+    static LAST: RefCell<Weak<ActorRuntime>> = const { RefCell::new(Weak::new()) };
+}
+
+/// What the actors of one runtime share.
+pub(crate) struct ActorRuntime {
+    handle: Handle,
+    has_ended: AtomicBool,
+    pub(super) spare_thread: SpareThread,
+    /// Each actor without references has a clone while its state waits to be dropped.
+    pub(crate) ending: Arc<Ending>,
+    /// The rounds that are being polled.
+    rounds: Mutex<Vec<Arc<WatchedRound>>>,
+}
+
+#[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no watchdog"))]
+struct WatchedRound {
+    pool: Arc<Pool>,
+    /// Gives the ready work to another round.
+    hand_on: Box<dyn Fn(&Arc<Pool>) + Send + Sync>,
+}
+
+impl ActorRuntime {
+    /// Returns the runtime for an actor or a reference that `system` makes now. `None` for a node, which has its own.
+    #[inline(always)]
+    pub(crate) fn of(system: &impl ActorSystem) -> Option<Arc<Self>> {
+        if system.internals().is_some() { None } else { Self::current() }
+    }
+
+    /// Returns the current runtime. `None` in a web page, whose one runtime is always current.
+    pub(crate) fn current() -> Option<Arc<Self>> {
+        if IN_PAGE {
+            return None;
+        }
+        let handle = Handle::try_current().ok()?;
+        // A thread that is ending may have lost this value.
+        if let Ok(Some(last)) = LAST.try_with(|last| last.borrow().upgrade())
+            && last.is(&handle)
+        {
+            return Some(last);
+        }
+        let runtime = Self::find_or_add(handle);
+        let _ = LAST.try_with(|last| last.replace(Arc::downgrade(&runtime)));
+        Some(runtime)
+    }
+
+    fn find_or_add(handle: Handle) -> Arc<Self> {
+        let mut runtimes = lock(&RUNTIMES);
+        if let Some(known) = runtimes.iter().find(|known| known.is(&handle)) {
+            return known.clone();
+        }
+        let runtime = Arc::new(Self {
+            spare_thread: SpareThread::of(&handle),
+            handle,
+            has_ended: AtomicBool::new(false),
+            ending: Arc::new(Ending(Arc::default())),
+            rounds: Mutex::default(),
+        });
+        runtimes.push(runtime.clone());
+        drop(runtimes);
+        // A single thread has no other one that could stand in for it.
+        #[cfg(not(target_family = "wasm"))]
+        if runtime.has_workers() {
+            watchdog::watch(Arc::<Self>::downgrade(&runtime), &[&runtime.handle], None);
+        }
+        // tokio reports the end of a runtime only by dropping its tasks.
+        let ending = runtime.clone();
+        let at_end = OnDrop(move || ending.end());
+        let waiting: BoxFuture<'static, ()> = Box::pin(async move {
+            let _at_end = at_end;
+            pending().await
+        });
+        drop(runtime.handle.spawn(waiting));
+        runtime
+    }
+
+    /// Enters the runtime, if this thread would otherwise start an actor's task on none, or on one that may end before it.
+    ///
+    /// A runtime without workers runs only while the program drives it, so it is not preferred to the current one.
+    pub(crate) fn enter(&self) -> Option<EnterGuard<'_>> {
+        let is_needed = match Handle::try_current() {
+            Ok(current) => current.id() != self.handle.id() && self.has_workers(),
+            // No runtime can be entered while the thread's locals are being destroyed.
+            #[cfg(not(target_family = "wasm"))]
+            Err(error) => !error.is_thread_local_destroyed(),
+        };
+        if is_needed && !self.has_ended.load(Relaxed) { Some(self.handle.enter()) } else { None }
+    }
+
+    pub(super) fn has_workers(&self) -> bool {
+        workers_of(&self.handle) > 0
+    }
+
+    /// A later runtime may get the id of one that has ended.
+    fn is(&self, handle: &Handle) -> bool {
+        self.handle.id() == handle.id() && !self.has_ended.load(Relaxed)
+    }
+
+    fn end(self: &Arc<Self>) {
+        self.has_ended.store(true, Relaxed);
+        lock(&RUNTIMES).retain(|known| !Arc::ptr_eq(known, self));
+        #[cfg(not(target_family = "wasm"))]
+        watchdog::forget(&**self);
+    }
+}
+
+#[cfg(not(target_family = "wasm"))]
+impl Watched for ActorRuntime {
+    fn look(self: Arc<Self>, _has_workers: bool) -> Finding {
+        let rounds = lock(&self.rounds).clone();
+        let _runtime = self.handle.enter();
+        for round in &rounds {
+            if round.pool.look().has_stalled {
+                (round.hand_on)(&round.pool);
+            }
+        }
+        Finding { is_busy: !rounds.is_empty(), ..Finding::default() }
+    }
+
+    fn stand_in(self: Arc<Self>, runtime: &Handle, has_spare: bool) {
+        if has_spare {
+            watchdog::wake_worker(runtime);
+        }
+    }
+}
+
+/// Shows a round to the watchdog until the result is dropped. A node shows its rounds itself.
+#[inline(always)]
+pub(super) fn watch_round<S: ActorSystem>(system: &S, pool: &Arc<Pool>) -> Option<impl Sized + use<S>> {
+    let runtime = ActorRuntime::of(system).filter(|runtime| runtime.has_workers())?;
+    let system = system.unguarded();
+    let round =
+        Arc::new(WatchedRound { pool: pool.clone(), hand_on: Box::new(move |pool| run_work_of(pool, &system)) });
+    lock(&runtime.rounds).push(round.clone());
+    Some(OnDrop(move || lock(&runtime.rounds).retain(|known| !Arc::ptr_eq(known, &round))))
+}

@@ -1,0 +1,60 @@
+//! What only a node does, for its guests, its services and its own shutdown.
+
+use std::sync::Arc;
+
+use crate::{ActorSystem, BoxFuture, Ending, Hold};
+
+/// The node's private part of [`ActorSystem`]. A node also keeps a runtime, and shows itself to the watchdog.
+#[doc(hidden)]
+pub trait Internals<S: ActorSystem> {
+    /// Called before an actor without references resigns its id. The result is dropped when the actor has ended.
+    fn count_ending(&self, id: &S::ActorId) -> Arc<Ending>;
+
+    /// Runs a task that delivers a message, or reports a dead letter or an end. A shutdown waits for such tasks.
+    ///
+    /// # Errors
+    /// Returns the task if there is no runtime to run it.
+    fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>>;
+
+    /// Returns this handle of a reference if no other one leads to its actor. Such a handle is unguarded.
+    fn only_way_to(&self, id: &S::ActorId) -> Option<&S>;
+
+    /// Returns the handle for a reference that is decoded. May replace an id that its sender must not use.
+    fn for_reference(&self, id: &mut S::ActorId) -> S;
+
+    /// Returns the id under which the reference with this handle is encoded now, unless that is its own.
+    fn encoded_id(&self, id: &S::ActorId) -> Option<S::ActorId>;
+
+    /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.
+    fn was_dropped(&self) -> bool;
+
+    /// Returns whether the node of a remote actor is connected now. `None` if a watch cannot tell whether the actor is alive.
+    fn is_connected_to(&self, id: &S::ActorId) -> Option<bool>;
+
+    /// Keeps an id known that stands for a name, while a weak reference has it.
+    fn hold_name(&self, id: &S::ActorId) -> Option<Hold>;
+}
+
+pub(crate) fn execute_delivery(
+    system: &impl ActorSystem,
+    task: BoxFuture<'static, ()>,
+) -> Result<(), BoxFuture<'static, ()>> {
+    match system.internals() {
+        Some(node) => node.execute_delivery(task),
+        None => system.execute(task),
+    }
+}
+
+#[inline]
+pub(crate) fn only_way_to<'a, S: ActorSystem>(system: &'a S, id: &S::ActorId) -> Option<&'a S> {
+    system.internals()?.only_way_to(id)
+}
+
+#[inline]
+pub(crate) fn was_dropped(system: &impl ActorSystem) -> bool {
+    system.internals().is_some_and(|node| node.was_dropped())
+}
+
+pub(crate) fn hold_name<S: ActorSystem>(system: &S, id: &S::ActorId) -> Option<Hold> {
+    system.internals()?.hold_name(id)
+}
