@@ -94,16 +94,15 @@ impl<S: ActorSystem> AnyLocal<S> {
         mut call: IncomingCall,
     ) -> Option<CancelToken> {
         if self.is_local_only() {
-            handler.on_failure(self.unknown());
+            handler.on_failure(self.closed_to_others());
             return None;
         }
         let call = Incoming { inline: call.inline, once: call.once.take(), header: call.into_header() };
         self.serve(method, decoder, handler, call)
     }
 
-    /// Returns the error by which other nodes cannot tell an actor that is closed to them from one that has ended.
-    fn unknown(&self) -> SystemError {
-        SystemError::UnknownActor { actor: self.0.id.to_string().into() }
+    fn closed_to_others(&self) -> SystemError {
+        SystemError::Unauthorized { why: format!("actor {} is closed to other nodes", self.0.id).into() }
     }
 
     /// Runs a method like [`execute`](Self::execute), for a system that has the call's header.
@@ -283,7 +282,7 @@ impl<S: ActorSystem> fmt::Debug for WeakAnyLocal<S> {
 ///
 /// The mailbox accepts the call even if it is full: see [`AnyLocal::room`]. The text of a panic reaches `handler` only with
 /// [`Settings::send_panic_text`](crate::Settings::send_panic_text). A call of an actor that is
-/// [`local_only`](crate::SpawnOptions::local_only) fails with `UnknownActor`.
+/// [`local_only`](crate::SpawnOptions::local_only) fails with `Unauthorized`.
 pub fn execute_distributed_target<S: ActorSystem>(
     actor: &AnyLocal<S>,
     method: &str,
@@ -294,7 +293,7 @@ pub fn execute_distributed_target<S: ActorSystem>(
     match actor.method(MethodInfo::hash_of(method)) {
         Some(info) => actor.execute(info, decoder, handler, call),
         None if actor.is_local_only() => {
-            handler.on_failure(actor.unknown());
+            handler.on_failure(actor.closed_to_others());
             None
         }
         None => {

@@ -37,7 +37,7 @@ pub(crate) struct ActorRuntime {
     pub(super) spare_thread: SpareThread,
     /// Each actor without references has a clone while its state waits to be dropped.
     pub(crate) ending: Arc<Ending>,
-    /// The rounds that are being polled.
+    /// The rounds that were spawned, and have not ended.
     rounds: Mutex<Vec<Arc<WatchedRound>>>,
 }
 
@@ -133,10 +133,22 @@ impl ActorRuntime {
 }
 
 #[cfg(not(target_family = "wasm"))]
+impl ActorRuntime {
+    /// Returns one round of each pool.
+    fn pools(&self) -> Vec<Arc<WatchedRound>> {
+        let mut rounds = lock(&self.rounds).clone();
+        rounds.sort_by_key(|round| Arc::as_ptr(&round.pool));
+        rounds.dedup_by_key(|round| Arc::as_ptr(&round.pool));
+        rounds
+    }
+}
+
+#[cfg(not(target_family = "wasm"))]
 impl Watched for ActorRuntime {
     fn look(self: Arc<Self>, _has_workers: bool) -> Finding {
-        let rounds = lock(&self.rounds).clone();
         let _runtime = self.handle.enter();
+        let rounds = self.pools();
+        // No worker stalls if a method blocks in `block_in_place`, but the actors that are ready on its thread do.
         for round in &rounds {
             if round.pool.look().has_stalled {
                 (round.hand_on)(&round.pool);
@@ -146,19 +158,39 @@ impl Watched for ActorRuntime {
     }
 
     fn stand_in(self: Arc<Self>, runtime: &Handle, has_spare: bool) {
-        if has_spare {
-            watchdog::wake_worker(runtime);
+        if !has_spare {
+            return;
+        }
+        let _runtime = runtime.enter();
+        watchdog::wake_worker(runtime);
+        // A round may be the next task of the worker that has stalled.
+        for round in self.pools() {
+            (round.hand_on)(&round.pool);
         }
     }
 }
 
-/// Shows a round to the watchdog until the result is dropped. A node shows its rounds itself.
-#[inline(always)]
-pub(super) fn watch_round<S: ActorSystem>(system: &S, pool: &Arc<Pool>) -> Option<impl Sized + use<S>> {
-    let runtime = ActorRuntime::of(system).filter(|runtime| runtime.has_workers())?;
-    let system = system.unguarded();
-    let round =
-        Arc::new(WatchedRound { pool: pool.clone(), hand_on: Box::new(move |pool| run_work_of(pool, &system)) });
-    lock(&runtime.rounds).push(round.clone());
-    Some(OnDrop(move || lock(&runtime.rounds).retain(|known| !Arc::ptr_eq(known, &round))))
+/// Shows a round to the watchdog until this is dropped.
+pub(super) struct RoundWatch {
+    runtime: Arc<ActorRuntime>,
+    round: Arc<WatchedRound>,
+}
+
+impl RoundWatch {
+    /// Returns `None` for a node, which shows its rounds itself, and if no other thread could take the round's work.
+    #[inline(always)]
+    pub(super) fn of(system: &impl ActorSystem, pool: &Arc<Pool>) -> Option<Self> {
+        let runtime = ActorRuntime::of(system).filter(|runtime| runtime.has_workers())?;
+        let system = system.unguarded();
+        let hand_on = Box::new(move |pool: &Arc<Pool>| run_work_of(pool, &system));
+        let round = Arc::new(WatchedRound { pool: pool.clone(), hand_on });
+        lock(&runtime.rounds).push(round.clone());
+        Some(Self { runtime, round })
+    }
+}
+
+impl Drop for RoundWatch {
+    fn drop(&mut self) {
+        lock(&self.runtime.rounds).retain(|known| !Arc::ptr_eq(known, &self.round));
+    }
 }

@@ -31,7 +31,7 @@ use actor_wire::{
 
 use super::{
     abandon::abandon,
-    actor_runtime::watch_round,
+    actor_runtime::RoundWatch,
     budget::has_budget_remaining,
     inline::{begin_to_run, is_worker},
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
@@ -241,6 +241,7 @@ impl Pool {
                 pool: self.clone(),
                 ready: Queue::new(),
                 stage: RoundStage::Coming,
+                _watch: RoundWatch::of(system, self),
             };
             // Without a runtime the round is dropped, and abandons all work that waits here.
             drop(system.execute(Box::pin(round)));
@@ -258,6 +259,7 @@ struct Round<S: ActorSystem> {
     /// The ready work, while the round is not being polled.
     ready: Queue,
     stage: RoundStage,
+    _watch: Option<RoundWatch>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -284,7 +286,6 @@ impl<S: ActorSystem> Future for Round<S> {
             self.ready = ready;
         }
         let (mut ready, mut is_over) = (mem::take(&mut self.ready), false);
-        let _watched = watch_round(&self.system, &self.pool);
         let held = HeldWakes::begin(self.system.settings());
         with_queue(self.system.settings(), &self.pool, &mut ready, &mut || is_over = self.run());
         drop(held);
