@@ -21,6 +21,10 @@ impl OverMemory {
 impl SystemUnderTest for OverMemory {
     type System = Node;
 
+    const LINKS_ACTORS_REMOTELY: bool = true;
+    const KEEPS_ACTORS_FOR_REFERENCES: bool = true;
+    const SLOWS_SENDERS: bool = true;
+
     async fn pair(&self) -> (Node, Node) {
         let (near, far) = (self.node("near").await, self.node("far").await);
         far.connect(near.address()).await.expect("near listens");

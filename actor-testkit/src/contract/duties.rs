@@ -144,6 +144,43 @@ const DUTIES: &[(&str, &str)] = &[
     (
         "If the future of `ActorSystem::remote_call` is dropped, the receiving node must cancel the `CancelToken` that \
          `execute_distributed_target` has returned, and do nothing else to the call.",
-        "a_dropped_remote_call_is_cancelled a_method_that_completes_runs_on_in_any_case",
+        "a_dropped_remote_call_is_cancelled a_method_that_completes_runs_on_in_any_case
+         calls_that_were_given_up_free_their_places",
+    ),
+    (
+        "`ActorSystem::execute` must run a task, and `sleep_until` must end, also for a thread without a runtime. The \
+         defaults do.",
+        "a_message_from_a_plain_thread_runs a_call_from_a_plain_thread_ends_at_its_deadline",
+    ),
+    (
+        "What `ResultHandler::on_failure` receives must reach the caller unchanged. It has the text of a panic only with \
+         `Settings::send_panic_text`.",
+        "the_text_of_a_panic_stays_on_its_system",
+    ),
+    (
+        "`ActorSystem::execute` must run each task, and `actor_ready` must register each kind of actor. The runtime does \
+         the rest.",
+        "a_system_can_wait_for_room_in_a_mailbox a_stream_arrives_or_its_method_does_not_run
+         a_pool_and_a_cloned_server_serve_other_systems a_shutdown_runs_what_was_accepted",
+    ),
+    (
+        "`ActorSystem::remote_terminated` must not complete while the actor lives. A system that cannot watch keeps the \
+         default.",
+        "a_link_ends_no_actor_while_both_live",
+    ),
+    (
+        "`ActorSystem::remote_link` must pass each signal to `AnyLocal::link_signal`, in order. If the system does not, \
+         leave `SystemUnderTest::LINKS_ACTORS_REMOTELY` at `false`.",
+        "a_link_works_in_both_directions",
+    ),
+    (
+        "`ActorSystem::reference_encoded` must keep the actor alive until the receiver's `hold` takes over, and dropping \
+         that `Hold` must release it. If the system does not, leave `SystemUnderTest::KEEPS_ACTORS_FOR_REFERENCES` at `false`.",
+        "a_returned_reference_keeps_its_actor_alive",
+    ),
+    (
+        "The receiver of one-way messages must wait for `AnyLocal::room`, and `ActorSystem::remote_call_void` must then \
+         wait, or fail with `SystemError::Overloaded`. If the system does not, leave `SystemUnderTest::SLOWS_SENDERS` at `false`.",
+        "a_full_mailbox_slows_its_senders",
     ),
 ];

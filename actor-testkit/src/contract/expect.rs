@@ -7,7 +7,7 @@ use std::{
     task::Poll,
 };
 
-use actor_core::{ActorRef, ActorSystem, CallError, SystemError, SystemFailure, spawn};
+use actor_core::{ActorRef, ActorSystem, CallError, SpawnOptions, SystemError, SystemFailure, spawn, spawn_with};
 
 use super::{ProbeActor, ProbeControl, SystemUnderTest};
 
@@ -19,6 +19,15 @@ pub(super) type ErrorOf<T> = <<T as SystemUnderTest>::System as ActorSystem>::Er
 pub(super) fn probe<T: SystemUnderTest>(system: &T::System) -> (ProbeRef<T>, ProbeControl) {
     let (probe, control) = ProbeActor::new();
     (spawn(system, probe), control)
+}
+
+/// Starts a probe whose mailbox has this length, and has it wait at its gate.
+pub(super) async fn stuck_probe<T: SystemUnderTest>(system: &T::System, mailbox: u32) -> (ProbeRef<T>, ProbeControl) {
+    let (probe, control) = ProbeActor::new();
+    let actor = spawn_with(system, SpawnOptions::new().mailbox(mailbox), |_| probe);
+    actor.wait().cast().await.unwrap();
+    control.entered().await;
+    (actor, control)
 }
 
 /// Returns another system's reference to the same actor.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::HashSet,
+    mem,
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
@@ -176,7 +177,10 @@ pub async fn an_actor_can_be_stopped_from_elsewhere<T: SystemUnderTest>(subject:
     let (actor, mut control) = probe::<T>(&near);
     let proxy = seen_from::<T>(&far, &actor);
     if !T::ENDS_ACTORS_REMOTELY {
-        assert_eq!(proxy.terminated().await, Terminated::NoSuchActor);
+        // The default says that it cannot watch. A system may have copied the `NoSuchActor` of earlier releases.
+        let how = proxy.terminated().await;
+        assert!(matches!(how, Terminated::NodeLost(_) | Terminated::NoSuchActor), "{how:?}");
+        assert_eq!(mem::discriminant(&proxy.stop().await), mem::discriminant(&how));
         return;
     }
     let mut watched = proxy.terminated();

@@ -48,6 +48,8 @@
 )]
 
 #[doc(hidden)]
+pub mod abilities;
+#[doc(hidden)]
 pub mod calling;
 mod carried;
 #[doc(hidden)]
@@ -65,6 +67,8 @@ pub mod references;
 #[doc(hidden)]
 pub mod resolving;
 mod run;
+#[doc(hidden)]
+pub mod runtime;
 mod subject;
 mod suite;
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use actor_core::{ActorRef, ActorSystem, Context, distributed_actor};
+use actor_core::{ActorRef, ActorSystem, Context, distributed_actor, spawn};
+use actor_transport::Streaming;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{Notify, oneshot},
@@ -175,6 +176,22 @@ impl<S: ActorSystem> ProbeActor<S> {
         ctx.spawn(ProbeActor::plain()).into()
     }
 
+    /// Returns the only reference to a new actor.
+    #[distributed]
+    pub fn hire(&self, #[ctx] ctx: &Context<Self>) -> Carried<ActorRef<ProbeActor<S>>> {
+        spawn(ctx.system(), ProbeActor::plain()).into()
+    }
+
+    #[distributed]
+    pub fn link_to(&self, another: Carried<ActorRef<ProbeActor<S>>>, #[ctx] ctx: &Context<Self>) {
+        ctx.link(&*another);
+    }
+
+    #[distributed]
+    pub fn add_and_stream(&mut self) -> Carried<Streaming<u64>> {
+        Streaming::from_iter([self.add(1)]).into()
+    }
+
     #[distributed]
     pub fn introduce(&mut self, another: Carried<ActorRef<ProbeActor<S>>>) -> bool {
         let is_local = another.is_local();
@@ -245,6 +262,7 @@ impl<S: ActorSystem> ProbeActor<S> {
 }
 
 /// An actor of another type, with a method of the same name and signature.
+#[derive(Clone)]
 pub struct Bystander<S: ActorSystem> {
     pub friend: Option<ActorRef<ProbeActor<S>>>,
 }

@@ -16,6 +16,15 @@ pub trait SystemUnderTest: Default + 'static {
     /// `true` if a reference on another system can stop its actor and wait for its end.
     const ENDS_ACTORS_REMOTELY: bool = true;
 
+    /// `true` if a link to an actor on another system works in both directions: see `ActorSystem::remote_link`.
+    const LINKS_ACTORS_REMOTELY: bool = false;
+
+    /// `true` if a reference that has come in a message keeps its actor alive: see `ActorSystem::hold`.
+    const KEEPS_ACTORS_FOR_REFERENCES: bool = false;
+
+    /// `true` if a full mailbox slows or refuses the senders of one-way messages on other systems: see `AnyLocal::room`.
+    const SLOWS_SENDERS: bool = false;
+
     /// Creates two systems, each of which resolves the ids of the other to proxies.
     async fn pair(&self) -> (Self::System, Self::System);
 

@@ -89,6 +89,22 @@ macro_rules! system_contract {
                 a_call_without_a_timeout_has_one
                 a_call_without_time_does_not_run
             }
+            runtime {
+                a_message_from_a_plain_thread_runs
+                a_call_from_a_plain_thread_ends_at_its_deadline
+                the_text_of_a_panic_stays_on_its_system
+                calls_that_were_given_up_free_their_places
+                a_system_can_wait_for_room_in_a_mailbox
+                a_stream_arrives_or_its_method_does_not_run
+                a_pool_and_a_cloned_server_serve_other_systems
+                a_shutdown_runs_what_was_accepted
+            }
+            abilities {
+                a_link_ends_no_actor_while_both_live
+                a_link_works_in_both_directions
+                a_returned_reference_keeps_its_actor_alive
+                a_full_mailbox_slows_its_senders
+            }
         }
     };
 }

@@ -10,6 +10,8 @@ fn every_case_is_in_the_list() {
         include_str!("failing.rs"),
         include_str!("references.rs"),
         include_str!("deadlines.rs"),
+        include_str!("runtime.rs"),
+        include_str!("abilities.rs"),
     ];
     let name = |line: &str| Some(line.strip_prefix("pub async fn ")?.split('<').next()?.to_owned());
     let cases: BTreeSet<_> = themes.iter().flat_map(|theme| theme.lines()).filter_map(name).collect();

@@ -12,6 +12,7 @@ impl SystemUnderTest for Loopback {
     type System = LoopbackSystem;
 
     const RESOLVES_LOCALLY: bool = false;
+    const LINKS_ACTORS_REMOTELY: bool = true;
 
     async fn pair(&self) -> (LoopbackSystem, LoopbackSystem) {
         (self.system.clone(), self.system.clone())

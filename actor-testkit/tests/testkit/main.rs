@@ -2,12 +2,16 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test that cannot go on has failed")]
 
+#[path = "../../../tests/support/block_on.rs"]
+mod block_on;
 mod conformance_memory;
 mod contract_loopback;
+#[allow(unreachable_pub, reason = "the program of the page is a crate of its own")]
 mod guide_system;
 mod in_memory;
 mod loopback;
 mod network;
 mod proxy;
 mod raw_peer;
+mod released_system;
 mod scenarios;

@@ -2,16 +2,43 @@
 //!
 //! The system has no timer, and its encoder does not know the method. So it also shows what the runtime does for it.
 
-use std::{cell::Cell, panic::catch_unwind, time::Duration};
+use std::{cell::Cell, panic::catch_unwind};
 
 use actor_testkit::{
     conformance::Case,
     contract::{calling, case, deadlines, explained, failing, in_virtual_time},
 };
 use distributed_actor::IncomingCall;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 include!("program.rs");
+
+/// One program of actors has the same results on a node and on this system.
+mod on_stations {
+    use super::Station as System;
+
+    async fn pair() -> (System, System) {
+        let hub = std::sync::Arc::default();
+        (System::join(&hub), System::join(&hub))
+    }
+
+    include!("actors.rs");
+}
+
+mod on_nodes {
+    use distributed_actor::{MemoryTransport, Node as System};
+
+    async fn pair() -> (System, System) {
+        let memory = MemoryTransport::default();
+        let start = |address| System::builder().transport(memory.clone()).listen(address).start();
+        let near = start("mem://near").await.unwrap();
+        let far = start("mem://far").await.unwrap();
+        far.connect(near.address()).await.unwrap();
+        (near, far)
+    }
+
+    include!("actors.rs");
+}
 
 #[derive(Clone, Copy, PartialEq)]
 enum Bug {
@@ -27,7 +54,10 @@ enum Bug {
 
 thread_local!(static BUG: Cell<Bug> = const { Cell::new(Bug::None) });
 
+thread_local!(static LAST_HEADER: Cell<Option<CallHeader>> = const { Cell::new(None) });
+
 fn plant_in_request(request: Request, call: &RemoteCall) -> Request {
+    LAST_HEADER.set(Some(request.header.clone()));
     match BUG.get() {
         Bug::SendsOnlyTheTimeout => Request { header: RemoteCall::new(call.timeout).header(), ..request },
         _ => request,
@@ -129,4 +159,48 @@ fn a_header_survives_its_encoding() {
     assert_eq!((incoming.timeout, incoming.trace), (SECOND, call.trace));
     let parent = incoming.parent.unwrap();
     assert_eq!((parent.call(), parent.metadata_value("tenant")), (9, Some("a")));
+}
+
+/// The header as releases up to 0.1.4 have it.
+#[derive(serde::Serialize, serde::Deserialize, Debug, PartialEq)]
+struct ReleasedHeader {
+    timeout: Duration,
+    chain: Vec<distributed_actor::system::ChainLink>,
+    trace: Option<String>,
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_header_carries_the_credential_and_keeps_its_released_form() {
+    fn reread<T>(context: &DecodeContext) -> T
+    where
+        Postcard: Codec<T>,
+    {
+        let mut bytes = encode_result::<Postcard, CallHeader>("", &LAST_HEADER.take().unwrap()).unwrap();
+        let header = Postcard::decode(&mut bytes, context).unwrap();
+        assert!(bytes.is_empty());
+        header
+    }
+    let hub = Arc::default();
+    let greeter = spawn(&Station::join(&hub), Greeter);
+    let plain = ActorRef::<Greeter>::resolve(&Station::join(&hub), *greeter.id()).unwrap();
+    let context = DecodeContext::new(plain.system().clone());
+    let trace = distributed_actor::TraceParent::new(7, 8, 1).unwrap();
+
+    for secret in ["sesame", "", "sesame\ncredential open"] {
+        let signed = ActorRef::with_credential(&plain, secret);
+        signed.hello(String::new()).trace_parent(trace).await.unwrap();
+        let header: CallHeader = reread(&context);
+        assert_eq!(header.credential(), Some(secret));
+        assert!(!format!("{header:?}").contains("sesame"));
+        assert_eq!(IncomingCall::from(header).trace.unwrap().trace_id(), trace.trace_id());
+
+        signed.hello(String::new()).send().unwrap();
+        assert_eq!(reread::<CallHeader>(&context).credential(), Some(secret));
+
+        signed.hello(String::new()).await.unwrap();
+        assert_eq!(reread::<ReleasedHeader>(&context).chain, []);
+    }
+
+    plain.hello(String::new()).await.unwrap();
+    assert_eq!(reread::<ReleasedHeader>(&context), ReleasedHeader { timeout: 10 * SECOND, chain: vec![], trace: None });
 }

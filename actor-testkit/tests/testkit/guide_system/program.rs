@@ -1,33 +1,56 @@
 use std::{
     any::type_name,
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
+    future::ready,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, CallError, CancelToken, NodeId, Outcome, SystemError, distributed_actor,
+    ActorId, ActorRef, Bytes, CallError, CancelToken, NodeId, Outcome, SystemError, Terminated, distributed_actor,
     error::CodecError,
     system::{
-        ActorSystem, AnyLocal, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer,
-        InvocationDecoder, InvocationEncoder, Local, MethodInfo, Postcard, RemoteCall, Reply, ResultHandler,
-        WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, spawn,
+        ActorSystem, AnyLocal, BoxFuture, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer,
+        Hold, InvocationDecoder, InvocationEncoder, LinkSignal, Local, MethodInfo, Postcard, RemoteCall, Reply,
+        ResultHandler, WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, shutdown, spawn,
     },
 };
-use tokio::sync::oneshot;
+use tokio::{
+    sync::{Semaphore, oneshot},
+    time::Instant,
+};
+
+/// How many one-way messages may wait for room in one mailbox.
+const WAITING_MAX: usize = 1024;
+/// How long an actor is kept for a reference that is on its way.
+const LOAN_TIME: Duration = Duration::from_secs(10);
+/// How long a shutdown waits for the calls and messages that were accepted.
+const DRAIN_TIME: Duration = Duration::from_secs(10);
 
 /// Stands in for a network: it knows all stations and their actors.
 #[derive(Default)]
 struct Hub {
     stations: Mutex<HashSet<NodeId>>,
-    actors: Mutex<HashMap<ActorId, WeakAnyLocal<Station>>>,
+    /// The stations that shut down.
+    leaving: Mutex<HashSet<NodeId>>,
+    actors: Mutex<HashMap<ActorId, Entry>>,
+    /// Keeps an actor alive for each reference to it that was encoded, and is not decoded yet.
+    loans: Mutex<BTreeMap<(ActorId, u64), AnyLocal<Station>>>,
 }
 
-/// One node of the system.
 #[derive(Clone)]
-struct Station {
+struct Entry {
+    actor: WeakAnyLocal<Station>,
+    /// Each message that waits for room has a permit.
+    waiting: Arc<Semaphore>,
+}
+
+/// One node of the system. It is public, because actors that implement a protocol need that.
+#[derive(Clone)]
+pub struct Station {
     id: NodeId,
     hub: Arc<Hub>,
 }
@@ -48,6 +71,10 @@ fn fresh_number() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
+fn unknown(id: &ActorId) -> SystemError {
+    SystemError::UnknownActor { actor: id.to_string().into() }
+}
+
 impl Station {
     fn join(hub: &Arc<Hub>) -> Self {
         let id = NodeId::from_bits(fresh_number().into());
@@ -55,9 +82,28 @@ impl Station {
         Self { id, hub: hub.clone() }
     }
 
+    /// Refuses further calls from other stations, and ends the actors in order.
+    async fn shutdown(&self) {
+        self.hub.leaving.lock().unwrap().insert(self.id);
+        let station = self.clone();
+        let own_actors = move || {
+            let actors = station.hub.actors.lock().unwrap();
+            actors.iter().filter(|(id, _)| id.node() == station.id).map(|(_, entry)| entry.actor.clone()).collect()
+        };
+        shutdown(self, DRAIN_TIME, own_actors).await;
+    }
+
+    fn entry(&self, id: &ActorId) -> Option<Entry> {
+        self.hub.actors.lock().unwrap().get(id).cloned()
+    }
+
     fn actor(&self, id: &ActorId) -> Result<AnyLocal<Self>, SystemError> {
-        let weak = self.hub.actors.lock().unwrap().get(id).cloned();
-        weak.and_then(|weak| weak.upgrade()).ok_or_else(|| SystemError::UnknownActor { actor: id.to_string().into() })
+        self.entry(id).and_then(|entry| entry.actor.upgrade()).ok_or_else(|| unknown(id))
+    }
+
+    /// Returns the actor for another station's request that is no call. A real system would send the request.
+    fn asked(&self, id: &ActorId) -> Option<AnyLocal<Self>> {
+        self.actor(id).ok().filter(|actor| !actor.is_local_only())
     }
 
     /// Passes a call to the station of its actor. A real system would write the request to a connection.
@@ -75,7 +121,9 @@ impl Station {
         let Request { actor, method, header, arguments } = request;
         let decoder = Decoder { arguments, context: DecodeContext::new(self.clone()) };
         let handler = Handler { method: method.clone(), reply };
-        match self.actor(&actor) {
+        let is_leaving = self.hub.leaving.lock().unwrap().contains(&self.id);
+        let actor = if is_leaving { Err(SystemError::ShuttingDown) } else { self.actor(&actor) };
+        match actor {
             Ok(actor) => execute_distributed_target(&actor, &method, decoder, handler, header.into()),
             Err(error) => {
                 handler.on_failure(error);
@@ -114,7 +162,8 @@ impl ActorSystem for Station {
 
     fn actor_ready<A: DistributedActor<System = Self>>(&self, id: &ActorId, actor: WeakLocal<A>) {
         if let Some(actor) = actor.erase() {
-            self.hub.actors.lock().unwrap().insert(*id, actor);
+            let entry = Entry { actor, waiting: Arc::new(Semaphore::new(WAITING_MAX)) };
+            self.hub.actors.lock().unwrap().insert(*id, entry);
         }
     }
 
@@ -167,14 +216,77 @@ impl ActorSystem for Station {
         call: RemoteCall,
     ) -> Result<(), SystemError> {
         plant_in_network(&call).await?; // planted
-        // A one-way message is never cancelled.
+        // As on a network, the sender of a message does not learn that its actor has ended.
+        let Some(Entry { actor, waiting }) = self.entry(target) else { return Ok(()) };
+        let overloaded = |_| SystemError::Overloaded { what: format!("too many messages wait for {target}").into() };
+        let _permit = waiting.try_acquire().map_err(overloaded)?;
+        // It leaves before the wait, so that no later call overtakes it. A one-way message is never cancelled.
         self.send(*target, method, encoder, &call).cancel = None;
+        if let Some(actor) = actor.upgrade() {
+            actor.room().await;
+        }
         Ok(())
+    }
+
+    // The methods from here on are optional. These watch, stop, kill and link remote actors.
+
+    fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
+        match self.asked(target) {
+            Some(actor) => Box::pin(actor.terminated()),
+            None => Box::pin(ready(Terminated::NoSuchActor)),
+        }
+    }
+
+    fn remote_stop(&self, target: &ActorId) {
+        if let Some(actor) = self.asked(target) {
+            actor.stop();
+        }
+    }
+
+    fn remote_stop_after_queue(&self, target: &ActorId) {
+        if let Some(actor) = self.asked(target) {
+            actor.stop_after_queue();
+        }
+    }
+
+    fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+        match self.asked(target) {
+            Some(actor) => Box::pin(actor.kill()),
+            None => Box::pin(ready(Err(unknown(target)))),
+        }
+    }
+
+    fn remote_link(&self, target: &ActorId, from: &ActorId, signal: LinkSignal) {
+        if let Some(actor) = self.asked(target) {
+            actor.link_signal(*from, signal);
+        }
+    }
+
+    // These two let a reference in a message keep its actor alive.
+
+    fn reference_encoded(&self, id: &ActorId) {
+        let Ok(actor) = self.actor(id) else { return };
+        let key = (*id, fresh_number());
+        self.hub.loans.lock().unwrap().insert(key, actor);
+        // The message may never be decoded.
+        let expiry = self.sleep_until((Instant::now() + LOAN_TIME).into_std());
+        let hub = self.hub.clone();
+        let _ = self.execute(Box::pin(async move {
+            expiry.await;
+            // The actor may end with its loan, so that is dropped after the lock.
+            let _loan = hub.loans.lock().unwrap().remove(&key);
+        }));
+    }
+
+    fn hold(&self, id: &ActorId) -> Option<Hold> {
+        let mut loans = self.hub.loans.lock().unwrap();
+        let key = *loans.range((*id, 0)..=(*id, u64::MAX)).next()?.0;
+        Some(Arc::new(loans.remove(&key)?))
     }
 }
 
 /// Writes the arguments of a call, one after the other.
-struct Encoder(EncodeBuffer);
+pub struct Encoder(EncodeBuffer);
 
 impl InvocationEncoder for Encoder {
     type Requirement = Postcard;
@@ -195,7 +307,7 @@ impl InvocationEncoder for Encoder {
 }
 
 /// Reads them in the same order.
-struct Decoder {
+pub struct Decoder {
     arguments: Bytes,
     context: DecodeContext,
 }
@@ -217,7 +329,7 @@ impl InvocationDecoder for Decoder {
 }
 
 /// Sends the result of a call back. That fails only if the caller has stopped waiting.
-struct Handler {
+pub struct Handler {
     method: String,
     reply: oneshot::Sender<Response>,
 }
@@ -262,6 +374,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let greeter = spawn(&server, Greeter);
     let remote = ActorRef::<Greeter>::resolve(&client, *greeter.id())?;
     assert_eq!(remote.hello("world".to_owned()).await?, "Hello, world!");
+    server.shutdown().await;
+    assert!(!ActorRef::is_alive(&greeter));
     Ok(())
 }
 
@@ -273,7 +387,9 @@ struct Stations(Arc<Hub>);
 #[cfg(test)]
 impl actor_testkit::SystemUnderTest for Stations {
     type System = Station;
-    const ENDS_ACTORS_REMOTELY: bool = false;
+    const LINKS_ACTORS_REMOTELY: bool = true;
+    const KEEPS_ACTORS_FOR_REFERENCES: bool = true;
+    const SLOWS_SENDERS: bool = true;
 
     async fn pair(&self) -> (Station, Station) {
         (Station::join(&self.0), Station::join(&self.0))
