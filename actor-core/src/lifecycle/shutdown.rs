@@ -318,7 +318,6 @@ async fn stop_with_hooks<S: ActorSystem>(
 
 /// Waits for the ends of actors that a shutdown has stopped, without keeping them alive.
 #[doc(hidden)]
-#[must_use]
 pub fn await_stopped<S: ActorSystem>(mut actors: Vec<AnyLocal<S>>) -> BoxFuture<'static, ()> {
     // An actor that can get another state ends forever only if a supervisor sees to that.
     actors.retain(|actor| !actor.may_return() || (actor.is_supervised() && !actor.is_stored()));
