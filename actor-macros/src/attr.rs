@@ -205,6 +205,22 @@ pub(crate) fn carried(attributes: &[Attribute]) -> Vec<Attribute> {
     carried
 }
 
+/// Returns [`carried`] attributes as a generated function gets them. Its docs are hidden from `cargo test`, which would
+/// otherwise run their examples once more.
+pub(crate) fn repeated(carried: &[Attribute]) -> TokenStream {
+    let is_doc = |meta: &Meta| matches!(meta, Meta::NameValue(text) if text.path.is_ident("doc"));
+    let mut repeated = TokenStream::new();
+    for attribute in carried {
+        let meta = &attribute.meta;
+        if is_doc(meta) || each_conditional(attribute).iter().any(|(_, inner)| is_doc(inner)) {
+            repeated.extend(quote::quote!(#[cfg_attr(not(doctest), #meta)]));
+        } else {
+            repeated.extend(quote::quote!(#attribute));
+        }
+    }
+    repeated
+}
+
 /// Returns the attributes within a `#[cfg_attr(predicate, ..)]`, each with the predicate.
 fn each_conditional(attribute: &Attribute) -> Vec<(TokenStream, Meta)> {
     let (when, inner) = conditional(&attribute.meta).unwrap_or_default();

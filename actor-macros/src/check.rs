@@ -214,9 +214,6 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
         errors.add(syn::Error::new(option, "each actor decides whether it is reentrant: put `reentrant` on the impl"));
     }
     not_extended(options, errors);
-    if item.items.is_empty() {
-        errors.at(&item.ident, "a protocol needs at least one method");
-    }
     (errors.count() == before).then_some(())
 }
 

@@ -9,7 +9,7 @@ use super::{
     common::{Common, Names, declare_marker, future},
     info, method, reply,
 };
-use crate::{model::Method, tokens};
+use crate::{attr, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
@@ -79,13 +79,14 @@ fn registration(common: &Common<'_>, constructor: &Method) -> TokenStream {
 fn value(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let Method { visibility, attributes, condition, .. } = constructor;
+    let attributes = attr::repeated(attributes);
     let Names { marker, .. } = Names::of(constructor);
     let function = tokens::ident(&format!("spawn_{}", constructor.name()), constructor.ident.span());
     let (generics, parameters, arguments) = borrowing::taken(common, constructor);
     quote! {
         #condition
         impl #ty {
-            #(#attributes)*
+            #attributes
             #visibility fn #function #generics(
                 #parameters
             ) -> #support::Spawn<#ty, <#marker as #support::Constructor<#ty>>::Error> {

@@ -8,11 +8,12 @@ use super::{
     common::{Common, Names, declare_marker},
     info, method, reply,
 };
-use crate::{model::Method, tokens};
+use crate::{attr, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let Method { visibility, attributes, condition, .. } = method;
+    let attributes = attr::repeated(attributes);
     let Names { marker, info: info_name, .. } = Names::of(method);
     let (declared, _, bounds) = bounded.split_for_impl();
     let (info, checks) = (info::expand(common, &quote!(0), method), assertions::expand(common, method));
@@ -44,7 +45,7 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
 
         #condition
         impl #declared #ty #bounds {
-            #(#attributes)*
+            #attributes
             #visibility fn #function #generics(#parameters) -> #support::OnReply<#ty, #result> {
                 #support::OnReply::of::<#marker>(#arguments)
             }

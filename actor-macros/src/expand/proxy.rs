@@ -9,7 +9,7 @@ use super::{
     common::{Common, allow},
     instance, message, numbers, table,
 };
-use crate::{model::Method, tokens};
+use crate::{attr, model::Method, tokens};
 
 pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, proxy, generics, actor, .. } = common;
@@ -125,6 +125,7 @@ pub(crate) fn method(
 ) -> TokenStream {
     let support = &common.support;
     let Method { visibility, attributes, condition, .. } = method;
+    let attributes = attr::repeated(attributes);
     let ident = tokens::borrowed(&method.ident);
     let (mut generics, parameters, tuple) = borrowing::taken(common, method);
     let arguments = common.arguments_value(method, tuple);
@@ -147,7 +148,7 @@ pub(crate) fn method(
         }
     };
     quote! {
-        #(#attributes)*
+        #attributes
         #condition
         #visibility fn #ident #generics(&self, #parameters) -> #support::Call<'_, #marker, #ty> #bounds {
             #target.call::<#marker>(#arguments)

@@ -8,9 +8,6 @@ trait Borrowing<'a> {
 }
 
 #[distributed_actor]
-trait Empty {}
-
-#[distributed_actor]
 trait More {
     const LIMIT: u8;
     fn hello(&mut self, name: &mut String) -> u8;
