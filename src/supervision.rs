@@ -7,6 +7,6 @@ pub type Cooperation<S> = ActorGroup<S>;
 pub type CooperationBuilder<S> = ActorGroupBuilder<S>;
 pub use actor_supervision::{
     ActorGroup, ActorGroupBuilder, AutoShutdown, Backoff, Child, ChildCount, ChildError, ChildInfo, ChildState,
-    DynamicBuilder, IntoActor, IntoChild, Members, Notice, NoticeKind, Queued, Restart, Shutdown, StartError, Strategy,
-    SupervisionSystem, Supervisor, SupervisorBuilder, SupervisorCodec, SupervisorMethods, Tree,
+    DynamicBuilder, IntoActor, IntoChild, Members, Notice, NoticeKind, Queued, Restart, Shutdown, Siblings, StartError,
+    Strategy, SupervisionSystem, Supervisor, SupervisorBuilder, SupervisorCodec, SupervisorMethods, Tree,
 };

@@ -83,6 +83,7 @@ pub use self::{
 pub use self::{
     call::{
         blocked::may_block_child,
+        erased_ref::ErasedRef,
         frame::in_method,
         header::{Header, Incoming},
         peer::PeerProcess,

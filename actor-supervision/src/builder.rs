@@ -5,6 +5,7 @@ use std::{fmt, time::Duration};
 use actor_core::Dispatcher;
 
 use crate::{
+    added::LostChildren,
     child::Child,
     factory::Factory,
     policy::{AutoShutdown, Strategy},
@@ -27,6 +28,8 @@ pub struct SupervisorBuilder<S> {
     /// `true` if this is the child of another supervisor, which then stops it when the node shuts down.
     pub(crate) is_below: bool,
     pub(crate) is_open_to_peers: bool,
+    /// Set if this is the child of another supervisor, which may restart it.
+    pub(crate) lost: Option<LostChildren>,
 }
 
 impl<S> SupervisorBuilder<S> {
@@ -41,6 +44,7 @@ impl<S> SupervisorBuilder<S> {
             factory: None,
             is_below: false,
             is_open_to_peers: false,
+            lost: None,
         }
     }
 
@@ -125,6 +129,7 @@ impl<S> Clone for SupervisorBuilder<S> {
             factory: self.factory.clone(),
             is_below: self.is_below,
             is_open_to_peers: self.is_open_to_peers,
+            lost: self.lost.clone(),
         }
     }
 }

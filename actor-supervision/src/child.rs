@@ -1,6 +1,7 @@
 //! The specification of a child: how it is started, stopped and restarted.
 
 use std::{
+    error::Error,
     fmt::{self, Display},
     sync::Arc,
 };
@@ -13,6 +14,7 @@ use crate::{
     policy::{Backoff, Queued, Restart, Shutdown, Spec},
     recipe::{IntoActor, Recipe},
     remote::{Place, Remote},
+    siblings::{Siblings, wire},
 };
 
 /// The specification of a child: its name among its siblings, how it is made, and what happens when it ends.
@@ -20,8 +22,16 @@ pub struct Child<S> {
     pub(crate) name: String,
     pub(crate) spec: Spec,
     pub(crate) dispatcher: Bound,
-    pub(crate) make: Arc<MakeChild<S>>,
+    pub(crate) make: Make<S>,
 }
+
+/// Makes a child for each start of its supervisor.
+pub(crate) enum Make<S> {
+    Alone(Arc<MakeChild<S>>),
+    Wired(Arc<MakeWired<S>>),
+}
+
+type MakeWired<S> = dyn Fn(Siblings<S>) -> Box<dyn ChildDriver<S>> + Send + Sync;
 
 /// The dispatcher on which a child runs.
 #[derive(Clone)]
@@ -76,7 +86,53 @@ impl<S> Child<S> {
     /// let journal: Child<Node> = Child::new("journal", move || Journal { lines: lines.clone() });
     /// ```
     pub fn new<M>(name: impl Into<String>, child: impl IntoChild<S, M>) -> Self {
-        Self { name: name.into(), spec: Spec::default(), dispatcher: Bound::AsSiblings, make: child.into_make().0 }
+        Self::of(name.into(), Make::Alone(child.into_make().0))
+    }
+
+    /// Specifies a child whose function gets the references of its siblings.
+    ///
+    /// `make` runs at each start of the child. It may ask for later siblings, too, so children can refer to each other. It must
+    /// not block. If it fails or panics, so does the start.
+    ///
+    /// - The references survive restarts of the siblings, except for a sibling on another node.
+    /// - Calls of a sibling wait until that has started. So under `#[on_start]`, await only earlier siblings, and send one-way
+    ///   messages to later ones. The same holds under `#[on_stop]`, because later siblings stop first.
+    /// - If a sibling is stopped and not restarted, its reference ends. If you start it again later,
+    ///   [restart](crate::Tree::restart_child) the children that refer to it.
+    ///
+    /// # Examples
+    /// ```
+    /// # use distributed_actor::{ActorRef, Node, distributed_actor, supervision::{Child, Strategy, Supervisor}};
+    /// # #[derive(Default)]
+    /// # struct Store;
+    /// # #[distributed_actor]
+    /// # impl Store {}
+    /// struct Api {
+    ///     store: ActorRef<Store>,
+    /// }
+    /// # #[distributed_actor]
+    /// # impl Api {}
+    ///
+    /// # #[tokio::main]
+    /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+    /// # let node = Node::builder().start().await?;
+    /// let supervisor = Supervisor::builder(Strategy::OneForOne)
+    ///     .child(Child::wired("api", |siblings| Ok(Api { store: siblings.get("store")? })))
+    ///     .child(Child::new("store", Store::default));
+    /// let api: ActorRef<Api> = supervisor.start(&node).await?.child("api")?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn wired<A>(
+        name: impl Into<String>,
+        make: impl Fn(&Siblings<S>) -> Result<A, Box<dyn Error + Send + Sync>> + Send + Sync + 'static,
+    ) -> Self
+    where
+        S: SpawnSystem,
+        A: DistributedActor<System = S>,
+    {
+        let make = Arc::new(make);
+        Self::of(name.into(), Make::Wired(Arc::new(move |siblings| wire(make.clone(), siblings))))
     }
 
     /// Specifies a pool of `workers` actors behind one reference, as `Node::spawn_pool` makes it.
@@ -104,8 +160,7 @@ impl<S> Child<S> {
         A: DistributedActor<System = S>,
     {
         let recipe = Recipe::<A, Never>::Pool(WorkerFactory::new(workers, factory));
-        let make: Arc<MakeChild<S>> = Arc::new(move || Box::new(Local::new(recipe.clone())));
-        Self { name: name.into(), spec: Spec::default(), dispatcher: Bound::AsSiblings, make }
+        Self::of(name.into(), Make::Alone(Arc::new(move || Box::new(Local::new(recipe.clone())))))
     }
 
     /// Specifies a child on another node, owned by this node.
@@ -151,12 +206,11 @@ impl<S> Child<S> {
         E: Display + Send + 'static,
     {
         let place: Arc<Place<S>> = Arc::new(place);
-        Self {
-            name: name.into(),
-            spec: Spec::default(),
-            dispatcher: Bound::AsSiblings,
-            make: Arc::new(move || Box::new(Remote::new(spawn.clone(), place.clone()))),
-        }
+        Self::of(name.into(), Make::Alone(Arc::new(move || Box::new(Remote::new(spawn.clone(), place.clone())))))
+    }
+
+    fn of(name: String, make: Make<S>) -> Self {
+        Self { name, spec: Spec::default(), dispatcher: Bound::AsSiblings, make }
     }
 
     /// Sets whether the child is restarted. The default is `Permanent`: always.
@@ -232,7 +286,11 @@ impl<S> Child<S> {
 
 impl<S> Clone for Child<S> {
     fn clone(&self) -> Self {
-        Self { name: self.name.clone(), spec: self.spec, dispatcher: self.dispatcher.clone(), make: self.make.clone() }
+        let make = match &self.make {
+            Make::Alone(make) => Make::Alone(make.clone()),
+            Make::Wired(make) => Make::Wired(make.clone()),
+        };
+        Self { name: self.name.clone(), spec: self.spec, dispatcher: self.dispatcher.clone(), make }
     }
 }
 

@@ -8,8 +8,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorSystem, BoxFuture, CallError, DescribeSupervisor, Dispatcher, DistributedActor, Exit, ExitReason, IdOf,
-    RestartableActor, SpawnSystem, Terminated,
+    ActorSystem, BoxFuture, CallError, DescribeSupervisor, Dispatcher, DistributedActor, ErasedRef, Exit, ExitReason,
+    IdOf, RestartableActor, SpawnSystem, Terminated,
 };
 
 use crate::{policy::Shutdown, report::ChildInfo};
@@ -18,6 +18,9 @@ use crate::{policy::Shutdown, report::ChildInfo};
 pub(crate) trait ChildDriver<S>: Send {
     /// Starts the child, for the first time or again, and waits until it has started.
     fn start<'a>(&'a mut self, system: &'a S) -> BoxFuture<'a, Result<(), ExitReason>>;
+
+    /// Gives the child its reference ahead of its start, if it has none and can get one. Calls wait until it has started.
+    fn reserve(&mut self, _system: &S) {}
 
     /// Lets a member of an actor group take calls. Other children do so as soon as they have started.
     fn open(&mut self) {}
@@ -49,6 +52,14 @@ pub(crate) trait ChildDriver<S>: Send {
 
     /// Returns the child's `ActorRef`, or its handle if it is a supervisor or an actor group, while it has one.
     fn actor(&self) -> Option<Box<dyn Any + Send + Sync>>;
+
+    /// Returns the child's reference without its type, if it is one actor.
+    fn erased(&self) -> Option<ErasedRef<S>>
+    where
+        S: ActorSystem,
+    {
+        None
+    }
 
     /// Returns `true` if `actor` returns a handle instead of a plain reference.
     ///
@@ -123,6 +134,10 @@ impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for Restar
 
     fn actor(&self) -> Option<Box<dyn Any + Send + Sync>> {
         Some(Box::new(self.actor_ref()))
+    }
+
+    fn erased(&self) -> Option<ErasedRef<A::System>> {
+        Some(ErasedRef::of(&self.actor_ref()))
     }
 
     fn id(&self) -> Option<IdOf<A>> {

@@ -15,15 +15,17 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::{
     builder::SupervisorBuilder,
-    child::Child,
+    child::{Child, Make},
     child_driver::ChildDriver,
     child_entry::{ChildEntry, Key},
     error::{ChildError, StartError},
     factory::Factory,
     intensity::Intensity,
+    named::Named,
     policy::{AfterEnd, AutoShutdown, EndedBy, Queued, Shutdown, Spec, Strategy},
     report::{ChildInfo, ChildState},
     shared::{Command, Shared},
+    siblings::Siblings,
     time_limit::{after_kill, either},
 };
 
@@ -56,7 +58,9 @@ pub(crate) struct Engine<S> {
     by_name: HashMap<Arc<str>, Key>,
     /// Makes the children of a dynamic supervisor, which have no names.
     pub(crate) factory: Option<Factory<S>>,
-    next_key: Key,
+    pub(crate) next_key: Key,
+    /// `true` if a child may ask for its siblings, which then need their references before they start.
+    has_wired_child: bool,
     woken: Arc<WokenQueue>,
     pub(crate) shared: Arc<Shared<S>>,
     commands: mpsc::Receiver<Command<S>>,
@@ -97,6 +101,7 @@ impl<S: SpawnSystem> Engine<S> {
             by_name: HashMap::new(),
             factory: builder.factory,
             next_key: 0,
+            has_wired_child: false,
             woken: Arc::default(),
             _guard: TaskGuard(shared.clone()),
             shared,
@@ -304,6 +309,7 @@ impl<S: SpawnSystem> Engine<S> {
         let mut all = siblings;
         all.push(key);
         all.sort_unstable();
+        all.iter().for_each(|key| self.reserve(*key));
         for key in all {
             let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.state != ChildState::Running) else {
                 continue;
@@ -345,7 +351,28 @@ impl<S: SpawnSystem> Engine<S> {
         }
     }
 
+    /// Gives a child that is about to start its reference, if a sibling may ask for that.
+    pub(crate) fn reserve(&mut self, key: Key) {
+        if self.has_wired_child
+            && let Some(entry) = self.entries.get_mut(&key)
+        {
+            entry.driver.reserve(&self.system);
+            self.publish(key);
+        }
+    }
+
+    /// Lets handles and siblings find a child by its name.
+    fn publish(&self, key: Key) {
+        if let Some(entry) = self.entries.get(&key)
+            && let Some(name) = entry.found_by(key)
+            && let Some(named) = Named::of(&*entry.driver)
+        {
+            self.shared.actors().insert(name, named);
+        }
+    }
+
     pub(crate) async fn start_child(&mut self, key: Key) -> Result<(), ExitReason> {
+        self.reserve(key);
         let Some(entry) = self.entries.get_mut(&key) else { return Ok(()) };
         let stopped = self.shared.lifecycle.until_asked_at_once();
         let started = either(entry.driver.start(&self.system), stopped).await;
@@ -353,12 +380,8 @@ impl<S: SpawnSystem> Engine<S> {
         entry.state = ChildState::Running;
         entry.forget_retry();
         entry.started = now();
-        if let Some(name) = entry.found_by(key)
-            && let Some(actor) = entry.driver.actor()
-        {
-            self.shared.actors().insert(name, actor);
-        }
         std::task::Wake::wake_by_ref(&entry.waker);
+        self.publish(key);
         self.show(key);
         Ok(())
     }
@@ -413,7 +436,13 @@ impl<S: SpawnSystem> Engine<S> {
             return Err(ChildError::NameTaken { name });
         }
         let name: Arc<str> = name.into();
-        let mut driver = make();
+        let mut driver = match make {
+            Make::Alone(make) => make(),
+            Make::Wired(make) => {
+                self.has_wired_child = true;
+                make(Siblings { shared: self.shared.clone() })
+            }
+        };
         if let Some(dispatcher) = dispatcher.below(self.dispatcher.as_ref()) {
             driver.bind(dispatcher);
         }
@@ -449,7 +478,7 @@ impl<S: SpawnSystem> Engine<S> {
         entry.state = ChildState::Stopped;
         entry.forget_retry();
         entry.driver.end(reason);
-        self.shared.actors().remove(&*entry.name(key));
+        self.shared.has_retired(&entry.name(key));
         self.show(key);
     }
 

@@ -5,6 +5,7 @@
 //! under the feature `supervision`.
 
 mod actor_group;
+mod added;
 mod builder;
 mod child;
 mod child_driver;
@@ -17,6 +18,7 @@ mod factory;
 mod intensity;
 mod lifecycle;
 mod local;
+mod named;
 mod nested;
 mod picture;
 mod policy;
@@ -25,6 +27,7 @@ mod remote;
 mod report;
 mod shared;
 mod shown;
+mod siblings;
 mod start;
 mod supervisor;
 mod time_limit;
@@ -39,6 +42,7 @@ pub use self::{
     policy::{AutoShutdown, Backoff, Queued, Restart, Shutdown, Strategy},
     recipe::IntoActor,
     report::{ChildCount, ChildInfo, ChildState},
+    siblings::Siblings,
     supervisor::{SupervisionSystem, Supervisor, SupervisorCodec, SupervisorMethods},
     tree::Tree,
 };

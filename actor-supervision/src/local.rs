@@ -9,8 +9,8 @@ use std::{
 };
 
 use actor_core::{
-    ActorSystem, BoxFuture, Dispatcher, DistributedActor, Exit, ExitReason, IdOf, RestartableActor, SpawnOptions,
-    SpawnSystem, later,
+    ActorSystem, BoxFuture, Dispatcher, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, RestartableActor,
+    SpawnOptions, SpawnSystem, later,
 };
 use actor_wire::now;
 
@@ -48,14 +48,16 @@ where
                 )),
                 Some(restartable) => self.recipe.restart(restartable).await.map_err(|error| not_started(&error)),
                 none => {
-                    let options =
-                        self.dispatcher.iter().fold(SpawnOptions::new().supervised(), SpawnOptions::dispatcher);
-                    let started = self.recipe.start(system, options).await;
+                    let started = self.recipe.start(system, options(self.dispatcher.as_ref())).await;
                     *none = Some(started.map_err(|error| not_started(&error))?);
                     Ok(())
                 }
             }
         })
+    }
+
+    fn reserve(&mut self, system: &A::System) {
+        self.restartable.get_or_insert_with(|| self.recipe.reserve(system, options(self.dispatcher.as_ref())));
     }
 
     fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason> {
@@ -89,6 +91,10 @@ where
         self.restartable.as_ref()?.actor()
     }
 
+    fn erased(&self) -> Option<ErasedRef<A::System>> {
+        self.restartable.as_ref()?.erased()
+    }
+
     fn bind(&mut self, dispatcher: &Dispatcher) {
         self.dispatcher = Some(dispatcher.clone());
     }
@@ -100,6 +106,10 @@ where
     fn wants_restart(&self) -> Option<bool> {
         self.restartable.as_ref()?.wants_restart()
     }
+}
+
+fn options<A: DistributedActor>(dispatcher: Option<&Dispatcher>) -> SpawnOptions<A> {
+    dispatcher.into_iter().fold(SpawnOptions::new().supervised(), SpawnOptions::dispatcher)
 }
 
 /// Returns `true` if the former state has ended.

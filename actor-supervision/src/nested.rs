@@ -9,6 +9,7 @@ use std::{
 use actor_core::{BoxFuture, Dispatcher, Exit, ExitReason};
 
 use crate::{
+    added::LostChildren,
     builder::SupervisorBuilder,
     child::{IntoChild, Maker},
     child_driver::{ChildDriver, NestedSupervisor},
@@ -117,6 +118,6 @@ impl<S: SupervisionSystem> Nestable<S> for SupervisorBuilder<S> {
 
 impl<S: SupervisionSystem> IntoChild<S> for SupervisorBuilder<S> {
     fn into_make(self) -> Maker<S> {
-        Nested::maker(self)
+        Nested::maker(Self { lost: Some(LostChildren::default()), ..self })
     }
 }

@@ -52,6 +52,14 @@ where
         }
     }
 
+    /// Creates the child without a state, which [`restart`](Self::restart) gives it.
+    pub(crate) fn reserve(&self, system: &A::System, options: SpawnOptions<A>) -> RestartableActor<A> {
+        match self {
+            Self::Constructor(_) | Self::Function { .. } => RestartableActor::reserve(system, options),
+            Self::Pool(factory) => RestartableActor::reserve_pool(system, factory, options),
+        }
+    }
+
     pub(crate) async fn restart(
         &self,
         restartable: &mut RestartableActor<A>,

@@ -8,7 +8,9 @@ use std::{
     task::{Context, Poll},
 };
 
-use actor_core::{ActorRef, BoxFuture, DistributedActor, Exit, ExitReason, IdOf, Spawn, SpawnSystem, Termination};
+use actor_core::{
+    ActorRef, BoxFuture, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, Spawn, SpawnSystem, Termination,
+};
 
 use crate::child_driver::{ChildDriver, not_started, run_users_code};
 
@@ -78,6 +80,10 @@ where
 
     fn actor(&self) -> Option<Box<dyn Any + Send + Sync>> {
         Some(Box::new(self.running.as_ref()?.0.clone()))
+    }
+
+    fn erased(&self) -> Option<ErasedRef<A::System>> {
+        Some(ErasedRef::of(&self.running.as_ref()?.0))
     }
 
     fn id(&self) -> Option<IdOf<A>> {

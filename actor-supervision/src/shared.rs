@@ -1,12 +1,11 @@
 //! The state that all handles of one supervisor or actor group share.
 
 use std::{
-    any::Any,
     collections::HashMap,
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use actor_core::{BoxFuture, DescribeSupervisor, SupervisorReport, may_block_child};
+use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, may_block_child};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
@@ -15,6 +14,7 @@ use crate::{
     error::ChildError,
     factory::{Arguments, NewChild},
     lifecycle::Lifecycle,
+    named::Named,
     report::{ChildCount, ChildInfo},
     shown::Shown,
 };
@@ -41,7 +41,7 @@ pub(crate) type Listed = Vec<(ChildInfo, Option<Arc<dyn NestedSupervisor>>)>;
 pub(crate) struct Shared<S> {
     commands: mpsc::Sender<Command<S>>,
     /// The references of the children by name.
-    actors: Mutex<HashMap<Arc<str>, Box<dyn Any + Send + Sync>>>,
+    actors: Mutex<HashMap<Arc<str>, Named>>,
     /// What tools see of this supervisor. It can be read while the supervisor starts or stops a child.
     pub(crate) shown: Shown,
     /// A request to stop is set here, so that it does not queue behind pending commands.
@@ -107,14 +107,31 @@ impl<S> Shared<S> {
         self.commands.is_closed()
     }
 
-    /// Returns the reference or the handle of the child with this name.
-    pub(crate) fn named<T: Clone + 'static>(&self, name: &str) -> Result<T, ChildError> {
-        let actors = self.actors();
-        let known = actors.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
-        known.downcast_ref::<T>().cloned().ok_or_else(|| ChildError::WrongType { name: name.into() })
+    /// Reports that the reference of a child has ended. A wired sibling that restarts still gets it, and so can start.
+    pub(crate) fn has_retired(&self, name: &str) {
+        if let Some(named) = self.actors().get_mut(name) {
+            named.has_ended = true;
+        }
     }
 
-    pub(crate) fn actors(&self) -> MutexGuard<'_, HashMap<Arc<str>, Box<dyn Any + Send + Sync>>> {
+    /// Returns the reference of the child with this name, which is an `A` or implements the protocol `A`.
+    pub(crate) fn reference<A: ?Sized + Callable + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
+        self.find(name, Named::reference)
+    }
+
+    /// Returns the handle of the supervisor or actor group with this name.
+    pub(crate) fn handle<T: Clone + 'static>(&self, name: &str) -> Result<T, ChildError> {
+        self.find(name, Named::get)
+    }
+
+    fn find<T>(&self, name: &str, with_type: fn(&Named) -> Option<T>) -> Result<T, ChildError> {
+        let actors = self.actors();
+        let named = actors.get(name).filter(|named| !named.has_ended);
+        let named = named.ok_or_else(|| ChildError::Unknown { name: name.into() })?;
+        with_type(named).ok_or_else(|| ChildError::WrongType { name: name.into() })
+    }
+
+    pub(crate) fn actors(&self) -> MutexGuard<'_, HashMap<Arc<str>, Named>> {
         actor_wire::lock(&self.actors)
     }
 }

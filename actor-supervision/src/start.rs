@@ -5,10 +5,13 @@ use std::{mem, sync::Arc};
 use actor_core::{DescribeSupervisor, Exit, ExitReason, RestartableActor, SpawnOptions};
 
 use crate::{
+    added::LostChildren,
     builder::SupervisorBuilder,
     child::Child,
+    child_entry::Key,
     engine::{Engine, Plan},
     error::StartError,
+    policy::Restart,
     supervisor::{SupervisionSystem, Supervisor},
     tree::Tree,
 };
@@ -28,7 +31,7 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
         let options = SpawnOptions::new();
         let options = if is_below { options.supervised() } else { options };
         let options = if self.is_open_to_peers { options } else { options.local_only() };
-        let children = mem::take(&mut self.children);
+        let plan = OneByOne { children: mem::take(&mut self.children), first_added: Key::MAX, lost: self.lost.take() };
         let mut engine = Engine::new(system, self);
         let actor = RestartableActor::of(system, Supervisor::new(engine.shared.clone()), options);
         let tree = Tree { shared: engine.shared.clone(), actor: actor.actor_ref() };
@@ -38,12 +41,17 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
             let described: Arc<dyn DescribeSupervisor> = tree.shared.clone();
             statistics.supervisors().add(Arc::downgrade(&described));
         }
-        engine.launch(OneByOne(children)).await.map(|()| tree)
+        engine.launch(plan).await.map(|()| tree)
     }
 }
 
 /// Each child has started before the next one is made.
-struct OneByOne<S>(Vec<Child<S>>);
+struct OneByOne<S> {
+    children: Vec<Child<S>>,
+    /// The children from this key on were added after the start.
+    first_added: Key,
+    lost: Option<LostChildren>,
+}
 
 impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
     const ENDS_TOGETHER: bool = false;
@@ -53,19 +61,32 @@ impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
     }
 
     async fn start(&mut self, engine: &mut Engine<S>) -> Result<(), StartError> {
-        for child in mem::take(&mut self.0) {
+        self.lost.iter().for_each(LostChildren::warn);
+        let mut entered = Vec::new();
+        for child in mem::take(&mut self.children) {
             let name = child.name.clone();
+            let twice = |_| StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name"));
+            let key = engine.insert(child).map_err(twice)?;
+            entered.push((key, name));
+        }
+        self.first_added = engine.next_key;
+        entered.iter().for_each(|(key, _)| engine.reserve(*key));
+        for (key, name) in entered {
             if engine.shared.lifecycle.asked_to_stop().is_some() || engine.is_too_late_to_start() {
                 return Err(StartError::new(&name, ExitReason::new(Exit::Shutdown, "it was stopped")));
             }
-            let twice = |_| StartError::new(&name, ExitReason::new(Exit::StartFailed, "two children have this name"));
-            let key = engine.insert(child).map_err(twice)?;
             engine.start_child(key).await.map_err(|reason| StartError::new(&name, reason))?;
         }
         Ok(())
     }
 
     async fn stop(self, engine: &mut Engine<S>, _: &ExitReason) {
+        if let Some(lost) = &self.lost {
+            // A temporary child never comes back.
+            let added =
+                engine.entries.range(self.first_added..).filter(|(_, entry)| entry.spec.restart != Restart::Temporary);
+            lost.note(added.map(|(key, entry)| entry.name(*key)));
+        }
         engine.remove_all(&ExitReason::new(Exit::Shutdown, "its supervisor has ended")).await;
     }
 }

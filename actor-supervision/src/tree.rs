@@ -33,14 +33,16 @@ impl<S: SupervisionSystem> Tree<S> {
 
     /// Returns the child with that name. If the child lives on this node, its reference survives restarts.
     ///
+    /// `A` is the child's type, or a protocol that it implements.
+    ///
     /// The children of a [dynamic](Supervisor::dynamic) supervisor cannot be found here. Use the reference that their
     /// start returned.
     ///
     /// # Errors
     /// [`ChildError::Unknown`] if there is no such child, or it has no actor at the moment; [`ChildError::WrongType`]
     /// if it is not an `A`.
-    pub fn child<A: Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
-        self.shared.named(name)
+    pub fn child<A: ?Sized + Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
+        self.shared.reference(name)
     }
 
     /// Returns the tree of a child that is a supervisor. After a restart of the child, this is a new tree.
@@ -50,7 +52,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// # Errors
     /// As [`child`](Self::child).
     pub fn supervisor(&self, name: &str) -> Result<Self, ChildError> {
-        self.shared.named(name)
+        self.shared.handle(name)
     }
 
     /// Returns all children, including the children of child supervisors.
@@ -64,6 +66,9 @@ impl<S: SupervisionSystem> Tree<S> {
     }
 
     /// Adds a child after the others, and starts it.
+    ///
+    /// **The child does not come back if this supervisor is itself restarted.** The supervisor then has only the children of its
+    /// builder, and logs a warning. To give one of those the reference of a sibling, use [`Child::wired`].
     ///
     /// # Errors
     /// [`ChildError::NameTaken`]; [`ChildError::NotStarted`], in which case the child is not added;

@@ -8,6 +8,7 @@ pub(crate) mod deadline;
 pub(crate) mod delegated;
 pub(crate) mod direct;
 pub(crate) mod enqueue;
+pub(crate) mod erased_ref;
 pub(crate) mod forward;
 pub(crate) mod frame;
 pub(crate) mod group;

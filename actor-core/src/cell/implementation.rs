@@ -256,7 +256,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 }
 
-fn view_in<P: ?Sized + Callable + 'static>(protocols: &[AnyStatic]) -> Option<ViewOf<P>> {
+pub(crate) fn view_in<P: ?Sized + Callable + 'static>(protocols: &[AnyStatic]) -> Option<ViewOf<P>> {
     let mut view = None;
     fill_view::<P::System>(protocols, &mut view);
     view

@@ -9,7 +9,7 @@ use std::{
 use actor_wire::{lock, wake};
 
 use crate::{
-    ActorSystem, ExitReason, Terminated,
+    ActorSystem, Exit, ExitReason, Terminated,
     call::enqueue::Stop,
     cell::{ActorCell, CellState, Remains, StateOwner},
 };
@@ -34,6 +34,12 @@ struct Vacancy {
 impl RestartState {
     pub(super) fn new(is_supervised: bool) -> Self {
         Self { vacancy: Mutex::default(), is_supervised }
+    }
+
+    /// Creates the owner of an actor that waits for its first state.
+    pub(super) fn vacant(is_supervised: bool) -> Self {
+        let vacant = Some(Box::new(ExitReason::new(Exit::Stopped, "it has not started yet")));
+        Self { vacancy: Mutex::new(Vacancy { vacant, ..Vacancy::default() }), is_supervised }
     }
 
     /// Returns `true` if there is no state now, but may be one later.

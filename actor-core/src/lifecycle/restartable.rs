@@ -19,9 +19,9 @@ use super::{
 };
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallError, Context, DistributedActor, Exit, ExitReason, FailureOf, Local,
-    Outcome, Spawn, SpawnSystem, SystemError, Terminated,
+    Outcome, Spawn, SpawnSystem, SystemError, Terminated, WeakLocal,
     call::{CallOptions, enqueue::Stop},
-    cell::{ActorCell, Job, access::TypedActor},
+    cell::{ActorCell, CellCore, Job, access::TypedActor},
     scheduler::dispatcher::Dispatcher,
 };
 
@@ -192,6 +192,28 @@ where
         self.restart_state.occupy();
         factory.occupy(&self.cell, Some(self.gate.insert(StartGate::opened()).clone()));
         self.until_open().await
+    }
+
+    /// Creates an actor without a state. Its calls wait until a restart gives it one.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reserve(system: &A::System, options: SpawnOptions<A>) -> Self {
+        let restart_state = Arc::new(RestartState::vacant(options.is_supervised));
+        let core = CellCore::new(system.assign_id::<A>(), system.unguarded());
+        let cell =
+            ActorCell::spawn(core, TypedActor::<A>::TYPE, options.into(), Some(restart_state.clone()), &mut |_| None);
+        system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+        Self { cell, actor: PhantomData, restart_state, gate: None }
+    }
+
+    /// Creates a pool without workers. Its calls wait until a restart gives it some.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reserve_pool(system: &A::System, factory: &WorkerFactory<A>, options: SpawnOptions<A>) -> Self {
+        let restart_state = Arc::new(RestartState::vacant(options.is_supervised));
+        let cell = factory.vacant_front(system, options.dispatcher, Some(restart_state.clone()));
+        system.actor_ready::<A>(&cell.id, WeakLocal(cell.me.clone(), None));
+        Self { cell, actor: PhantomData, restart_state, gate: None }
     }
 
     /// Turns the value `actor` into a restartable actor, without a constructor. Does not wait until it has started.

@@ -70,8 +70,8 @@ impl<S: SpawnSystem> ActorGroup<S> {
     /// # Errors
     /// [`ChildError::Unknown`] if there is none; [`ChildError::WrongType`] if it is not an `A`; [`ChildError::Ended`]
     /// if the actor group has ended.
-    pub fn member<A: Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
-        self.shared.named(name).map_err(|error| if self.shared.is_ending() { ChildError::Ended } else { error })
+    pub fn member<A: ?Sized + Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
+        self.shared.reference(name).map_err(|error| if self.shared.is_ending() { ChildError::Ended } else { error })
     }
 
     /// Stops the actor groups below this one, then its members, in reverse order. Waits until it has ended, and returns

@@ -17,8 +17,8 @@ impl<S> Members<S> {
     ///
     /// # Errors
     /// [`ChildError::Unknown`] if there is no such member yet; [`ChildError::WrongType`] if it is not an `A`.
-    pub fn get<A: Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
-        self.shared.named(name)
+    pub fn get<A: ?Sized + Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
+        self.shared.reference(name)
     }
 
     /// Returns the resource of that type, or the first one if there are several.

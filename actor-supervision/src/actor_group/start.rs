@@ -16,6 +16,7 @@ use crate::{
     builder::SupervisorBuilder,
     engine::{Engine, Plan},
     error::StartError,
+    named::Named,
     policy::{Spec, Strategy},
     report::ChildState,
     time_limit::either,
@@ -137,7 +138,7 @@ impl<S: SpawnSystem> AllOrNothing<S> {
             }
             let made = make(&engine.system, &self.members, dispatcher.as_ref()).await;
             let member = made.map_err(|reason| StartError::new(name, reason))?;
-            engine.shared.actors().extend(member.actor().map(|actor| (name.clone(), actor)));
+            engine.shared.actors().extend(Named::of(&*member).map(|named| (name.clone(), named)));
             let key = engine.enter(Some(name.clone()), spec.clone(), member);
             // Its actor exists, so it has to be stopped even if it never starts.
             engine.entries.entry(key).and_modify(|entry| entry.state = ChildState::Running);

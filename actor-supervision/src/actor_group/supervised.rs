@@ -45,7 +45,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// # Errors
     /// As [`child`](Self::child).
     pub fn actor_group(&self, name: &str) -> Result<ActorGroup<S>, ChildError> {
-        self.shared.named(name)
+        self.shared.handle(name)
     }
 
     /// The old name of [`actor_group`](Self::actor_group).

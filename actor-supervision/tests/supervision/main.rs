@@ -16,4 +16,5 @@ mod restarts;
 mod shutdown;
 mod strategies;
 mod trees;
+mod wired;
 mod worker;

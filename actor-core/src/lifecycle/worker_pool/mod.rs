@@ -93,18 +93,22 @@ impl<A: DistributedActor> WorkerFactory<A> {
         supervised: Option<(Arc<RestartState>, Arc<StartGate>)>,
     ) -> Arc<ActorCell<A::System>> {
         let (restart_state, gate) = supervised.unzip();
-        let front =
-            Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, dispatcher, restart_state, workers: Mutex::default() });
-        let cell = ActorCell::spawn(
-            self.factory.core(system),
-            Self::FRONT,
-            CellOptions::plain(None),
-            Some(front),
-            &mut |_| None,
-        );
+        let cell = self.vacant_front(system, dispatcher, restart_state);
         self.occupy(&cell, gate);
         self.factory.announce(&cell);
         cell
+    }
+
+    /// Creates the front of a pool that has no workers yet.
+    pub(super) fn vacant_front(
+        &self,
+        system: &A::System,
+        dispatcher: Option<Dispatcher>,
+        restart_state: Option<Arc<RestartState>>,
+    ) -> Arc<ActorCell<A::System>> {
+        let front =
+            Arc::new(Front { has_stop_hook: A::HAS_ON_STOP, dispatcher, restart_state, workers: Mutex::default() });
+        ActorCell::spawn(self.factory.core(system), Self::FRONT, CellOptions::plain(None), Some(front), &mut |_| None)
     }
 
     /// Gives the front of a pool new workers.

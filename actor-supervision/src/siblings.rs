@@ -1,0 +1,61 @@
+//! Children whose functions get the references of their siblings.
+
+use std::{any::type_name, error::Error, fmt, sync::Arc};
+
+use actor_core::{ActorRef, BoxFuture, Callable, DistributedActor, SpawnSystem};
+
+use crate::{child_driver::ChildDriver, error::ChildError, local::Local, recipe::Recipe, shared::Shared};
+
+/// The children of a supervisor, as the function of a [wired](crate::Child::wired) child sees them.
+pub struct Siblings<S> {
+    pub(crate) shared: Arc<Shared<S>>,
+}
+
+impl<S> Siblings<S> {
+    /// Returns the child of the same supervisor that has this name. `A` is its type, or a protocol that it implements.
+    ///
+    /// It may be a later child, or the wired child itself. Calls wait until it has started. If it has been stopped, they fail.
+    ///
+    /// # Errors
+    /// - [`ChildError::Unknown`] if there is no such child, or if it starts later on another node.
+    /// - [`ChildError::WrongType`] if it is not an `A`. A supervisor and an actor group are of no such type.
+    pub fn get<A: ?Sized + Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
+        let actors = self.shared.actors();
+        let named = actors.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
+        named.reference().ok_or_else(|| ChildError::WrongType { name: name.into() })
+    }
+}
+
+impl<S> fmt::Debug for Siblings<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_set().entries(self.shared.actors().keys()).finish()
+    }
+}
+
+/// Any error, so that a function can use `?` on several types of them without naming one.
+pub(crate) type AnyError = Box<dyn Error + Send + Sync>;
+
+/// Returns a child whose states `make` creates.
+pub(crate) fn wire<A, F>(make: Arc<F>, siblings: Siblings<A::System>) -> Box<dyn ChildDriver<A::System>>
+where
+    A: DistributedActor<System: SpawnSystem>,
+    F: Fn(&Siblings<A::System>) -> Result<A, AnyError> + Send + Sync + 'static,
+{
+    let siblings = Arc::new(siblings);
+    let make_state = move || -> BoxFuture<'static, Result<A, String>> {
+        let make = make.clone();
+        let siblings = siblings.clone();
+        // The function runs when the future is polled, because panics are caught there.
+        Box::pin(async move { make(&siblings).map_err(|error| explain(&error)) })
+    };
+    Box::new(Local::new(Recipe::Function { name: type_name::<F>(), make: Arc::new(make_state) }))
+}
+
+fn explain(error: &AnyError) -> String {
+    if let Some(ChildError::Unknown { .. }) = error.downcast_ref() {
+        return format!(
+            "{error}; a sibling needs the same supervisor, and has to come earlier if it runs on another node"
+        );
+    }
+    error.to_string()
+}
