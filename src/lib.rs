@@ -455,6 +455,25 @@ pub mod security;
 pub mod signal;
 /// What a node reports about itself: see [`Node::snapshot`].
 pub use actor_transport::snapshot;
+/// Actors that need no node: for libraries, tests and programs with one process.
+///
+/// [`spawn`](crate::standalone::spawn) works wherever `tokio::spawn` does, and returns an ordinary [`ActorRef`].
+///
+/// The standalone actors of one runtime share a [`Node`] with the default settings, which does not listen. It starts with the
+/// first of them, and goes away with the last one. [`ActorRef::system`] returns it.
+///
+/// # At the end of a program
+/// A runtime that ends drops its actors, as it drops its tasks, and does not wait for `#[on_stop]`. To wait for one actor, await
+/// [`stop`](ActorRef::stop). To stop all standalone actors of the runtime in order, also those of libraries, await
+/// `actor.system().shutdown()` on any of them.
+///
+/// # Limits
+/// - Other nodes cannot reach these actors. [`Node::register`] fails with `WrongNode`, and a message or a reply with such a
+///   reference cannot be encoded. Methods under `#[local]`, and all other calls within the process, can pass it.
+/// - These actors can call and monitor actors of other nodes, but cannot link to them.
+/// - On a runtime without `enable_time`, a further thread keeps the time. tokio reveals that timers are missing only by a panic,
+///   which is caught but printed. With `panic = "abort"`, the runtime needs timers.
+pub mod standalone;
 /// Supervisors, which start actors and restart them when they crash.
 ///
 /// Build a [`Supervisor`](crate::supervision::Supervisor) with a [`Child`](crate::supervision::Child) for each actor. A restart

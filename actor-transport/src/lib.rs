@@ -70,6 +70,11 @@ pub use self::{
     },
 };
 
+/// Actors that need no node.
+pub mod standalone {
+    pub use crate::builder::standalone::{spawn, spawn_with};
+}
+
 #[doc(hidden)]
 pub mod __private {
     pub use actor_core::PeerProcess;

@@ -31,6 +31,7 @@ mod peer;
 mod processes;
 mod quic;
 mod slow_parts;
+mod standalone;
 mod stop_always;
 mod tls;
 mod together;

@@ -256,6 +256,7 @@ impl Registry {
         actor: &ActorRef<A>,
     ) -> Result<(), SystemError> {
         let id = *actor.id();
+        self.node.refuse_if_standalone(actor)?;
         // If several nodes run in one process, a local actor may belong to another node.
         if !actor.is_local() || id.node() != self.node.id() {
             let why = format!("it lives on node {}, and must be registered there", id.node());

@@ -173,7 +173,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
         {
             // The result of a short `fn` is written where the caller wants it, because moving it is expensive: see `args`.
             let (mut result, info) = (ResultSlot(None), info_of!(M, A));
-            let open = &mut || options.open(target.system());
+            let open = &mut || options.open_local(&local.0);
             let run = &mut |actor: &mut dyn AnyActor<A::System>| {
                 run_method::<M, A>(local.1, actor, args, &mut result, &mut InPlace)
             };

@@ -16,13 +16,15 @@ use super::{
 };
 use crate::{
     ActorSystem, Call, CallScope, Callable, Context, Method, MethodInfo, Outcome, Settings, SystemError, TraceParent,
+    cell::ActorCell,
 };
 
 impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     /// Limits how long the call may take, counted from its first poll.
     ///
-    /// Without this, the system's default applies (10 s), or 1 h if the method takes a `Streaming`. A call made by a method
-    /// never gets more time than that method has left.
+    /// Without this, the system's default applies (10 s), or 1 h if the method takes a `Streaming`. A local actor may have
+    /// [a default of its own](crate::SpawnOptions::call_timeout). A call made by a method never gets more time than that method
+    /// has left.
     ///
     /// A timeout above `Limits::call_deadline_max` (1 h) is shortened to that, and the node warns of it once. The actor's node
     /// shortens it to its own limit, too.
@@ -117,10 +119,40 @@ impl CallOptions {
 
     /// Makes the header, from the clock and the current scope.
     pub(crate) fn open(&self, system: &impl ActorSystem) -> Result<Header, SystemError> {
+        self.open_within(system, self.timeout_on(system.settings()))
+    }
+
+    /// Opens a call of a local actor, which may have a timeout of its own.
+    pub(crate) fn open_local<S: ActorSystem>(&self, actor: &ActorCell<S>) -> Result<Header, SystemError> {
+        let settings = actor.system.settings();
+        let timeout = match actor.call_timeout() {
+            None => self.timeout_on(settings),
+            Some(of_actor) => self.timeout_beside(of_actor, settings),
+        };
+        self.open_within(&actor.system, timeout)
+    }
+
+    #[inline]
+    fn timeout_on(&self, settings: &Settings) -> Duration {
+        settings.shorten(self.timeout.unwrap_or(settings.call_timeout))
+    }
+
+    /// Returns the timeout of a call whose actor has its own. That replaces the system's default, and may raise its limit.
+    #[cold]
+    fn timeout_beside(&self, of_actor: Duration, settings: &Settings) -> Duration {
+        let timeout = match self.timeout {
+            Some(asked) if asked <= of_actor => asked,
+            Some(asked) => settings.shorten(asked).max(of_actor),
+            None => of_actor,
+        };
+        timeout.min(FOR_EVER)
+    }
+
+    #[inline(always)]
+    fn open_within(&self, system: &impl ActorSystem, mut timeout: Duration) -> Result<Header, SystemError> {
         let settings = system.settings();
         let parent = CallScope::current();
         let now = now();
-        let mut timeout = settings.shorten(self.timeout.unwrap_or(settings.call_timeout));
         if let Some(inherited) = parent.as_ref().and_then(CallScope::deadline) {
             timeout = timeout.min(inherited.saturating_duration_since(now));
         }
@@ -151,11 +183,15 @@ impl CallOptions {
     /// Opens a call that waits in a mailbox of this process.
     pub(super) fn open_queued<S: ActorSystem>(
         &mut self,
-        system: &S,
+        actor: &ActorCell<S>,
         method: &'static MethodInfo,
     ) -> Result<Header, SystemError> {
-        self.allow_for_streams(system, method);
-        self.open(system)
+        // A method that takes a stream runs for as long as the stream does.
+        if method.takes_stream() && self.timeout.is_none() {
+            let of_actor = actor.call_timeout().unwrap_or_default();
+            self.timeout = Some(actor.system.settings().call_timeout_max.max(of_actor));
+        }
+        self.open_local(actor)
     }
 
     /// Opens a call to another node, and its span.

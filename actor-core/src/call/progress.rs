@@ -76,8 +76,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
         let Some(actor) = self.callee.local() else { return self.remote(cx) };
         if may_run_now && !self.method.can_wait {
-            let Self { call, callee, options, info, .. } = self;
-            let open = &mut || options.open(callee.system);
+            let Self { call, options, info, .. } = self;
+            let open = &mut || options.open_local(actor);
             match actor.try_run(info, options.passes_nothing_on(), open, &mut |actor| call.run(actor, &mut InPlace)) {
                 Tried::Ran => return self.returned(),
                 Tried::Refused(error) | Tried::Panicked(error) => return self.failed(error.into()),
@@ -98,7 +98,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     fn queue(&mut self, actor: &'a ActorCell<S>, cx: &mut Context<'_>) -> Ended<S> {
         actor.note_call(self.info);
-        let mut header = match self.options.open_queued(self.callee.system, self.info) {
+        let mut header = match self.options.open_queued(actor, self.info) {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };

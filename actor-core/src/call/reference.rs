@@ -13,7 +13,7 @@ use std::{
 };
 
 use actor_wire::{lock, now_or_never, runtime::coop::unconstrained};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
@@ -21,6 +21,9 @@ use crate::{
     lifecycle::end_listeners::Ended,
     system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
 };
+
+const UNREACHABLE: &str = "a reference to a standalone actor cannot be sent or stored, because no node serves that actor; \
+                           spawn it with `Node::spawn`";
 
 /// A reference to an actor, on this node or another one.
 ///
@@ -310,6 +313,9 @@ impl<A: ?Sized + Callable> fmt::Display for ActorRef<A> {
 impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if !Trial::meets(self.system()) {
+            if self.system().settings().is_standalone && self.is_local() {
+                return Err(S::Error::custom(UNREACHABLE));
+            }
             self.system().reference_encoded(self.id());
         }
         match &self.system().internals().and_then(|node| node.encoded_id(self.id())) {

@@ -388,7 +388,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return Ok((state, JobEnd::Done));
         };
         self.dead_letter(Some(method), *error);
-        Ok((state, JobEnd::Panicked))
+        Ok((state, self.end_of_panicked_fn()))
     }
 
     #[inline(never)]
@@ -433,7 +433,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return Ok((state, JobEnd::Done));
         };
         job.report(self, *error);
-        Ok((state, JobEnd::Panicked))
+        Ok((state, self.end_of_panicked_fn()))
     }
 
     /// Ends a turn whose last job is pending, or has ended the actor.

@@ -3,6 +3,7 @@
 use std::{
     ops::Deref,
     sync::{Arc, OnceLock, Weak, atomic::Ordering::Relaxed},
+    time::Duration,
 };
 
 use actor_wire::{drop_safely, runtime::EnterGuard};
@@ -162,10 +163,10 @@ impl<S: ActorSystem> ActorCell<S> {
         owner: Option<Arc<dyn StateOwner<S>>>,
         state: &mut FirstState<'_, S>,
     ) -> Arc<Self> {
-        let CellOptions { mailbox_length_max, overflow, evicts, dispatcher, is_local_only } = &options;
+        let CellOptions { mailbox_length_max, evicts, are_rare, .. } = &options;
         let owner_sees_jobs = owner.as_ref().is_some_and(|owner| owner.sees_jobs());
         let boxes_messages = *evicts || owner_sees_jobs || actor_type.has_conditions;
-        let is_rare = overflow.is_some() || dispatcher.is_some() || owner.is_some() || *is_local_only || boxes_messages;
+        let is_rare = *are_rare || owner.is_some() || boxes_messages;
         let capacity = mailbox_length_max.map_or(core.system.settings().mailbox_length_max, Into::into);
         let rare = is_rare.then(|| {
             Box::new(RareOptions { options, estimates: Estimates::default(), owner, owner_sees_jobs, boxes_messages })
@@ -203,6 +204,12 @@ impl<S: ActorSystem> ActorCell<S> {
 
     pub(super) fn is_local_only(&self) -> bool {
         self.rare.as_ref().is_some_and(|rare| rare.options.is_local_only)
+    }
+
+    /// Returns the actor's own timeout for local calls.
+    #[inline]
+    pub(crate) fn call_timeout(&self) -> Option<Duration> {
+        self.rare.as_ref()?.options.call_timeout
     }
 
     /// Returns `true` if messages without options need no job.
@@ -519,7 +526,11 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns an error that names the cause, if callers could not guess why the actor ends.
     #[cold]
     pub(super) fn unexpected_end(&self) -> Option<SystemError> {
-        let dropped = "its node was dropped; keep the `Node` while you use its actors";
+        let dropped = if self.system.settings().is_standalone {
+            "the runtime that it was spawned on has ended"
+        } else {
+            "its node was dropped; keep the `Node` while you use its actors"
+        };
         self.start_failure()
             .or_else(|| internals::was_dropped(&self.system).then(|| SystemError::ended_because(&self.id, &dropped)))
     }

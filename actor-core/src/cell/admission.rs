@@ -18,7 +18,7 @@ use super::{
     task::ActorTask,
 };
 use crate::{
-    ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError, Terminated,
+    ActorSystem, AnyLocal, CallScope, Dispatcher, MethodInfo, SystemError,
     call::{
         any_call::AnyCall,
         direct::{Attempt, Begun, Recipient},
@@ -149,7 +149,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 Tried::Ran
             }
             Err(error) => {
-                self.finish_elsewhere(state, Terminated::Panicked);
+                self.take_back_after_panic(state);
                 Tried::Panicked(*error)
             }
         }
@@ -190,7 +190,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 return Some(Begun::WithCaller(self.keep_for_caller(method, job, begun, caller)));
             }
             (unfinished, _) => match self.go_on_alone(unfinished, &mut job, &mut attempt, Runner::Caller) {
-                Ok((state, _)) => self.finish_elsewhere(state, Terminated::Panicked),
+                Ok((state, _)) => self.take_back_after_panic(state),
                 Err(rest) if caller.is_some() => ActorTask::new(self.arc(), rest).spawn(),
                 // A connection's reader has begun it, beside other calls that have shared its budget. So the method may only have
                 // yielded. If a round finishes such methods, their replies leave in one write.

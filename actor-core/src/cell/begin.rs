@@ -72,9 +72,10 @@ impl<S: ActorSystem> ActorCell<S> {
         job: Option<&mut RunningJob>,
         text: PanicText,
     ) -> Box<SystemError> {
-        state.note_panic(self, method, &text);
         let mut late = RunningJob::new(method, MethodKind::Sync);
-        Box::new(job.unwrap_or(&mut late).fail(self, Interruption::Panicked(text)).0)
+        let job = job.unwrap_or(&mut late);
+        state.note_panic(self, job, &text);
+        Box::new(job.fail(self, Interruption::Panicked(text)).0)
     }
 
     /// Begins an `async fn` from the mailbox. Ends `job`, unless the method is pending.
@@ -147,7 +148,7 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> (Box<CellState<S>>, JobEnd) {
         state.leave(job);
         if let Err(Interruption::Panicked(text)) = &ran {
-            state.note_panic(self, job.frame.method, text);
+            state.note_panic(self, job, text);
         }
         (state, job.end(self, ran))
     }
@@ -197,11 +198,6 @@ impl<S: ActorSystem> CellState<S> {
         if job.frame.scope().is_some() {
             self.actor.set_scope(None);
         }
-    }
-
-    /// Records a panic as the reason for the actor's end.
-    pub(super) fn note_panic(&self, cell: &ActorCell<S>, method: Option<&'static MethodInfo>, text: &PanicText) {
-        self.shared().panicked(method, text.as_deref().filter(|_| cell.system.settings().send_panic_text));
     }
 }
 

@@ -30,7 +30,7 @@ use super::{
     task::{ActorTask, Rest},
 };
 use crate::{
-    ActorSystem, MethodInfo, SystemError, Terminated,
+    ActorSystem, MethodInfo, SystemError,
     call::{frame::notice_yield, queued::PendingReply, result_to::note_result, spans::is_in_other_span},
     scheduler::{
         inline::may_run_inline,
@@ -161,9 +161,9 @@ impl<S: ActorSystem> ActorCell<S> {
             self.give_back(state);
             return Polled::Returned;
         };
-        state.note_panic(self, job.frame.method, &text);
+        state.note_panic(self, &job, &text);
         let (error, _) = job.fail(self, Interruption::Panicked(text));
-        self.finish_elsewhere(state, Terminated::Panicked);
+        self.take_back_after_panic(state);
         Polled::Panicked(Box::new(error))
     }
 

@@ -25,6 +25,7 @@ pub(crate) mod local_actor;
 #[cfg(all(test, loom))]
 mod loom_tests;
 pub(crate) mod mailbox;
+mod panics;
 pub(crate) mod ready;
 mod remains;
 pub(crate) mod running_job;

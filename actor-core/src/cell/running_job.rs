@@ -294,9 +294,11 @@ impl RunningJob {
     /// Closes a job that has failed. Returns the error for its caller, and what that means for the actor.
     #[cold]
     pub(super) fn fail<S: ActorSystem>(&mut self, cell: &ActorCell<S>, why: Interruption) -> (SystemError, JobEnd) {
-        let (error, end) = why.split(self.frame.method.map_or("when_local", MethodInfo::name));
+        let (error, mut end) = why.split(self.frame.method.map_or("when_local", MethodInfo::name));
         self.note_failure(&error);
-        if matches!(end, JobEnd::Panicked) {
+        if matches!(end, JobEnd::Panicked) && cell.outlives_panic_of(self) {
+            end = JobEnd::Done;
+        } else if matches!(end, JobEnd::Panicked) {
             // The caller may learn of the panic before the state is dropped. If it is an input, it must take no further item.
             cell.mailbox.stop_input();
         }
@@ -378,6 +380,10 @@ impl RunningJob {
         let _running = note_running(system, self.frame.method);
         let _entered = self.spans().map(JobSpans::enter);
         self.frame.catch(actor, run)
+    }
+
+    pub(super) fn is_hook(&self) -> bool {
+        self.call.as_ref().is_some_and(|call| call.purpose == Purpose::Hook)
     }
 
     pub(super) fn spans(&self) -> Option<&JobSpans> {

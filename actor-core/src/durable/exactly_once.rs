@@ -253,7 +253,10 @@ async fn repeat_untyped<S: ActorSystem>(
     let Callee { system, id, .. } = callee;
     let info = method.info();
     check_encodable(info, "`exactly_once` encodes the arguments to repeat the call")?;
-    let header = options.open(system)?;
+    let header = match callee.local() {
+        Some(actor) => options.open_local(actor)?,
+        None => options.open(system)?,
+    };
     let mut deadline = header.end();
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]

@@ -13,7 +13,7 @@ use std::{
 
 use actor_wire::{OnDrop, after, drop_safely, now_or_never};
 
-use super::context::panicked_in;
+use super::{context::panicked_in, tasks::contained};
 use crate::{
     ActorRef, ActorSystem, BoxFuture, CallScope, Callable, CancelToken, Context, DistributedActor, Exit, ExitReason,
     Terminated, WeakLocal,
@@ -145,7 +145,7 @@ pub(crate) async fn stop<S: ActorSystem>(
     // Lets a parent that waits for this actor see what blocks the hook. The clone has to share the listeners.
     actor.listeners();
     let mut frame = Frame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
-    let contained = poll_fn(|cx| {
+    let guarded = poll_fn(|cx| {
         let is_given_up = given_up(cx.waker());
         // The panic hook has reported a panic; the actor ends all the same.
         let mut polled = Poll::Ready(());
@@ -156,7 +156,7 @@ pub(crate) async fn stop<S: ActorSystem>(
         if is_given_up { Poll::Ready(()) } else { polled }
     });
     let limit = actor.system.settings().hook_time_max;
-    if within_limit(&actor.system, limit, contained).await.is_none() {
+    if within_limit(&actor.system, limit, guarded).await.is_none() {
         tracing::warn!(
             target: "distributed_actor",
             "the method of actor {} under `#[on_stop]` was cut short after `hook_time_max` ({limit:?})",
@@ -220,11 +220,13 @@ impl<A: DistributedActor> Context<A> {
                 return abilities::warn_of_unwatched("monitor", &id);
             }
             let Some(me) = WeakLocal::upgrade(&me) else { return };
+            let resumes = me.0.resumes_after_panic();
             me.0.notify(unattended(move |actor: &mut A, context| {
                 if state.has_ended() {
                     return Box::pin(async {});
                 }
-                Box::pin(named("on_terminated", context, actor.__on_terminated(context, id, how)))
+                let hook: BoxFuture<'_, ()> = Box::pin(actor.__on_terminated(context, id, how));
+                if resumes { despite_panic(hook) } else { Box::pin(named("on_terminated", context, hook)) }
             }));
         }))
     }
@@ -246,6 +248,11 @@ pub(crate) async fn named<A: DistributedActor, T>(
         polled
     })
     .await
+}
+
+/// Runs a hook whose panic does not end its actor. The panic hook reports it.
+pub(super) fn despite_panic(hook: BoxFuture<'_, ()>) -> BoxFuture<'_, ()> {
+    Box::pin(async move { drop(contained(hook).await) })
 }
 
 /// Creates a job without a waiting caller, which is not reported as a dead letter if it does not run.

@@ -2,12 +2,13 @@
 //!
 //! Linked actors exchange [`LinkSignal`]s, within a node and between nodes.
 
-use std::{future::poll_fn, mem, sync::MutexGuard, task::Poll};
+use std::{fmt::Display, future::poll_fn, mem, sync::MutexGuard, task::Poll};
 
 use actor_wire::{after, wake};
 
 use super::{
     end_listeners::{Added, LinkState, LinkedActor, Links},
+    hooks::despite_panic,
     link::{ActorEnd, LinkKind},
 };
 use crate::{
@@ -60,6 +61,9 @@ impl<A: ?Sized + Callable> Context<A> {
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
+            if local.is_none() && self.system.settings().is_standalone {
+                return me.0.refuse_link(other.id(), kind, beyond_process(other.id()));
+            }
             let system = internals::only_way_to(other.system(), other.id()).unwrap_or(&me.0.system);
             me.0.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
         }
@@ -143,7 +147,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let limit = self.system.settings().links_max;
         let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
         match added {
-            Added::Full => return self.has_no_room_for(&id, kind),
+            Added::Full => return self.refuse_link(&id, kind, self.too_many()),
             Added::First => self.watch_if_elsewhere(id.clone(), peer.clone(), false),
             // The signal is sent all the same: the peer may have removed the link meanwhile.
             Added::Known => {}
@@ -282,17 +286,19 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Queues a call of the method under `#[on_terminated]`, for the state with the number `life`.
     fn tell_of_end(&self, life: u64, who: S::ActorId, how: Terminated) {
         let listeners = self.listeners().clone();
+        let resumes = self.resumes_after_panic();
         self.notify(Job::unattended(move |actor| {
             let is_same_state = listeners.link_state().life == life;
-            if is_same_state { actor.on_terminated(who, how) } else { nothing() }
+            let hook = if is_same_state { actor.on_terminated(who, how) } else { nothing() };
+            if resumes { despite_panic(hook) } else { hook }
         }));
     }
 
-    fn has_no_room_for(&self, id: &S::ActorId, kind: LinkKind) {
+    /// Treats a link that cannot be made like one whose other actor has failed.
+    fn refuse_link(&self, id: &S::ActorId, kind: LinkKind, reason: ExitReason) {
         if !kind.linked {
             return;
         }
-        let reason = self.too_many();
         let (traps, life) = {
             let link_state = self.listeners().link_state();
             (link_state.links.traps, link_state.life)
@@ -313,4 +319,15 @@ impl<S: ActorSystem> ActorCell<S> {
             ),
         )
     }
+}
+
+/// Returns why a standalone actor cannot link to `other`. It is logged too, because `depend_on` has no other way to fail.
+#[cold]
+fn beyond_process(other: &dyn Display) -> ExitReason {
+    let why = format!(
+        "a standalone actor cannot link to or depend on actor {other} of another node; use `ctx.monitor`, or spawn it with \
+         `Node::spawn`"
+    );
+    tracing::warn!(target: "distributed_actor", "{why}");
+    ExitReason::new(Exit::Linked, why)
 }

@@ -1,6 +1,6 @@
 //! Options for spawning one actor.
 
-use std::{any::Any, fmt, num::NonZeroU32, sync::Arc};
+use std::{any::Any, fmt, num::NonZeroU32, sync::Arc, time::Duration};
 
 use crate::{
     ActorRef, ActorSystem, Callable, MethodInfo,
@@ -17,6 +17,8 @@ pub struct SpawnOptions<A: ?Sized + Callable> {
     pub(crate) dispatcher: Option<Dispatcher>,
     pub(crate) is_supervised: bool,
     pub(crate) is_local_only: bool,
+    call_timeout: Option<Duration>,
+    resumes_after_panic: bool,
 }
 
 impl<A: ?Sized + Callable> SpawnOptions<A> {
@@ -29,6 +31,8 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
             dispatcher: None,
             is_supervised: false,
             is_local_only: false,
+            call_timeout: None,
+            resumes_after_panic: false,
         }
     }
 
@@ -53,6 +57,36 @@ impl<A: ?Sized + Callable> SpawnOptions<A> {
     #[must_use]
     pub fn overflow(mut self, overflow: Overflow<A>) -> Self {
         self.overflow = overflow;
+        self
+    }
+
+    /// Sets the timeout of local calls of this actor, in place of the node's default (10 s). `Duration::MAX` means none.
+    ///
+    /// - A caller's own [`timeout`](crate::Call::timeout) takes precedence, whether it is shorter or longer. It may exceed
+    ///   `Limits::call_deadline_max`, up to this timeout.
+    /// - A call that a method makes never gets more time than that method has left.
+    /// - Calls from other nodes keep the timeout that they have there. Calls that this actor makes are not affected either.
+    ///
+    #[doc = include_str!("../examples/call_timeout.md")]
+    #[must_use]
+    pub fn call_timeout(mut self, timeout: Duration) -> Self {
+        self.call_timeout = Some(timeout);
+        self
+    }
+
+    /// Lets the actor go on with its state after a panic. Only the call that has panicked fails, with `Panicked`.
+    ///
+    /// **The state may be half changed.** The actor keeps its queue, timers, inputs, tasks and links. Linked actors and
+    /// monitors are not notified. A one-way message that panics becomes a dead letter.
+    ///
+    /// This covers all methods, the closures of timers and of `when_local`, and `#[on_terminated]`. The actor still ends after a
+    /// panic under `#[on_start]`, in its [main work](crate::Context::spawn_main), or in the stream or future of an input,
+    /// because none of these can go on. The option has no effect where panics abort, as in a web page.
+    ///
+    #[doc = include_str!("../examples/resume_after_panic.md")]
+    #[must_use]
+    pub fn resume_after_panic(mut self) -> Self {
+        self.resumes_after_panic = true;
         self
     }
 
@@ -104,18 +138,40 @@ pub(crate) struct CellOptions<S: ActorSystem> {
     pub(crate) evicts: bool,
     pub(crate) dispatcher: Option<Dispatcher>,
     pub(crate) is_local_only: bool,
+    pub(crate) call_timeout: Option<Duration>,
+    pub(crate) resumes_after_panic: bool,
+    /// `true` if anything but the length of the mailbox is set. The cell then has to keep its options.
+    pub(crate) are_rare: bool,
 }
 
 impl<S: ActorSystem> CellOptions<S> {
     /// Returns the options of a cell with the system's default mailbox.
     #[inline]
     pub(super) fn plain(dispatcher: Option<Dispatcher>) -> Self {
-        Self { mailbox_length_max: None, overflow: None, evicts: false, dispatcher, is_local_only: false }
+        Self {
+            mailbox_length_max: None,
+            overflow: None,
+            evicts: false,
+            are_rare: dispatcher.is_some(),
+            dispatcher,
+            is_local_only: false,
+            call_timeout: None,
+            resumes_after_panic: false,
+        }
     }
 }
 
 impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
-    fn from(SpawnOptions { mailbox_length_max, overflow, dispatcher, is_local_only, .. }: SpawnOptions<A>) -> Self {
+    fn from(options: SpawnOptions<A>) -> Self {
+        let SpawnOptions {
+            mailbox_length_max,
+            overflow,
+            dispatcher,
+            is_local_only,
+            call_timeout,
+            resumes_after_panic,
+            ..
+        } = options;
         let evicts = matches!(overflow, Overflow::DropOldest | Overflow::Decide(_) | Overflow::Transform(_));
         let overflow: Option<OverflowPolicy<A::System>> = match overflow {
             Overflow::Wait => None,
@@ -125,7 +181,21 @@ impl<A: Callable + 'static> From<SpawnOptions<A>> for CellOptions<A::System> {
                 overflow => overflow.action(),
             })),
         };
-        Self { mailbox_length_max, overflow, evicts, dispatcher, is_local_only }
+        let are_rare = overflow.is_some()
+            || dispatcher.is_some()
+            || is_local_only
+            || call_timeout.is_some()
+            || resumes_after_panic;
+        Self {
+            mailbox_length_max,
+            overflow,
+            evicts,
+            dispatcher,
+            is_local_only,
+            call_timeout,
+            resumes_after_panic,
+            are_rare,
+        }
     }
 }
 
@@ -141,6 +211,8 @@ impl<A: ?Sized + Callable> fmt::Debug for SpawnOptions<A> {
             .field("mailbox_length_max", &self.mailbox_length_max)
             .field("overflow", &self.overflow)
             .field("dispatcher", &self.dispatcher)
+            .field("call_timeout", &self.call_timeout)
+            .field("resumes_after_panic", &self.resumes_after_panic)
             .finish()
     }
 }

@@ -104,7 +104,7 @@ impl Future for OwnedTask {
 }
 
 /// Runs a user's task and drops it. Fails with the text of its panic.
-pub(super) async fn contained<T>(mut task: BoxFuture<'static, T>) -> Result<T, Option<Box<str>>> {
+pub(super) async fn contained<T>(mut task: BoxFuture<'_, T>) -> Result<T, Option<Box<str>>> {
     let ran = poll_fn(|cx| catch_panic(|| task.as_mut().poll(cx))?.map(Ok)).await;
     drop_safely(task);
     ran

@@ -60,6 +60,8 @@ pub struct Settings {
     /// Set if all actors of the system run on one runtime: see [`on_one_runtime`](Self::on_one_runtime).
     pub(crate) pool: Option<Arc<Pool>>,
     provided: Vec<Provided<dyn Any + Send + Sync>>,
+    /// See [`standalone`](Self::standalone).
+    pub(crate) is_standalone: bool,
 }
 
 impl Settings {
@@ -89,6 +91,7 @@ impl Settings {
             propagator: None,
             pool: None,
             provided: Vec::new(),
+            is_standalone: false,
         }
     }
 
@@ -111,13 +114,18 @@ impl Settings {
     /// Returns the timeout that a call gets for the one that it has asked for.
     #[inline]
     pub(crate) fn shorten(&self, timeout: Duration) -> Duration {
-        let timeout = timeout.min(FOR_EVER);
-        if timeout <= self.call_timeout_max { timeout } else { self.shortened(timeout) }
+        // Whole seconds are cheaper to compare, and settle it for nearly all calls.
+        let is_short = timeout.as_secs() < self.call_timeout_max.as_secs() && timeout.as_secs() < FOR_EVER.as_secs();
+        if is_short { timeout } else { self.shorten_exactly(timeout) }
     }
 
     #[cold]
-    fn shortened(&self, timeout: Duration) -> Duration {
+    fn shorten_exactly(&self, timeout: Duration) -> Duration {
+        let timeout = timeout.min(FOR_EVER);
         let limit = self.call_timeout_max;
+        if timeout <= limit {
+            return timeout;
+        }
         static WITHOUT_POOL: AtomicBool = AtomicBool::new(false);
         let has_warned = self.pool.as_ref().map_or(&WITHOUT_POOL, |pool| &pool.has_shortened);
         if !has_warned.swap(true, Relaxed) {
@@ -148,6 +156,14 @@ impl Settings {
     #[inline]
     pub(crate) fn propagator(&self) -> Option<&dyn TracePropagator> {
         if spans_are_wanted() { self.propagator.as_ref().map(|Provided(propagator)| &**propagator) } else { None }
+    }
+
+    /// Marks the system of actors that were spawned without a node. No other node can reach them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standalone(mut self) -> Self {
+        self.is_standalone = true;
+        self
     }
 
     /// Lets threads share the work of all actors that have these settings.

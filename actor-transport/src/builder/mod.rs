@@ -5,6 +5,7 @@ pub(crate) mod entities;
 pub(crate) mod env;
 #[cfg(not(target_family = "wasm"))]
 mod listeners;
+pub(crate) mod standalone;
 pub(crate) mod start;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod test_context;
@@ -27,6 +28,7 @@ use crate::{
         calls::{admission::Admission, error_policy::ErrorPolicy},
         connect::{identity::PeerIdentity, refused::RefusedConnection},
         inner::NodeOptions,
+        own_runtime::OwnRuntime,
         runtimes::WrapTask,
     },
 };
@@ -52,6 +54,8 @@ pub struct NodeBuilder {
     pub(crate) has_unbounded_mailboxes: bool,
     pub(crate) joining: Joining,
     pub(crate) wrap_task: Option<WrapTask>,
+    /// See [`Runtimes::timers`](crate::node::runtimes::Runtimes::timers).
+    pub(crate) timers: Option<OwnRuntime>,
     #[cfg(feature = "entities")]
     pub(crate) entity_types: EntityTypes,
 }

@@ -48,10 +48,10 @@ impl NodeBuilder {
     /// Boxed for the reason given at [`Runtimes::serve`].
     fn starting(mut self) -> BoxFuture<'static, Result<Node, SystemError>> {
         let sources = mem::take(&mut self.sources);
-        Box::pin(async move { self.begin().await.map_err(|error| with_source(error, &sources)) })
+        Box::pin(async move { self.begin().await.map(Node::guarded).map_err(|error| with_source(error, &sources)) })
     }
 
-    async fn begin(mut self) -> Result<Node, SystemError> {
+    pub(super) async fn begin(mut self) -> Result<Arc<Inner>, SystemError> {
         self.node.limits.validate().map_err(|error| bad_limits(&error))?;
         self.node.limits = self.node.limits.effective();
         if self.has_unbounded_mailboxes {
@@ -97,6 +97,7 @@ impl NodeBuilder {
         transports.warn_of_uncertified_hosts(&addresses);
         let (mut node, mut runtimes) = (self.node, Runtimes::new(own_runtime));
         runtimes.wrap_task = self.wrap_task;
+        runtimes.timers = self.timers;
         node.settings = within_limits(node.settings.on_one_runtime(), &node.limits);
         let membership = joined.as_ref().map(|joined| joined.membership.clone());
         let cluster = ClusterState::new(id, node.name.clone(), addresses[guest_addresses..].to_vec(), joined);
@@ -117,7 +118,7 @@ impl NodeBuilder {
             inner.close();
             return Err(error);
         }
-        Ok(Node::guarded(inner))
+        Ok(inner)
     }
 }
 

@@ -92,7 +92,8 @@ impl Node {
 
     /// Spawns an actor with `options` in place of the node's defaults.
     ///
-    /// The usual way is [`spawn`](Self::spawn). Use this for another mailbox, or a dispatcher.
+    /// The usual way is [`spawn`](Self::spawn). Use this for another mailbox or timeout, a dispatcher, or an actor that
+    /// outlives panics.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/spawn_with.md"))]
     #[must_use = "an actor ends when the last reference to it is dropped; `retain` keeps it without one"]
@@ -203,10 +204,11 @@ impl Node {
     /// Keeps a local actor alive until it is stopped or [released](Self::release), or the node closes.
     ///
     /// # Errors
-    /// [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended.
+    /// [`SystemError::WrongNode`] for a standalone actor or one of another node; [`SystemError::UnknownActor`] if it has ended.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/retain.md"))]
     pub fn retain<A: Callable<System = Self> + ?Sized>(&self, actor: &ActorRef<A>) -> Result<(), SystemError> {
+        self.refuse_if_standalone(actor)?;
         self.inner.retain(actor.id(), None).map(drop)
     }
 
@@ -214,7 +216,10 @@ impl Node {
     ///
     /// Also stops keeping an actor alive that another node has spawned here.
     pub fn release<A: Callable<System = Self> + ?Sized>(&self, actor: &ActorRef<A>) {
-        self.inner.kept.release(actor.id().instance());
+        // Each node numbers its own actors, so the number of another node's actor may be in use here.
+        if actor.id().node() == self.inner.id {
+            self.inner.kept.release(actor.id().instance());
+        }
     }
 
     /// Registers a local actor under a name, so that other nodes can look it up.
@@ -223,7 +228,7 @@ impl Node {
     ///
     /// # Errors
     /// - [`SystemError::NameTaken`] if another actor has the name.
-    /// - [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended.
+    /// - [`SystemError::WrongNode`] for a standalone actor or one of another node; [`SystemError::UnknownActor`] if it has ended.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/register.md"))]
     pub fn register<A: Callable<System = Self> + ?Sized>(
@@ -231,6 +236,7 @@ impl Node {
         name: impl Into<String>,
         actor: &ActorRef<A>,
     ) -> Result<(), SystemError> {
+        self.refuse_if_standalone(actor)?;
         self.inner.register(&name.into(), actor.id())
     }
 

@@ -5,7 +5,7 @@ use std::{
     future::poll_fn,
     pin::pin,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering},
     },
     task::Poll,
@@ -88,6 +88,7 @@ impl Inner {
             dead_letters: AtomicU64::new(0),
             on_dead_letter,
             extensions,
+            standalone: OnceLock::new(),
         })
     }
 

@@ -20,6 +20,7 @@ pub(crate) mod own_runtime;
 pub(crate) mod runtimes;
 pub(crate) mod shutdown;
 pub(crate) mod stalls;
+pub(crate) mod standalone;
 pub(crate) mod streams;
 pub(crate) mod system;
 #[cfg_attr(target_family = "wasm", path = "page_watchdog.rs")]
@@ -51,6 +52,7 @@ use self::{
     guests::{Guest, Guests},
     link::{memory::Memory, session_order::SessionOrder, shared_session::SharedSession, writer_turns::WriterTurns},
     runtimes::Runtimes,
+    standalone::Standalone,
 };
 use crate::{
     Address, Limits,
@@ -135,6 +137,8 @@ pub(crate) struct Inner {
     dead_letters: AtomicU64,
     on_dead_letter: Option<OnDeadLetter>,
     pub(crate) extensions: Extensions,
+    /// Set if the node runs standalone actors.
+    standalone: OnceLock<Standalone>,
 }
 
 /// The hook that is called for one-way calls that have failed.

@@ -6,6 +6,11 @@ use actor_wire::runtime::Handle;
 pub(crate) enum OwnRuntime {}
 
 impl OwnRuntime {
+    /// Returns `None`, because a page always has timers.
+    pub(crate) fn for_timers() -> Option<Self> {
+        None
+    }
+
     pub(crate) fn handle(&self) -> &Handle {
         match *self {}
     }

@@ -26,6 +26,6 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
 }
 
 /// Stops watching a node.
-pub(crate) fn forget(inner: &Arc<Inner>) {
-    lock(&WATCHED).retain(|(node, _)| *node != Arc::as_ptr(inner).addr());
+pub(crate) fn forget(inner: &Inner) {
+    lock(&WATCHED).retain(|(node, _)| *node != std::ptr::from_ref(inner).addr());
 }

@@ -36,6 +36,8 @@ pub(crate) struct Runtimes {
     pub(super) allows_takeover: bool,
     pub(super) stalls: Arc<Stalls>,
     pub(crate) wrap_task: Option<WrapTask>,
+    /// Keeps the time for standalone actors whose runtime has no timers.
+    pub(crate) timers: Option<OwnRuntime>,
 }
 
 impl Runtimes {
@@ -45,7 +47,7 @@ impl Runtimes {
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
         let workers = runtime::workers_of(&io);
         let (allows_takeover, has_workers) = (workers > 0, workers > 1);
-        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), wrap_task: None }
+        Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), wrap_task: None, timers: None }
     }
 
     /// Runs a task that serves connections or the membership.
@@ -87,7 +89,7 @@ impl Runtimes {
 
     pub(crate) async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
         // The caller's runtime is preferred, because the node's may have ended.
-        if Handle::try_current().is_ok() {
+        if self.timers.is_none() && Handle::try_current().is_ok() {
             return before(pin!(runtime::sleep_until_or_end(later(now(), time).into())), work).await;
         }
         before(self.sleep_until(later(now(), time)), work).await
@@ -97,6 +99,10 @@ impl Runtimes {
     ///
     /// The end of the runtime ends the wait, too.
     pub(crate) fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()> {
+        if let Some(timers) = &self.timers {
+            let _runtime = timers.handle().enter();
+            return Box::pin(runtime::sleep_until_or_end(deadline.into()));
+        }
         let is_on_runtime = is_current(&self.actors);
         // A task runs only while its runtime does, so the runtime's timer is enough for it.
         if is_on_runtime && runtime::try_id().is_some() {
@@ -137,6 +143,16 @@ impl Runtimes {
             })
         };
         done.unwrap_or(Err(SystemError::Deadline { after: time, outcome: Outcome::NotExecuted }))
+    }
+
+    /// Polls work of the node that sets timers of the current runtime, which may have none.
+    pub(crate) async fn with_timers<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        poll_fn(|cx| {
+            let _runtime = self.timers.as_ref().map(|timers| timers.handle().enter());
+            work.as_mut().poll(cx)
+        })
+        .await
     }
 
     /// Polls user code within the node's runtime, unless the caller's thread has a runtime.

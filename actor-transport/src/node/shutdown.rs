@@ -44,7 +44,8 @@ impl Inner {
         self.actors.note_shutdown();
         let node = handle.clone();
         let actors = Shutdown::begin(Node::without_guard(self.clone()), &NodeSteps::of(self));
-        let stages = Box::pin(async move { node.inner.shut_down_in_stages(actors).await });
+        let stages =
+            Box::pin(async move { node.inner.runtimes.with_timers(node.inner.shut_down_in_stages(actors)).await });
         if self.is_called_by_own_actor() {
             // The shutdown waits for this method, and for its actor's hook.
             return drop(self.runtimes.run(stages));

@@ -28,8 +28,8 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
 }
 
 /// Stops watching a node.
-pub(crate) fn forget(inner: &Arc<Inner>) {
-    watchdog::forget(&**inner);
+pub(crate) fn forget(inner: &Inner) {
+    watchdog::forget(inner);
 }
 
 impl Watched for Inner {

@@ -2,8 +2,10 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
 
+mod at_once;
 mod causes;
 mod mortal;
 mod panics;
+mod resuming;
 mod retention;
 mod stops;

@@ -1,0 +1,104 @@
+//! The nodes of standalone actors: at most one for each runtime, which exists as long as it is in use.
+//!
+//! No handle guards such a node. Its actors keep it in memory, and the last of them takes it along.
+
+use std::{
+    future::pending,
+    sync::{Arc, Mutex, Weak},
+    time::Duration,
+};
+
+use actor_core::{ActorRef, Callable, SystemError};
+use actor_wire::{
+    OnDrop, after, catch_panic, lock,
+    runtime::{self, AbortHandle, Handle, IN_PAGE, Id},
+};
+
+use super::{Inner, Node, NodeStage, own_runtime::OwnRuntime, watchdog};
+
+/// The least time for which a node stays if it follows another one on its runtime. A program that uses one actor after the
+/// other would otherwise start a node and a thread for each.
+const STAY_TIME: Duration = Duration::from_millis(20);
+
+static NODES: Mutex<Nodes> = Mutex::new(Nodes { running: Vec::new(), latest: None });
+
+struct Nodes {
+    running: Vec<(Id, Weak<Inner>)>,
+    /// The runtime on which a node was started last, and whether it has timers.
+    latest: Option<(Id, bool)>,
+}
+
+/// What a node of standalone actors has beside the parts of any node.
+pub(super) struct Standalone {
+    /// The task that closes the node when its runtime ends.
+    sentinel: AbortHandle,
+}
+
+/// Returns the node of the current runtime. If there is none, `start` makes it, with a runtime for timers if it needs one.
+#[track_caller]
+pub(crate) fn current(start: fn(Option<OwnRuntime>) -> Arc<Inner>) -> Node {
+    let runtime = Handle::current().id();
+    // Dropped after the lock, which the end of a node needs.
+    let known;
+    let mut nodes = lock(&NODES);
+    known = nodes.running.iter().find(|(id, _)| *id == runtime).and_then(|(_, node)| node.upgrade());
+    if let Some(inner) = known.as_ref().filter(|inner| inner.stage() == NodeStage::Running) {
+        return Node::without_guard(inner.clone());
+    }
+    let earlier = nodes.latest.filter(|(id, _)| *id == runtime);
+    let has_timers = earlier.map_or_else(has_timers, |(_, has_timers)| has_timers);
+    let inner = start(if has_timers { None } else { OwnRuntime::for_timers() });
+    nodes.latest = Some((runtime, has_timers));
+    nodes.running.retain(|(id, _)| *id != runtime);
+    nodes.running.push((runtime, Arc::downgrade(&inner)));
+    drop(nodes);
+    inner.standalone.get_or_init(|| Standalone::of(&inner, earlier.is_some()));
+    Node::without_guard(inner)
+}
+
+/// Returns `true` if the current runtime has a time driver. tokio reveals that only by a panic.
+fn has_timers() -> bool {
+    IN_PAGE || catch_panic(|| drop(runtime::sleep(Duration::ZERO))).is_ok()
+}
+
+impl Node {
+    /// Fails with advice if this node is asked to serve a standalone actor that it does not run.
+    #[doc(hidden)]
+    pub fn refuse_if_standalone<A: ?Sized + Callable<System = Self>>(
+        &self,
+        actor: &ActorRef<A>,
+    ) -> Result<(), SystemError> {
+        let is_standalone = actor.is_local() && actor.system().inner.standalone.get().is_some();
+        if is_standalone && actor.id().node() != self.inner.id {
+            let why = "it is a standalone actor; spawn it with `spawn` of this node";
+            return Err(SystemError::WrongNode { actor: actor.id().to_string().into(), why: why.into() });
+        }
+        Ok(())
+    }
+}
+
+impl Standalone {
+    fn of(inner: &Arc<Inner>, follows_another: bool) -> Self {
+        let stay = if follows_another { Some((inner.clone(), after(STAY_TIME))) } else { None };
+        let node = Arc::downgrade(inner);
+        // The node closes as if the runtime had held its last handle.
+        let closes = OnDrop(move || drop(node.upgrade().map(Node::guarded)));
+        let sentinel = inner.runtimes.run(Box::pin(async move {
+            let _closes = closes;
+            if let Some((inner, until)) = stay {
+                inner.runtimes.sleep_until(until).await;
+            }
+            pending::<()>().await;
+        }));
+        Self { sentinel: sentinel.abort_handle() }
+    }
+}
+
+impl Drop for Inner {
+    fn drop(&mut self) {
+        let Some(standalone) = self.standalone.get() else { return };
+        standalone.sentinel.abort();
+        lock(&NODES).running.retain(|(_, node)| node.strong_count() > 0);
+        watchdog::forget(self);
+    }
+}

@@ -1,0 +1,1 @@
+pub use actor_transport::standalone::{spawn, spawn_with};
