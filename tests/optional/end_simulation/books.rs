@@ -1,17 +1,19 @@
 //! Counts what the actors of a run own, take and finish.
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
     time::Duration,
 };
 
-use distributed_actor::ActorId;
+use distributed_actor::{ActorId, Node};
 
 use super::plan::Plan;
 
 pub(super) struct Books {
     pub(super) plan: Plan,
     counts: Mutex<Counts>,
+    /// The node of a standalone actor, which only counts its dead letters.
+    pub(super) standalone: OnceLock<Node>,
 }
 
 #[derive(Default)]
@@ -20,6 +22,8 @@ pub(super) struct Counts {
     pub(super) lives: Vec<Life>,
     /// The messages that were accepted, and the items that were taken.
     pub(super) accepted: usize,
+    /// The calls of the work that have begun on the actor itself.
+    pub(super) begun: usize,
     pub(super) finished: usize,
     pub(super) reported: usize,
     pub(super) children: usize,
@@ -38,7 +42,7 @@ pub(super) struct Life {
 
 impl Books {
     pub(super) fn new(plan: Plan) -> Arc<Self> {
-        Arc::new(Self { plan, counts: Mutex::default() })
+        Arc::new(Self { plan, counts: Mutex::default(), standalone: OnceLock::new() })
     }
 
     pub(super) fn counts(&self) -> MutexGuard<'_, Counts> {

@@ -30,6 +30,10 @@ pub(super) struct Plan {
     /// The messages that are sent just before the end.
     pub(super) backlog: usize,
     pub(super) overflow: Full,
+    /// `true` if every third call of the work panics, and the actor resumes.
+    pub(super) resumes: bool,
+    /// `true` if the actor's calls have no timeout, so that only its end can answer one that waits.
+    pub(super) has_no_timeout: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -41,6 +45,9 @@ pub(super) enum Kind {
     SupervisedPool,
     OnDispatcher,
     Entity,
+    Standalone,
+    /// A supervised child in a cycle with an earlier sibling.
+    Wired,
 }
 
 /// The type of the actor.
@@ -91,10 +98,14 @@ impl Plan {
     pub(super) fn draw(seed: u64, has_threads: bool) -> Self {
         use {End::*, Kind::*};
         let random = &mut Random::seeded(seed);
-        let kind = one_of(random, &[Plain, Plain, Pool, Reserved, Supervised, SupervisedPool, OnDispatcher, Entity]);
+        let kind = one_of(
+            random,
+            &[Plain, Plain, Pool, Reserved, Supervised, SupervisedPool, OnDispatcher, Entity, Standalone, Wired],
+        );
         let shapes = [Shape::Bare, Shape::Guarded, Shape::Reentrant];
         let ends = [Stop, StopAfterQueue, Kill, Fail, Panic, FailedStart, Link, Shutdown, DroppedNode, LastReference];
-        let is_supervised = matches!(kind, Supervised | SupervisedPool);
+        let is_supervised = matches!(kind, Supervised | SupervisedPool | Wired);
+        let has_options = matches!(kind, Plain | OnDispatcher | Standalone);
         let end = one_of(random, &ends[..ends.len() - usize::from(is_supervised)]);
         let fulls = [Full::Roomy, Full::Wait, Full::Reject, Full::DropNewest, Full::DropOldest];
         // These ends begin with a call, which must not be refused.
@@ -119,7 +130,9 @@ impl Plan {
             method_time: one_of(random, &[0, 1, 3]),
             run_time: one_of(random, &[0, 1, 2, 7]),
             backlog: one_of(random, &[0, 0, 1, 8]),
-            overflow: if matches!(kind, Plain | OnDispatcher) { one_of(random, fulls) } else { Full::Roomy },
+            overflow: if has_options { one_of(random, fulls) } else { Full::Roomy },
+            resumes: has_options && end != Panic && random.below(2) == 0,
+            has_no_timeout: has_options && random.below(2) == 0,
         }
     }
 
@@ -148,7 +161,7 @@ impl Plan {
 
     /// Returns `true` if another state follows the end.
     pub(super) fn returns(&self) -> bool {
-        let has_owner = matches!(self.kind, Kind::Supervised | Kind::SupervisedPool | Kind::Entity);
+        let has_owner = matches!(self.kind, Kind::Supervised | Kind::SupervisedPool | Kind::Wired | Kind::Entity);
         has_owner || self.ends_one_worker()
     }
 }

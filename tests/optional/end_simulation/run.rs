@@ -3,8 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use distributed_actor::{
-    ActorRef, Dispatcher, MemoryStore, Node, Overflow, SpawnOptions,
+    ActorRef, Dispatcher, MemoryStore, Node, Overflow, SpawnOptions, Terminated,
     entities::Entities,
+    standalone,
     supervision::{Child, Strategy, Supervisor, Tree},
 };
 use futures::FutureExt;
@@ -30,7 +31,8 @@ pub(super) async fn run(plan: Plan) -> Rules {
     }?;
     // An entity may report a change as lost after its method has finished.
     let is_exact = plan.kind != Kind::Entity;
-    let are_accounted_for = |counts: &Counts| counts.finished + counts.reported >= counts.accepted;
+    let counted = || books.standalone.get().map_or(0, |node| usize::try_from(node.dead_letters()).unwrap());
+    let are_accounted_for = |counts: &Counts| counts.finished + counts.reported + counted() >= counts.accepted;
     until(&books, "a message or an item has neither run nor was it reported", are_accounted_for).await?;
     let is_empty = |counts: &Counts| counts.children == 0 && counts.lives.iter().all(|life| life.owned == 0);
     until(&books, "something is left", is_empty).await?;
@@ -56,7 +58,7 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
     }
     let node = builder.start().await.unwrap();
     let (other, monitor) = (node.spawn(Other::default()), node.spawn(Other::default()));
-    let Some((actor, _tree)) = spawn::<A>(&node, plan).await else {
+    let Some((actor, _tree)) = spawn::<A>(&node, books).await else {
         books.expect_dropped(usize::MAX, "the supervisor reported the failed start");
         return Ok(());
     };
@@ -70,10 +72,14 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
         until(books, "it has not started", |counts| counts.lives.len() >= plan.states()).await?;
         sleep(plan.time(plan.run_time)).await;
     }
+    if plan.resumes && plan.end != End::FailedStart && !ActorRef::is_alive(&actor) {
+        return Err("a panic has ended an actor that resumes".into());
+    }
     if plan.end == End::Link {
         A::act(&actor, Some(End::Link), &other).await;
     }
     send_backlog(books, &actor);
+    let waiting_call = plan.has_no_timeout.then(|| tokio::spawn(A::ping(actor.clone())));
 
     let (began, time_max) = (Instant::now(), time_max(books));
     let lives = books.counts().lives.len();
@@ -82,7 +88,9 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
         end(books, &mut node, &mut actor, &other).await;
         match &mut ended {
             Some(ended) => {
-                ended.await;
+                if ended.await == Terminated::Panicked && plan.resumes {
+                    return Err("a panic is the exit reason of an actor that resumes".into());
+                }
                 books.expect_dropped(usize::MAX, "`terminated` returned");
             }
             None => {
@@ -94,6 +102,9 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
         Rules::Ok(())
     };
     timeout(LONG, ends).await.map_err(|_| "it has not ended")??;
+    if let Some(call) = waiting_call {
+        timeout(LONG, call).await.map_err(|_| "a call without a timeout has outlasted its actor")?.unwrap();
+    }
     if !plan.has_threads && began.elapsed() > time_max {
         return Err(format!("the end took {:?}, and its work at most {time_max:?}", began.elapsed()));
     }
@@ -111,8 +122,11 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
 }
 
 /// Returns `None` if the supervisor could not start the actor.
-async fn spawn<A: Subject>(node: &Node, plan: Plan) -> Option<(ActorRef<A>, Option<Tree<Node>>)> {
+async fn spawn<A: Subject>(node: &Node, books: &Arc<Books>) -> Option<(ActorRef<A>, Option<Tree<Node>>)> {
+    let plan = books.plan;
     let options = SpawnOptions::<A>::new();
+    let options = if plan.resumes { options.resume_after_panic() } else { options };
+    let options = if plan.has_no_timeout { options.call_timeout(Duration::MAX) } else { options };
     let options = match plan.overflow {
         Full::Roomy => options,
         Full::Wait => options.mailbox(2),
@@ -132,6 +146,20 @@ async fn spawn<A: Subject>(node: &Node, plan: Plan) -> Option<(ActorRef<A>, Opti
             let (actor, reserved) = node.reserve();
             reserved.spawn(A::default());
             actor
+        }
+        Kind::Standalone => {
+            let actor = standalone::spawn_with(A::with(books, None), options);
+            books.standalone.set(actor.system().clone()).unwrap();
+            actor
+        }
+        Kind::Wired => {
+            let of_sibling = books.clone();
+            let sibling =
+                Child::wired("sibling", move |siblings| Ok(Other::beside(&of_sibling, siblings.get::<A>("it")?)));
+            let books = books.clone();
+            let child = Child::wired("it", move |siblings| Ok(A::with(&books, Some(siblings.get("sibling")?))));
+            let tree = Supervisor::builder(Strategy::OneForOne).child(sibling).child(child).start(node).await.ok()?;
+            return Some((tree.child("it").unwrap(), Some(tree)));
         }
         Kind::Supervised | Kind::SupervisedPool => {
             let child =
@@ -176,11 +204,14 @@ async fn end<A: Subject>(
         End::Link => ActorRef::kill(other).await.unwrap(),
         End::LastReference => *actor = None,
         End::Shutdown => {
-            let node = node.as_ref().unwrap();
+            let node = books.standalone.get().or(node.as_ref()).unwrap();
             tokio::join!(biased; node.shutdown(), async { have_begun_to_end() });
             books.expect_dropped(usize::MAX, "`shutdown` returned");
         }
-        End::DroppedNode => *node = None,
+        End::DroppedNode => match books.standalone.get() {
+            Some(standalone) => standalone.close(),
+            None => *node = None,
+        },
     }
 }
 

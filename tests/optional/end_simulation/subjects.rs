@@ -1,6 +1,6 @@
 //! The actors of a run.
 
-use std::{future::pending, sync::Arc};
+use std::{any::Any, future::pending, sync::Arc};
 
 use distributed_actor::{ActorId, ActorRef, Context, Delegated, Node, SystemError, Terminated, distributed_actor};
 use futures::{StreamExt, stream};
@@ -16,10 +16,26 @@ use super::{
 pub(super) trait Subject:
     distributed_actor::DistributedActor<System = Node> + Default + Serialize + DeserializeOwned
 {
+    /// Creates an actor that does not ask its node for the books, and keeps the reference of a sibling.
+    fn with(books: &Arc<Books>, sibling: Option<ActorRef<Other>>) -> Self;
     fn send(me: &ActorRef<Self>, method: Method) -> Result<(), SystemError>;
+    /// Makes a call that does nothing, and waits for any answer.
+    fn ping(me: ActorRef<Self>) -> impl Future<Output = ()> + Send + 'static;
     fn open(me: &ActorRef<Self>);
     /// Makes the actor end from within, or link itself to `other`.
     fn act(me: &ActorRef<Self>, end: Option<End>, other: &ActorRef<Other>) -> impl Future<Output = ()>;
+}
+
+async fn work_or_panic(books: &Books) {
+    books.counts().begun += 1;
+    if books.plan.resumes && books.counts().begun.is_multiple_of(3) {
+        // Every other one panics after an await.
+        if books.plan.method_time > 0 && books.counts().begun.is_multiple_of(2) {
+            sleep(books.plan.time(books.plan.method_time)).await;
+        }
+        std::panic::resume_unwind(Box::new(()));
+    }
+    work(books).await;
 }
 
 async fn work(books: &Books) {
@@ -46,13 +62,21 @@ macro_rules! subject {
         pub(super) struct $name {
             #[serde(skip)]
             owned: Option<Owned>,
+            #[serde(skip)]
+            books: Option<Arc<Books>>,
+            #[serde(skip)]
+            _sibling: Option<ActorRef<Other>>,
         }
 
         #[distributed_actor($($option)*)]
         impl $name {
+            fn books(&self) -> &Arc<Books> {
+                self.books.as_ref().unwrap()
+            }
+
             #[on_start]
             fn start(&mut self, #[ctx] ctx: &Context<Self>) -> Result<(), &'static str> {
-                let books = ctx.get::<Arc<Books>>();
+                let books = &*self.books.get_or_insert_with(|| ctx.get::<Arc<Books>>().clone());
                 let (plan, owned) = (books.plan, &*self.owned.insert(books.start(*ctx.id())));
                 for _ in 0..plan.streams {
                     // In virtual time, an endless stream of calls that do not wait would stop the clock.
@@ -94,30 +118,33 @@ macro_rules! subject {
             }
 
             #[distributed]
-            async fn work(&$($access)* self, _item: Item, #[ctx] ctx: &Context<Self>) {
-                work(ctx.get::<Arc<Books>>()).await;
+            async fn work(&$($access)* self, _item: Item) {
+                work_or_panic(self.books()).await;
             }
 
             #[distributed(urgent)]
-            async fn work_first(&$($access)* self, _item: Item, #[ctx] ctx: &Context<Self>) {
-                work(ctx.get::<Arc<Books>>()).await;
+            async fn work_first(&$($access)* self, _item: Item) {
+                work_or_panic(self.books()).await;
             }
 
             #[distributed($($condition)*)]
-            async fn work_when_open(&$($access)* self, _item: Item, #[ctx] ctx: &Context<Self>) {
-                work(ctx.get::<Arc<Books>>()).await;
+            async fn work_when_open(&$($access)* self, _item: Item) {
+                work_or_panic(self.books()).await;
             }
 
             #[distributed]
-            fn work_beside(&$($access)* self, _item: Item, #[ctx] ctx: &Context<Self>) -> Delegated<()> {
-                let books = ctx.get::<Arc<Books>>().clone();
+            fn work_beside(&$($access)* self, _item: Item) -> Delegated<()> {
+                let books = self.books().clone();
                 Delegated::new(async move { work(&books).await })
             }
 
             #[distributed]
-            fn open(&mut self, #[ctx] ctx: &Context<Self>) {
-                ctx.get::<Arc<Books>>().counts().is_open = true;
+            fn open(&mut self) {
+                self.books().counts().is_open = true;
             }
+
+            #[distributed]
+            fn ping(&mut self) {}
 
             #[distributed(urgent)]
             fn act(&mut self, end: Option<End>, other: ActorRef<Other>, #[ctx] ctx: &Context<Self>) {
@@ -139,6 +166,14 @@ macro_rules! subject {
         }
 
         impl Subject for $name {
+            fn with(books: &Arc<Books>, sibling: Option<ActorRef<Other>>) -> Self {
+                Self { owned: None, books: Some(books.clone()), _sibling: sibling }
+            }
+
+            async fn ping(me: ActorRef<Self>) {
+                let _ = me.ping().await;
+            }
+
             fn send(me: &ActorRef<Self>, method: Method) -> Result<(), SystemError> {
                 match method {
                     Method::Ordinary => me.work(Item::default()).send(),
@@ -171,9 +206,9 @@ subject!(
     }
 
     #[on_stop]
-    async fn stop(&mut self, #[ctx] ctx: &Context<Self>) {
+    async fn stop(&mut self) {
         self.owned.iter().for_each(Owned::begins_to_end);
-        sleep(ctx.get::<Arc<Books>>().plan.time(2)).await;
+        sleep(self.books().plan.time(2)).await;
     }
 );
 
@@ -181,17 +216,25 @@ subject!(Reentrant, [reentrant], [], [],);
 
 type InOther = Box<dyn FnOnce(&Context<Other>) + Send>;
 
-/// A child, a linked actor or a monitor.
+/// A child, a sibling, a linked actor or a monitor.
 #[derive(Default)]
 pub(super) struct Other {
     of_child: Option<Arc<Books>>,
+    _sibling: Option<Box<dyn Any + Send>>,
 }
 
 #[distributed_actor]
 impl Other {
     fn child(books: &Arc<Books>) -> Self {
         books.counts().children += 1;
-        Self { of_child: Some(books.clone()) }
+        Self { of_child: Some(books.clone()), _sibling: None }
+    }
+
+    /// Creates a sibling, which is counted like a child.
+    pub(super) fn beside(books: &Arc<Books>, sibling: impl Any + Send) -> Self {
+        let mut other = Self::child(books);
+        other._sibling = Some(Box::new(sibling));
+        other
     }
 
     #[local]
