@@ -62,10 +62,10 @@
 //! | `#[distributed]` | any node | need serde's traits |
 //! | `#[local]` | only the actor's own node | may be any `Send` values, such as sockets and channels |
 //!
-//! A [`Node`] runs actors. One that does not listen opens no socket.
+//! [`standalone::spawn`] runs an actor on the current tokio runtime. [`Node::spawn`] runs one that other processes can reach.
 //!
 //! ```
-//! # use distributed_actor::{Node, distributed_actor};
+//! # use distributed_actor::{distributed_actor, standalone};
 //! struct Counter {
 //!     value: u64,
 //! }
@@ -81,8 +81,7 @@
 //!
 //! # #[tokio::main]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let node = Node::builder().start().await?;
-//! let counter = node.spawn(Counter { value: 0 });
+//! let counter = standalone::spawn(Counter { value: 0 });
 //! assert_eq!(counter.add(2).await?, 2);
 //! assert_eq!(counter.add(3).await?, 5);
 //! # Ok(())
