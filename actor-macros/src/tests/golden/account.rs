@@ -116,8 +116,8 @@ const _: () = {
             self.0.call::<__withdraw>((cents,))
         }
         #[deprecated = "ask for the balance"]
-        /// The account,
-        /// as it is.
+        #[cfg_attr(not(doctest), doc = " The account,")]
+        #[cfg_attr(not(doctest), doc = " as it is.")]
         pub(crate) fn r#move(
             &self,
             arg0_: (ActorRef<shop::Account>, u8),

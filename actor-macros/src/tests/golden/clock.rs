@@ -151,7 +151,7 @@ const _: () = {
         }
     }
     impl<'__object> ClockMethods<'__object> {
-        /// Returns the time.
+        #[cfg_attr(not(doctest), doc = " Returns the time.")]
         pub fn now(
             &self,
         ) -> ::distributed_actor::__macro::Call<'_, __now, (dyn Clock + '__object)> {
@@ -231,7 +231,7 @@ const _: () = {
     where
         <__Called as ::distributed_actor::__macro::Callable>::Context: ::distributed_actor::__macro::ContextKind,
     {
-        /// Returns the time.
+        #[cfg_attr(not(doctest), doc = " Returns the time.")]
         pub fn now(
             &self,
         ) -> ::distributed_actor::__macro::Call<

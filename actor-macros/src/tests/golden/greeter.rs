@@ -97,7 +97,7 @@ const _: () = {
         }
     }
     impl GreeterMethods {
-        /// Runs on whichever node the greeter lives on.
+        #[cfg_attr(not(doctest), doc = " Runs on whichever node the greeter lives on.")]
         fn hello(
             &self,
             name: String,

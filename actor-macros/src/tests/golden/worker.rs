@@ -379,7 +379,7 @@ const _: () = {
         ::distributed_actor::__macro::RegisteredConstructor(& __create_entry)
     }
     impl Worker {
-        /// Works under this name.
+        #[cfg_attr(not(doctest), doc = " Works under this name.")]
         pub fn spawn_create(
             name: String,
             peers: Vec<ActorRef<Worker>>,
