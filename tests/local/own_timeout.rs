@@ -6,6 +6,7 @@ use actor_testkit::Network;
 use distributed_actor::{
     ActorRef, CallError, Context, Node, Outcome, SpawnOptions, Streaming, SystemError, distributed_actor, standalone,
 };
+use futures::StreamExt;
 use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -33,7 +34,8 @@ impl Engine {
     }
 
     #[distributed]
-    fn time_for_stream(&mut self, _items: Streaming<u8>, #[ctx] ctx: &Context<Self>) -> Duration {
+    async fn time_for_stream(&mut self, items: Streaming<u8>, #[ctx] ctx: &Context<Self>) -> Duration {
+        items.count().await;
         self.time_left(ctx)
     }
 

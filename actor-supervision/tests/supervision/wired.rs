@@ -69,6 +69,11 @@ fn knows(name: &str, next: &'static str) -> Child<Node> {
     Child::wired(name, move |siblings| Ok(Peer { next: Some(siblings.get(next)?), ..Peer::default() }))
 }
 
+async fn slow_peer() -> Peer {
+    sleep(SECOND).await;
+    Peer::default()
+}
+
 fn patient(strategy: Strategy) -> SupervisorBuilder<Node> {
     Supervisor::builder(strategy).intensity(100, SECOND)
 }
@@ -103,13 +108,9 @@ async fn children_in_a_cycle_reach_each_other_after_every_restart() {
 #[tokio::test(start_paused = true)]
 async fn a_message_to_a_later_sibling_of_any_kind_waits_for_its_start() {
     let node = Node::builder().start().await.unwrap();
-    let slow = async || {
-        sleep(SECOND).await;
-        Peer::default()
-    };
     let later = [
         Child::new("later", Peer::default),
-        Child::new("later", move || slow()),
+        Child::new("later", slow_peer),
         Child::new("later", Peer::spawn_create()),
         Child::new("later", Peer::default).dispatcher(&Dispatcher::new()),
         Child::pool("later", 1, Peer::default),

@@ -114,6 +114,9 @@ impl Plan {
         let methods = if matches!(kind, Pool | SupervisedPool) { &METHODS[1..] } else { &METHODS };
         let [streams, timers, closure_timers, futures, tasks, children] =
             [(); 6].map(|()| one_of(random, &[0, 0, 1, 2, 3]));
+        let method = if random.below(2) == 0 { Method::Ordinary } else { one_of(random, methods) };
+        // Endless urgent inputs would keep a call waiting, and its reference would keep them going.
+        let may_starve = method == Method::Urgent && end == LastReference;
         Self {
             has_threads,
             kind,
@@ -126,13 +129,13 @@ impl Plan {
             futures,
             tasks,
             children,
-            method: if random.below(2) == 0 { Method::Ordinary } else { one_of(random, methods) },
+            method,
             method_time: one_of(random, &[0, 1, 3]),
             run_time: one_of(random, &[0, 1, 2, 7]),
             backlog: one_of(random, &[0, 0, 1, 8]),
             overflow: if has_options { one_of(random, fulls) } else { Full::Roomy },
             resumes: has_options && end != Panic && random.below(2) == 0,
-            has_no_timeout: has_options && random.below(2) == 0,
+            has_no_timeout: has_options && !may_starve && random.below(2) == 0,
         }
     }
 
