@@ -17,7 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
 use crate::{
     ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
-    Local, Protocol, ProtocolContext, Proxy, SystemFailure, Target, Terminated, Trial, WeakLocal,
+    Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
     lifecycle::end_listeners::Ended,
     system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
 };
@@ -142,8 +142,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// such an actor, ask its supervisor.
     ///
     /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::NodeLost`], with the
-    /// text of [`Unauthorized`](crate::SystemError::Unauthorized). An actor system that cannot stop or watch remote actors says so
-    /// in the same way.
+    /// text of [`Unauthorized`](crate::SystemError::Unauthorized). Another actor system says so in the same way if it cannot stop or
+    /// watch remote actors, but it reports no refusal.
     ///
     #[doc = include_str!("../examples/stop.md")]
     pub fn stop(&self) -> Termination {
@@ -156,7 +156,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             None => {
                 // Watch first: a watch sent after the stop could arrive when the actor is already forgotten.
                 let ended = watched(target);
-                ended.unless_refused(target.system().request_stop(target.id()))
+                ended.unless_refused(abilities::request_stop(target.system(), target.id()))
             }
         }
     }
@@ -401,7 +401,7 @@ pub struct Termination {
 
 impl Termination {
     /// Returns a future that also completes if the request to stop fails, because the actor may then never end.
-    pub(crate) fn unless_refused<F: SystemFailure>(mut self, request: BoxFuture<'static, Result<(), F>>) -> Self {
+    pub(crate) fn unless_refused(mut self, request: abilities::StopRequest) -> Self {
         let mut request = Some(request);
         let either = poll_fn(move |cx| {
             let ended = Pin::new(&mut self).poll(cx);
@@ -412,7 +412,7 @@ impl Termination {
                 return ended;
             };
             request = None;
-            answer.err().and_then(|error| abilities::not_stopped(&error)).map_or(ended, Poll::Ready)
+            answer.err().and_then(abilities::not_stopped).map_or(ended, Poll::Ready)
         });
         Self { ended: Ended::Waiting(Box::pin(either)) }
     }

@@ -11,7 +11,7 @@ use actor_wire::{OnDrop, after, lock, now};
 
 use crate::{
     ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal, call::cancel::Latch,
-    cell::Job, yield_now,
+    cell::Job, system::abilities, yield_now,
 };
 
 /// Through how many mailboxes a drain follows the messages that accepted work sends on. Without a limit, it would never end
@@ -46,7 +46,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
         let ended = this.terminated();
         let Some(local) = Self::local(this) else {
-            return ended.unless_refused(this.system().request_stop_after_queue(this.id()));
+            return ended.unless_refused(abilities::request_stop_after_queue(this.system(), this.id()));
         };
         local.erase().stop_after_queue();
         ended

@@ -258,7 +258,7 @@ impl<S: ActorSystem> ActorCell<S> {
                         local.stop();
                     }
                 }
-                LinkedActor::Elsewhere(_, system) => drop(system.request_stop(&id)),
+                LinkedActor::Elsewhere(_, system) => system.remote_stop(&id),
             }
         }
         true

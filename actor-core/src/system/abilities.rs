@@ -7,12 +7,13 @@ use std::{
     fmt::Display,
 };
 
-use actor_wire::system_error;
-
 use crate::{
     ActorSystem, BoxFuture, DecodeContext, InvocationEncoder, MethodInfo, NetworkError, Reply, Shape, SystemError,
-    SystemFailure, Terminated,
+    Terminated,
 };
+
+/// A request to stop that was sent. It need not complete unless it fails.
+pub(crate) type StopRequest = BoxFuture<'static, Result<(), SystemError>>;
 
 thread_local! {
     /// Set by the default of a method that asks an actor to stop. Such a method has no result by which to say so.
@@ -32,27 +33,40 @@ pub(super) fn cannot_stop(method: &str, actor: &dyn Display) {
     warn_of_default(method, actor);
 }
 
+/// Asks a remote actor to stop. The result fails if the system cannot do that, or if a node's peer refuses.
+pub(crate) fn request_stop<S: ActorSystem>(system: &S, target: &S::ActorId) -> StopRequest {
+    match system.internals() {
+        Some(node) => node.request_stop(target),
+        None => request_with("remote_stop", &|| system.remote_stop(target)),
+    }
+}
+
+/// Asks a remote actor to stop after its queue, with a result like that of [`request_stop`].
+pub(crate) fn request_stop_after_queue<S: ActorSystem>(system: &S, target: &S::ActorId) -> StopRequest {
+    match system.internals() {
+        Some(node) => node.request_stop_after_queue(target),
+        None => request_with("remote_stop_after_queue", &|| system.remote_stop_after_queue(target)),
+    }
+}
+
 /// Calls `request`, which calls `method` of a system. The result fails if that is the default.
-pub(super) fn request_stop<F: SystemFailure>(
-    method: &str,
-    request: impl FnOnce(),
-) -> BoxFuture<'static, Result<(), F>> {
+fn request_with(method: &str, request: &dyn Fn()) -> StopRequest {
     CANNOT_STOP.set(false);
     request();
     let mut result = Ok(());
     if CANNOT_STOP.replace(false) {
         let why = format!("a remote actor cannot be stopped: {}", lacks(method));
-        result = Err(SystemError::Network(NetworkError::without_node(why)).into());
+        result = Err(SystemError::Network(NetworkError::without_node(why)));
     }
     Box::pin(std::future::ready(result))
 }
 
 /// Returns what a caller of `stop` learns if the request has failed. `None` if the actor is gone, which its watch reports.
-pub(crate) fn not_stopped(error: &impl SystemFailure) -> Option<Terminated> {
-    let lost = match system_error(error) {
+pub(crate) fn not_stopped(error: SystemError) -> Option<Terminated> {
+    let lost = match error {
         SystemError::UnknownActor { .. } => return None,
         SystemError::Network(lost) => lost,
-        _ => NetworkError::without_node(format!("the request to stop has failed: {error}")),
+        error => NetworkError::without_node(format!("the request to stop has failed: {error}")),
     };
     Some(Terminated::NodeLost(lost))
 }

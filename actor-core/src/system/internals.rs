@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{ActorSystem, BoxFuture, Ending, Hold};
+use crate::{ActorSystem, BoxFuture, Ending, Hold, SystemError};
 
 /// The node's private part of [`ActorSystem`]. A node also keeps a runtime, and shows itself to the watchdog.
 #[doc(hidden)]
@@ -15,6 +15,12 @@ pub trait Internals<S: ActorSystem> {
     /// # Errors
     /// Returns the task if there is no runtime to run it.
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>>;
+
+    /// Asks a remote actor to stop, even if the future is never polled. Unless the request fails, the future need not complete.
+    fn request_stop(&self, target: &S::ActorId) -> BoxFuture<'static, Result<(), SystemError>>;
+
+    /// Asks a remote actor to stop after its queue, and reports a refusal like [`request_stop`](Self::request_stop).
+    fn request_stop_after_queue(&self, target: &S::ActorId) -> BoxFuture<'static, Result<(), SystemError>>;
 
     /// Returns this handle of a reference if no other one leads to its actor. Such a handle is unguarded.
     fn only_way_to(&self, id: &S::ActorId) -> Option<&S>;

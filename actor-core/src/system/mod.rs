@@ -69,8 +69,8 @@ impl Drop for Ending {
 /// The type that implements the trait is a handle that is `Send`, `Sync` and cheap to clone: every reference has a clone of it.
 ///
 /// # What every system gets
-/// All that needs no network works with the trait's defaults: mailboxes, deadlines, hooks, timers, children, local links,
-/// dispatchers and supervisors, also for callers on threads without a runtime. These take the place of the methods of `Node`:
+/// All that needs no network works with the trait's defaults: mailboxes, deadlines, hooks, timers, children, local links
+/// and dispatchers, also for callers on threads without a runtime. These take the place of the methods of `Node`:
 ///
 /// - [`spawn`](crate::spawn), [`spawn_with`](crate::spawn_with), [`spawn_pool`](crate::spawn_pool),
 ///   [`spawn_cloned`](crate::spawn_cloned) and [`reserve`](crate::reserve) start actors.
@@ -80,7 +80,7 @@ impl Drop for Ending {
 /// | ability | methods | what a user sees without it |
 /// |---|---|---|
 /// | watching | [`remote_terminated`](Self::remote_terminated) | `terminated()` of a remote actor returns [`NodeLost`](Terminated::NodeLost) at once, with a text that names this method. Links and monitors log a warning, and miss the end. `is_alive` stays `true`. |
-/// | stopping | [`remote_stop`](Self::remote_stop) and [`remote_stop_after_queue`](Self::remote_stop_after_queue), or [`request_stop`](Self::request_stop) and [`request_stop_after_queue`](Self::request_stop_after_queue) | The actor goes on. A warning is logged, and `stop()` returns such a `NodeLost`. |
+/// | stopping | [`remote_stop`](Self::remote_stop), [`remote_stop_after_queue`](Self::remote_stop_after_queue) | The actor goes on. A warning is logged, and `stop()` returns such a `NodeLost`. |
 /// | killing | [`remote_kill`](Self::remote_kill) | `kill` fails with `UnknownMethod`, and logs a warning. |
 /// | links in both directions | [`remote_link`](Self::remote_link) | `link` and `depend_on` log a warning. The remote actor does not learn of them. |
 /// | references that keep their actors | [`reference_encoded`](Self::reference_encoded), [`hold`](Self::hold) | An actor ends with its last local reference. Remote calls then fail with `UnknownActor`. |
@@ -90,7 +90,7 @@ impl Drop for Ending {
 /// | own limits and values | [`settings`](Self::settings) | The default [`Settings`] apply, and `ctx.get` finds nothing. |
 /// | own tasks and timers | [`execute`](Self::execute), [`sleep_until`](Self::sleep_until) | An actor runs on the tokio runtime that has spawned it. |
 /// | statistics | [`statistics`](Self::statistics) | Nothing is counted. |
-/// | remote spawn | the trait [`SpawnSystem`](crate::SpawnSystem) | `spawn_on` and `exactly_once` do not compile. |
+/// | supervisors and remote spawn | the trait [`SpawnSystem`](crate::SpawnSystem) | Supervisors, actor groups, `spawn_on` and `exactly_once` do not compile. |
 ///
 /// Only a `Node` sends streams. With another system, a remote call whose arguments or result contain a `Streaming` fails with
 /// [`Unencodable`](SystemError::Unencodable) before it is sent.
@@ -213,7 +213,7 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
 
     /// Passes a request to stop a remote actor to [`AnyLocal::stop`] there. The default logs a warning.
     ///
-    /// If the other node may refuse, implement [`request_stop`](Self::request_stop) instead.
+    /// A refusal is not reported: [`stop().await`](crate::ActorRef::stop) goes on waiting for the actor's end.
     fn remote_stop(&self, target: &Self::ActorId) {
         abilities::cannot_stop("remote_stop", target);
     }
@@ -222,25 +222,6 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// logs a warning.
     fn remote_stop_after_queue(&self, target: &Self::ActorId) {
         abilities::cannot_stop("remote_stop_after_queue", target);
-    }
-
-    /// Asks a remote actor to stop, and reports a refusal. The default calls [`remote_stop`](Self::remote_stop).
-    ///
-    /// Send the request even if the future is never polled. Unless the request fails, the future need not complete.
-    ///
-    /// # Errors
-    /// If the actor goes on running. [`stop`](crate::ActorRef::stop) then returns [`Terminated::NodeLost`], with the error's text.
-    fn request_stop(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
-        abilities::request_stop("remote_stop", || self.remote_stop(target))
-    }
-
-    /// Asks a remote actor to stop after its queue, and reports a refusal like [`request_stop`](Self::request_stop). The default
-    /// calls [`remote_stop_after_queue`](Self::remote_stop_after_queue).
-    ///
-    /// # Errors
-    /// If the actor goes on running.
-    fn request_stop_after_queue(&self, target: &Self::ActorId) -> BoxFuture<'static, Result<(), Self::Error>> {
-        abilities::request_stop("remote_stop_after_queue", || self.remote_stop_after_queue(target))
     }
 
     /// Passes a request to [kill](crate::ActorRef::kill) a remote actor to [`AnyLocal::kill`] there, and returns its result.
@@ -280,7 +261,8 @@ pub trait ActorSystem: Clone + SendSyncSystem + 'static {
     /// Runs an actor's task. The default uses the current tokio runtime.
     ///
     /// That is the runtime which has spawned the actor, if the caller's thread has none. It is also preferred to another one if it
-    /// has worker threads, and has not ended. An actor that was spawned outside any runtime needs one on its callers' threads.
+    /// has worker threads, and has not ended. An actor that was spawned outside any runtime needs one on its callers' threads,
+    /// and ends at once if it has a method under `#[on_start]`.
     ///
     /// # Errors
     /// Returns the task if there is no runtime to run it.

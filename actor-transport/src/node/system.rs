@@ -126,14 +126,6 @@ impl ActorSystem for Node {
         signal(self, target, Signal::StopAfterQueue);
     }
 
-    fn request_stop(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        request(self, target, Signal::Stop)
-    }
-
-    fn request_stop_after_queue(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        request(self, target, Signal::StopAfterQueue)
-    }
-
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
         kill(self, target)
     }
@@ -224,6 +216,14 @@ impl Internals<Self> for Node {
             task.await;
             drop(counted);
         }))
+    }
+
+    fn request_stop(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+        request(self, target, Signal::Stop)
+    }
+
+    fn request_stop_after_queue(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+        request(self, target, Signal::StopAfterQueue)
     }
 
     fn only_way_to(&self, id: &ActorId) -> Option<&Self> {
