@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use actor_wire::{catch_panic, decode_arguments, system_error};
+use actor_wire::{catch_panic, decode_arguments};
 use bytes::Bytes;
 
 use super::{
@@ -243,7 +243,7 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
         Err(CallError::Actor(error)) => M::Reply::answer(Err(error), handler),
         Err(CallError::System(error)) => {
             let panics = PanicPolicy::of(actor.system());
-            handler.on_failure(panics.apply(system_error(&error)));
+            handler.on_failure(panics.apply(panics.convert(&error)));
         }
     }
 }

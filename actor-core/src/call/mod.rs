@@ -42,7 +42,7 @@ use std::{
     task::{Context as TaskContext, Poll},
 };
 
-use actor_wire::{runtime::coop, system_error};
+use actor_wire::runtime::coop;
 
 pub(crate) use self::options::CallOptions;
 use crate::{
@@ -55,6 +55,7 @@ use crate::{
         enqueue::Tried,
         frame::{has_own_budget, may_go_on},
         local_only::not_here,
+        peer_answer::PanicPolicy,
         progress::{Progress, Step, count_thrown, counted},
     },
     cell::AnyActor,
@@ -285,12 +286,13 @@ impl<T: Send + 'static> Delegated<T> {
         A: ?Sized + Callable + 'static,
         M: Method<A, Reply: Reply<RequirementOf<A>, Declared = T>>,
     {
+        let panics = PanicPolicy::of(call.target.system());
         let call = call.into_owned();
         Self(ReplySource::Later(Box::pin(async move {
             let result = match call.await {
                 Ok(value) => Ok(value),
                 Err(CallError::Actor(error)) => Err(error),
-                Err(CallError::System(error)) => return Err(system_error(&error).after_execution()),
+                Err(CallError::System(error)) => return Err(panics.convert(&error).after_execution()),
             };
             Ok(M::Reply::join(result))
         })))

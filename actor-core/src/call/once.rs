@@ -11,7 +11,7 @@ use actor_wire::{compat::Refusal, lock};
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-use super::reply_cell::ReplyReceiver;
+use super::{peer_answer::PanicPolicy, reply_cell::ReplyReceiver};
 use crate::{
     CallScope, CodecError, DecodeContext, EncodeBuffer, EntityNames, MethodSchema, MethodTypes, OnceId, Outcome,
     SystemError,
@@ -196,11 +196,20 @@ struct OnceState {
     method: Option<ResultTypes>,
     /// `None` once the reply was delivered, or the caller has given up.
     deliver: Option<Deliver>,
+    /// Whether `deliver` gets the text of a panic.
+    panics: PanicPolicy,
 }
 
 impl OnceState {
     fn new(deliver: Deliver) -> Mutex<Self> {
-        Mutex::new(Self { has_begun: false, is_held: false, result: None, method: None, deliver: Some(deliver) })
+        Mutex::new(Self {
+            has_begun: false,
+            is_held: false,
+            result: None,
+            method: None,
+            deliver: Some(deliver),
+            panics: PanicPolicy::WithText,
+        })
     }
 }
 
@@ -251,6 +260,11 @@ impl OnceReply {
 
     pub(crate) fn set_method(&self, method: ResultTypes) {
         lock(&self.state).method = Some(method);
+    }
+
+    /// Keeps the text of a panic from the system that has made this reply.
+    pub(crate) fn hide_panic_text(&self) {
+        lock(&self.state).panics = PanicPolicy::WithoutText;
     }
 
     pub(crate) fn types(&self) -> Option<MethodTypes> {
@@ -397,10 +411,12 @@ impl OnceReply {
     }
 
     fn deliver(&self, mut state: MutexGuard<'_, OnceState>) {
-        let (result, deliver) = (state.result.clone(), state.deliver.take());
+        let result = state.result.clone();
+        let deliver = state.deliver.take();
+        let panics = state.panics;
         drop(state);
         if let (Some(result), Some(deliver)) = (result, deliver) {
-            deliver(result);
+            deliver(result.map_err(|error| panics.apply(error)));
         }
     }
 }
@@ -421,9 +437,12 @@ impl ReplyReceiver for OnceReply {
     }
 
     fn fail(&self, error: SystemError) {
-        let deliver = lock(&self.state).deliver.take();
+        let mut state = lock(&self.state);
+        let deliver = state.deliver.take();
+        let panics = state.panics;
+        drop(state);
         if let Some(deliver) = deliver {
-            deliver(Err(error));
+            deliver(Err(panics.apply(error)));
         }
     }
 

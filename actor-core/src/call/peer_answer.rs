@@ -1,11 +1,11 @@
 //! The answer to a call from another node.
 
-use std::sync::Mutex;
+use std::{any::TypeId, sync::Mutex};
 
-use actor_wire::lock;
+use actor_wire::{lock, system_error};
 
 use super::reply_cell::ReplyReceiver;
-use crate::{ActorSystem, ResultHandler, SystemError, system::any_result::AnyResult};
+use crate::{ActorSystem, Outcome, ResultHandler, SystemError, SystemFailure, system::any_result::AnyResult};
 
 /// The result handler of a call from another node. `None` once it was used.
 pub(crate) struct PeerAnswer<S: ActorSystem>(Mutex<Option<Answering<S>>>, PanicPolicy);
@@ -39,6 +39,20 @@ impl PanicPolicy {
             }
             error => error,
         }
+    }
+
+    /// Converts the failure of a call that was passed on, for the reply to the first call.
+    ///
+    /// A system's own error type converts only to its text, in which that of a panic cannot be found again. So such a text is
+    /// left out if the method has run.
+    pub(crate) fn convert<F: SystemFailure>(self, error: &F) -> SystemError {
+        let is_own_type = TypeId::of::<F>() != TypeId::of::<SystemError>();
+        if self == Self::WithText || !is_own_type || error.outcome() != Outcome::Executed {
+            return system_error(error);
+        }
+        let text = "the call was passed on, and its method has panicked or its reply has failed; to see the error, set \
+                    `Settings::send_panic_text`";
+        SystemError::Opaque { text: text.into() }
     }
 }
 

@@ -187,6 +187,9 @@ fn serve<S: ActorSystem>(
     }
     if let Some(once) = &once {
         once.set_method(method.result_types());
+        if panics == PanicPolicy::WithoutText {
+            once.hide_panic_text();
+        }
     }
     let (receiver, parts) = caller.wait_for(header, once);
     let mode = EnqueueMode { inline: inline && caller.cancel.is_some(), ..EnqueueMode::QUEUED };

@@ -7,6 +7,8 @@ use tokio::time::sleep;
 
 include!("program.rs");
 
+mod panics;
+
 #[test]
 fn the_program_runs() {
     main().unwrap();
