@@ -34,6 +34,7 @@ use crate::{
         actor_runtime::ActorRuntime,
         delegations::Delegations,
         estimate::Estimates,
+        inline::may_run_inline,
         pool::RunOnce,
         round::{is_here, submit},
     },
@@ -93,10 +94,20 @@ impl<S: ActorSystem> CellCore<S> {
     /// Lets this thread start tasks on the actor's runtime, until the result is dropped.
     #[inline(always)]
     pub(crate) fn enter_runtime(&self) -> Option<EnterGuard<'_>> {
-        if self.system.internals().is_some() || is_here(&self.system) {
+        // Without a pool, a system may have rounds on several runtimes.
+        if self.system.internals().is_some() || (self.system.settings().pool.is_some() && is_here(&self.system)) {
             return None;
         }
         self.runtime.as_ref()?.enter()
+    }
+
+    /// Returns `true` if the actor's methods may run on this thread, for their caller.
+    #[inline(always)]
+    pub(super) fn may_run_inline(&self) -> bool {
+        if !may_run_inline(self.system.settings()) {
+            return false;
+        }
+        self.system.internals().is_some() || !self.runtime.as_ref().is_some_and(|own| own.is_elsewhere(&self.system))
     }
 
     /// Has the system run a task on the actor's runtime. Returns the task if there is no runtime.

@@ -29,11 +29,7 @@ use crate::{
         trace::spans_are_wanted,
     },
     catch_panic,
-    scheduler::{
-        dispatcher::Entered,
-        estimate::RunMode,
-        inline::{has_stack_left, may_run_inline},
-    },
+    scheduler::{dispatcher::Entered, estimate::RunMode, inline::has_stack_left},
 };
 
 /// How many full mailboxes may redirect one job. Two of them could otherwise redirect it forever.
@@ -215,7 +211,7 @@ impl<S: ActorSystem> ActorCell<S> {
     #[inline(always)]
     fn take_if_short(&self, method: &MethodInfo) -> Option<(Box<CellState<S>>, RunMode)> {
         let settings = self.system.settings();
-        if may_run_inline(settings) { self.mailbox.take(method.place(), settings.inline_time_max) } else { None }
+        if self.may_run_inline() { self.mailbox.take(method.place(), settings.inline_time_max) } else { None }
     }
 
     /// Takes the state for a `fn` of an actor that has options, or has not run the method yet.
@@ -242,7 +238,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Takes the state of an idle actor that has not run this method yet, if it was short in other actors. Not on a
     /// runtime with one thread: a simulated network must not depend on anything outside it.
     fn take_for_first(&self, method: &'static MethodInfo) -> Option<(Box<CellState<S>>, RunMode)> {
-        let is_first = may_run_inline(self.system.settings()) && self.estimate(method).is_of_others && workers() > 1;
+        let is_first = self.may_run_inline() && self.estimate(method).is_of_others && workers() > 1;
         if is_first { Some((self.mailbox.take_unless_needed()?, RunMode::InlineAndMeasure)) } else { None }
     }
 
@@ -260,7 +256,7 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> Option<(Box<CellState<S>>, RunMode)> {
         let (dispatcher, estimates) = (self.dispatcher()?, &self.rare.as_ref()?.estimates);
         let mode = estimates.judge(method.place(), self.system.settings().inline_time_max);
-        if mode == RunMode::Schedule || !may_run_inline(self.system.settings()) {
+        if mode == RunMode::Schedule || !self.may_run_inline() {
             return None;
         }
         *entered = Some(dispatcher.try_enter()?);
@@ -282,7 +278,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return Some(RunMode::Inline);
         }
         let mode =
-            may_run_inline(settings).then(|| self.mailbox.estimates().judge(method.place(), settings.inline_time_max));
+            self.may_run_inline().then(|| self.mailbox.estimates().judge(method.place(), settings.inline_time_max));
         mode.filter(|mode| *mode != RunMode::Schedule)
     }
 
@@ -305,7 +301,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return Err(Envelope::Job(job).refused(error));
         }
         let judged = match job.head.method {
-            Some(method) if inline && may_run_inline(self.system.settings()) => {
+            Some(method) if inline && self.may_run_inline() => {
                 Some((method.place(), self.system.settings().inline_time_max))
             }
             _ => None,

@@ -32,10 +32,7 @@ use super::{
 use crate::{
     ActorSystem, MethodInfo, SystemError, Terminated,
     call::{frame::notice_yield, queued::PendingReply, result_to::note_result, spans::is_in_other_span},
-    scheduler::{
-        inline::may_run_inline,
-        tick::{Listed, TICK},
-    },
+    scheduler::tick::{Listed, TICK},
     system::any_result::{AnyResult, BegunMethod},
 };
 
@@ -113,8 +110,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Polls the method of the call with this number. If it returns, its result is in `result`.
     pub(crate) fn poll_for_caller(&self, number: u64, waker: &Waker, result: &mut dyn AnyResult<S>) -> Polled {
-        let settings = self.system.settings();
-        let Some(slot) = self.caller_slot().filter(|_| may_run_inline(settings)) else { return Polled::NotHere };
+        let Some(slot) = self.caller_slot().filter(|_| self.may_run_inline()) else { return Polled::NotHere };
         let mut taken = {
             let state = &mut *lock(&slot.0);
             if state.number == number && !self.mailbox.needs_attention() { state.pending.take() } else { None }

@@ -11,7 +11,7 @@ use crate::{
     scheduler::{
         estimate::{Estimate, Estimates, nanos_elsewhere, tell_others},
         pool::Ready,
-        round::{is_here, submit},
+        round::{is_here, submit, submit_elsewhere},
     },
 };
 
@@ -85,9 +85,11 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Runs `ready` soon, on the actor's dispatcher if it has one.
     pub(super) fn run_soon(&self, ready: Box<dyn Ready>) {
-        let _runtime = self.enter_runtime();
+        let entered = self.enter_runtime();
         match self.dispatcher() {
             Some(dispatcher) => dispatcher.submit(&self.system, ready),
+            // A round on this thread belongs to another runtime.
+            None if entered.is_some() => submit_elsewhere(&self.system, ready),
             None => submit(&self.system, ready),
         }
     }

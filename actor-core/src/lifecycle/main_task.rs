@@ -17,6 +17,7 @@ use crate::{
     ActorSystem, BoxFuture,
     call::frame::as_main,
     scheduler::{
+        actor_runtime::ActorRuntime,
         pool::Ready,
         round::{collect, is_here, submit},
     },
@@ -43,6 +44,8 @@ pub(super) struct MainTask<S: ActorSystem>(Arc<SharedTask<S>>);
 
 struct SharedTask<S: ActorSystem> {
     system: S,
+    /// The runtime of the task, unless the system has its own.
+    runtime: Option<Arc<ActorRuntime>>,
     /// [`WOKEN`], [`RUNNING`], both or neither.
     stage: AtomicU8,
     is_short: AtomicBool,
@@ -67,6 +70,7 @@ impl<S: ActorSystem> MainTask<S> {
             MainWork { future: Some(future), waker: waker.clone(), task: waker.clone(), polls: 0, short_polls: 0 };
         let shared = Arc::new(SharedTask {
             system: system.unguarded(),
+            runtime: ActorRuntime::of(system),
             stage: AtomicU8::new(WOKEN),
             is_short: AtomicBool::new(false),
             work: Mutex::new(work),
@@ -136,7 +140,8 @@ impl<S: ActorSystem> SharedTask<S> {
     }
 
     fn schedule(self: Arc<Self>) {
-        if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) {
+        let is_elsewhere = || self.runtime.as_ref().is_some_and(|own| own.is_elsewhere(&self.system));
+        if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) && !is_elsewhere() {
             submit(&self.system, Box::new(WokenWork(self.clone())));
         } else {
             self.wake_task();

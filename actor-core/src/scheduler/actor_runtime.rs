@@ -115,6 +115,17 @@ impl ActorRuntime {
         if is_needed && !self.has_ended.load(Relaxed) { Some(self.handle.enter()) } else { None }
     }
 
+    /// Returns `true` if code that belongs to this runtime must not run on this thread, because that is on another one.
+    ///
+    /// The timers, sockets and tasks that the code creates would end with the other runtime. A system with a pool of its own
+    /// keeps its code on the runtime of that pool already.
+    pub(crate) fn is_elsewhere(&self, system: &impl ActorSystem) -> bool {
+        system.settings().pool.is_none()
+            && self.has_workers()
+            && !self.has_ended.load(Relaxed)
+            && Handle::try_current().is_ok_and(|current| current.id() != self.handle.id())
+    }
+
     pub(super) fn has_workers(&self) -> bool {
         workers_of(&self.handle) > 0
     }

@@ -98,8 +98,9 @@ pub(crate) fn is_here<S: ActorSystem>(system: &S) -> bool {
     OF.get() == key(system.settings())
 }
 
+/// Runs `ready` soon, in a round of the system's pool, or of the current runtime.
 #[inline(never)]
-fn submit_elsewhere<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
+pub(crate) fn submit_elsewhere<S: ActorSystem>(system: &S, ready: Box<dyn Ready>) {
     pool_of(system).add(system, |shared| shared.ready.push_back(ready));
 }
 
