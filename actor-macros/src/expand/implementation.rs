@@ -47,7 +47,11 @@ fn implements(implementation: &Implementation) -> TokenStream {
 fn concrete(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
     let (support, user, ty) = (support(options), ident.span(), ty.to_token_stream());
-    let system = system(options, &support);
+    // rustc takes the impl for the chosen type to be public, and a system of the user's may be private.
+    let (system_name, system) = match &options.system {
+        Some(own) => numbers::public_name(&support, &quote!(__System), &own.to_token_stream()),
+        None => (TokenStream::new(), system(options, &support)),
+    };
     let state = {
         let (support, ty) = (tokens::located(support.clone(), user), tokens::located(ty.clone(), user));
         quote_spanned!(user=> #support::assert_state::<#ty>())
@@ -85,6 +89,7 @@ fn concrete(implementation: &Implementation) -> TokenStream {
         #[automatically_derived]
         impl #support::NumberedPart<#number> for #in_chain {}
         #part
+        #system_name
 
         #[automatically_derived]
         impl #support::BareActor for #bare {
