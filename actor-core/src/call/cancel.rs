@@ -45,7 +45,8 @@ impl CancelToken {
     /// Cancels the call or task. Does nothing if that has ended.
     ///
     /// A call that waits in a mailbox frees its place there at once. Its handler gets
-    /// [`Cancelled`](crate::SystemError::Cancelled) from another task, so the caller may hold a lock that the handler takes.
+    /// [`Cancelled`](crate::SystemError::Cancelled) from another task, so the caller may hold a lock that the handler takes. A call
+    /// that was set aside for its `when` condition stays until that holds, or until another call needs its place.
     pub fn cancel(&self) {
         self.set_cancelled();
         if let Some((actor, ticket)) = self.0.queued.get()

@@ -6,7 +6,6 @@
 mod block_on;
 mod conformance_memory;
 mod contract_loopback;
-#[allow(unreachable_pub, reason = "the program of the page is a crate of its own")]
 mod guide_system;
 mod in_memory;
 mod loopback;

@@ -8,9 +8,14 @@ use std::{
 use distributed_actor::{
     ActorId, ActorRef, CallError, Context, Delegated, Dispatcher, Group, Outcome, Overflow, SpawnOptions, SystemError,
     Terminated, distributed_actor,
+    supervision::{Child, Strategy, Supervisor},
     system::{reserve, spawn, spawn_cloned, spawn_pool, spawn_with},
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::{
+    runtime::Handle,
+    sync::{mpsc, oneshot},
+    time::{Instant, sleep, timeout},
+};
 
 use crate::block_on::block_on;
 
@@ -161,6 +166,16 @@ impl Named for Clerk {
     }
 }
 
+/// An actor that has only the methods of a protocol.
+struct Plate;
+
+#[distributed_actor(system = System)]
+impl Named for Plate {
+    async fn name(&self) -> String {
+        "plate".into()
+    }
+}
+
 /// Two systems. The actors live on the near one, unless a test says otherwise.
 struct Scene {
     near: System,
@@ -204,6 +219,28 @@ async fn calls_return_values_errors_and_metadata() {
         assert_eq!(clerk.tenant().metadata("tenant", "north").await, Ok(Some("north".into())));
         assert_eq!(ActorRef::<dyn Named>::from(clerk).name().await.unwrap(), "a");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_actor_without_methods_of_its_own_serves_its_protocol() {
+    let scene = Scene::new().await;
+    let plate = spawn(&scene.near, Plate);
+    let remote = ActorRef::<dyn Named>::resolve(&scene.far, *plate.id()).unwrap();
+    assert_eq!(remote.name().await.unwrap(), "plate");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_supervisor_restarts_its_child_and_stops_it_in_a_shutdown() {
+    let scene = Scene::new().await;
+    let journal = scene.journal.clone();
+    let child = Child::new("clerk", move || journal.clerk("a"));
+    let tree = Supervisor::builder(Strategy::OneForOne).child(child).start(&scene.near).await.unwrap();
+    let remote = scene.remote(&tree.child("clerk").unwrap());
+    assert_eq!(remote.add(5).await, Ok(5));
+    assert!(matches!(failure(remote.crash().await), SystemError::Panicked { message: None, .. }));
+    assert_eq!(remote.add(1).await, Ok(1));
+    scene.near.shutdown().await;
+    assert_eq!(scene.journal.lines(), ["a stops at 1"]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -417,6 +454,101 @@ fn plain_threads_and_other_runtimes_use_actors() {
     assert_eq!(block_on(ended), Terminated::Stopped);
     assert_eq!(scene.journal.lines(), ["a stops at 3"]);
     block_on(scene.near.shutdown());
+}
+
+/// Starts timers and naps, which belong to the runtime on which its methods run.
+struct Sleeper;
+
+#[distributed_actor(system = System)]
+impl Sleeper {
+    #[local]
+    fn ring_soon(&self, bell: Option<std::sync::mpsc::Sender<()>>, #[ctx] ctx: &Context<Self>) {
+        if let Some(bell) = bell {
+            ctx.every(SECOND / 10, move |_, _| _ = bell.send(()));
+        }
+    }
+
+    #[local]
+    async fn nap_and_ring(&mut self, bell: std::sync::mpsc::Sender<()>) {
+        sleep(SECOND / 10).await;
+        bell.send(()).unwrap();
+    }
+
+    #[local]
+    fn send_to_bed(&self, other: ActorRef<Sleeper>, bell: std::sync::mpsc::Sender<()>) {
+        other.nap_and_ring(bell).send().unwrap();
+    }
+
+    #[local]
+    fn answer_questions(&self, mut questions: mpsc::UnboundedReceiver<Question>, #[ctx] ctx: &Context<Self>) {
+        ctx.spawn_main(|_| async move {
+            while let Some(reply) = questions.recv().await {
+                reply.send(Handle::current().id()).unwrap();
+            }
+        });
+    }
+
+    #[local]
+    fn ask(&self, questions: mpsc::UnboundedSender<Question>, question: Question) {
+        questions.send(question).unwrap();
+    }
+}
+
+/// Asks on which runtime the receiver runs.
+type Question = oneshot::Sender<tokio::runtime::Id>;
+
+#[test]
+fn main_work_stays_on_its_runtime_if_an_actor_of_another_one_wakes_it() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let scene = runtime.block_on(Scene::new());
+    let sleeper = runtime.block_on(async { spawn(&scene.near, Sleeper) });
+    let (questions, asked) = mpsc::unbounded_channel();
+    sleeper.answer_questions(asked).send().unwrap();
+    let brief = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    brief.block_on(async {
+        let asking = spawn(&scene.near, Sleeper);
+        // Work that has proved short may join the round of the actor that wakes it.
+        for _ in 0..500 {
+            let (question, reply) = oneshot::channel();
+            asking.ask(questions.clone(), question).send().unwrap();
+            assert_eq!(reply.await, Ok(runtime.handle().id()));
+        }
+    });
+}
+
+#[test]
+fn a_timer_outlives_the_runtime_of_the_caller_that_has_started_it() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let scene = runtime.block_on(Scene::new());
+    let sleeper = runtime.block_on(async { spawn(&scene.near, Sleeper) });
+    let (bell, rings) = std::sync::mpsc::channel();
+    let brief = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    brief.block_on(async {
+        // The method proves short, and so may run on the task of its caller.
+        for _ in 0..3000 {
+            sleeper.ring_soon(None).await.unwrap();
+        }
+        sleeper.ring_soon(Some(bell)).await.unwrap();
+    });
+    drop(brief);
+    assert_eq!(rings.recv_timeout(20 * SECOND), Ok(()));
+}
+
+#[test]
+fn a_method_outlives_the_runtime_of_the_actor_that_has_sent_its_message() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+    let scene = runtime.block_on(Scene::new());
+    let sleeper = runtime.block_on(async { spawn(&scene.near, Sleeper) });
+    let (bell, rings) = std::sync::mpsc::channel();
+    let brief = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    brief.block_on(async {
+        let sender = spawn(&scene.near, Sleeper);
+        sender.send_to_bed(sleeper.clone(), bell).send().unwrap();
+        sender.ring_soon(None).await.unwrap();
+    });
+    drop(brief);
+    assert_eq!(rings.recv_timeout(20 * SECOND), Ok(()));
+    assert!(ActorRef::is_alive(&sleeper));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

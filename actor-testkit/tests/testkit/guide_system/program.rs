@@ -15,7 +15,8 @@ use distributed_actor::{
     system::{
         ActorSystem, AnyLocal, BoxFuture, CallHeader, Callable, Codec, DecodeContext, DistributedActor, EncodeBuffer,
         Hold, InvocationDecoder, InvocationEncoder, LinkSignal, Local, MethodInfo, Postcard, RemoteCall, Reply,
-        ResultHandler, WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target, shutdown, spawn,
+        ResultHandler, Spawn, SpawnSystem, WeakAnyLocal, WeakLocal, encode_result, execute_distributed_target,
+        shutdown, spawn,
     },
 };
 use tokio::{
@@ -48,9 +49,9 @@ struct Entry {
     waiting: Arc<Semaphore>,
 }
 
-/// One node of the system. It is public, because actors that implement a protocol need that.
+/// One node of the system.
 #[derive(Clone)]
-pub struct Station {
+struct Station {
     id: NodeId,
     hub: Arc<Hub>,
 }
@@ -121,8 +122,7 @@ impl Station {
         let Request { actor, method, header, arguments } = request;
         let decoder = Decoder { arguments, context: DecodeContext::new(self.clone()) };
         let handler = Handler { method: method.clone(), reply };
-        let is_leaving = self.hub.leaving.lock().unwrap().contains(&self.id);
-        let actor = if is_leaving { Err(SystemError::ShuttingDown) } else { self.actor(&actor) };
+        let actor = if self.is_shutting_down() { Err(SystemError::ShuttingDown) } else { self.actor(&actor) };
         match actor {
             Ok(actor) => execute_distributed_target(&actor, &method, decoder, handler, header.into()),
             Err(error) => {
@@ -285,8 +285,38 @@ impl ActorSystem for Station {
     }
 }
 
+/// This is optional, too. Supervisors need it, even for children on their own station.
+impl SpawnSystem for Station {
+    type Node = NodeId;
+
+    fn this_node(&self) -> NodeId {
+        self.id
+    }
+
+    fn node_of(id: &ActorId) -> NodeId {
+        id.node()
+    }
+
+    fn is_shutting_down(&self) -> bool {
+        self.hub.leaving.lock().unwrap().contains(&self.id)
+    }
+
+    fn reread(&self, encoder: Encoder) -> Result<Decoder, SystemError> {
+        Ok(Decoder { arguments: encoder.0.into_bytes(), context: DecodeContext::new(self.clone()) })
+    }
+
+    /// Stations do not start actors for each other.
+    async fn spawn_on<A: DistributedActor<System = Self>, E: Send + 'static>(
+        &self,
+        _node: NodeId,
+        spawn: Spawn<A, E>,
+    ) -> Result<ActorRef<A>, CallError<E>> {
+        Err(SystemError::UnknownMethod { method: spawn.constructor().name().into() }.into())
+    }
+}
+
 /// Writes the arguments of a call, one after the other.
-pub struct Encoder(EncodeBuffer);
+struct Encoder(EncodeBuffer);
 
 impl InvocationEncoder for Encoder {
     type Requirement = Postcard;
@@ -307,7 +337,7 @@ impl InvocationEncoder for Encoder {
 }
 
 /// Reads them in the same order.
-pub struct Decoder {
+struct Decoder {
     arguments: Bytes,
     context: DecodeContext,
 }
@@ -329,7 +359,7 @@ impl InvocationDecoder for Decoder {
 }
 
 /// Sends the result of a call back. That fails only if the caller has stopped waiting.
-pub struct Handler {
+struct Handler {
     method: String,
     reply: oneshot::Sender<Response>,
 }
