@@ -44,9 +44,11 @@ pub(crate) struct ActorRuntime {
 #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no watchdog"))]
 struct WatchedRound {
     pool: Arc<Pool>,
-    /// Gives the ready work to another round.
-    hand_on: Box<dyn Fn(&Arc<Pool>) + Send + Sync>,
+    hand_on: Box<HandOn>,
 }
+
+/// Gives the ready work of a pool to another round.
+type HandOn = dyn Fn(&Arc<Pool>) + Send + Sync;
 
 impl ActorRuntime {
     /// Returns the runtime for an actor or a reference that `system` makes now. `None` for a node, which has its own.
