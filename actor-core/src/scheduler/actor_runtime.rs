@@ -44,9 +44,11 @@ pub(crate) struct ActorRuntime {
 #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no watchdog"))]
 struct WatchedRound {
     pool: Arc<Pool>,
-    /// Gives the ready work to another round.
-    hand_on: Box<dyn Fn(&Arc<Pool>) + Send + Sync>,
+    hand_on: Box<HandOn>,
 }
+
+/// Gives the ready work of a pool to another round.
+type HandOn = dyn Fn(&Arc<Pool>) + Send + Sync;
 
 impl ActorRuntime {
     /// Returns the runtime for an actor or a reference that `system` makes now. `None` for a node, which has its own.
@@ -113,6 +115,17 @@ impl ActorRuntime {
             Err(error) => !error.is_thread_local_destroyed(),
         };
         if is_needed && !self.has_ended.load(Relaxed) { Some(self.handle.enter()) } else { None }
+    }
+
+    /// Returns `true` if code that belongs to this runtime must not run on this thread, because that is on another one.
+    ///
+    /// The timers, sockets and tasks that the code creates would end with the other runtime. A system with a pool of its own
+    /// keeps its code on the runtime of that pool already.
+    pub(crate) fn is_elsewhere(&self, system: &impl ActorSystem) -> bool {
+        system.settings().pool.is_none()
+            && self.has_workers()
+            && !self.has_ended.load(Relaxed)
+            && Handle::try_current().is_ok_and(|current| current.id() != self.handle.id())
     }
 
     pub(super) fn has_workers(&self) -> bool {
