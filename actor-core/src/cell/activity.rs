@@ -147,8 +147,9 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> TurnEnd<S> {
         let turn = Turn { nanos, has_waited: true, ..Turn::new(runner) };
         match end {
-            JobEnd::Done => self.work_on(state, turn, None),
-            JobEnd::DoneAt(ended) => self.work_on(state, turn, Some(ended)),
+            // Conditions are user code, which runs before the next job and may take long.
+            JobEnd::DoneAt(ended) if !self.actor_type.has_conditions => self.work_on(state, turn, Some(ended)),
+            JobEnd::Done | JobEnd::DoneAt(_) => self.work_on(state, turn, None),
             JobEnd::Panicked | JobEnd::StoppedNow => self.end(state, &end, turn),
         }
     }
