@@ -97,6 +97,7 @@ impl<S> Child<S> {
     /// - The references survive restarts of the siblings, except for a sibling on another node.
     /// - Calls of a sibling wait until that has started. So under `#[on_start]`, await only earlier siblings, and send one-way
     ///   messages to later ones. The same holds under `#[on_stop]`, because later siblings stop first.
+    /// - If a child with `#[on_start]` crashes, its restart waits for those of the earlier siblings that it refers to.
     /// - If a sibling is stopped and not restarted, its reference ends. If you start it again later,
     ///   [restart](crate::Tree::restart_child) the children that refer to it.
     ///

@@ -22,6 +22,16 @@ pub(crate) trait ChildDriver<S>: Send {
     /// Gives the child its reference ahead of its start, if it has none and can get one. Calls wait until it has started.
     fn reserve(&mut self, _system: &S) {}
 
+    /// Returns the names of the siblings that the child's start may wait for.
+    fn needed_to_start(&self) -> Vec<Arc<str>> {
+        Vec::new()
+    }
+
+    /// Returns `true` if the child is known to end, although `poll_ended` may not report that yet.
+    fn is_ending(&self) -> bool {
+        false
+    }
+
     /// Lets a member of an actor group take calls. Other children do so as soon as they have started.
     fn open(&mut self) {}
 

@@ -78,6 +78,14 @@ impl<S: ActorSystem> ChildEntry<S> {
         self.past.get_or_insert_default()
     }
 
+    /// Returns `true` if the child serves no calls until its supervisor has handled its end, or has restarted it.
+    pub(crate) fn is_down(&self) -> bool {
+        match self.state {
+            ChildState::Running => self.driver.is_ending(),
+            _ => self.past.as_ref().is_some_and(|past| past.retry.is_some()),
+        }
+    }
+
     /// Cancels a pending restart.
     pub(crate) fn forget_retry(&mut self) {
         if let Some(past) = &mut self.past {

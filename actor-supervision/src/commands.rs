@@ -89,7 +89,7 @@ impl<S: SpawnSystem> Engine<S> {
             // No further attempt follows. Calls that have been waiting since a requested restart must not wait forever.
             if let Some(entry) = self.entries.get_mut(&key) {
                 entry.driver.end(&reason);
-                self.shared.has_retired(&entry.name(key));
+                self.shared.actors().remove(&*entry.name(key));
             }
             ChildError::not_started(name, reason)
         })

@@ -1,8 +1,9 @@
 //! The task that runs a supervisor or an actor group. It handles one event after the other.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     future::poll_fn,
+    mem,
     ops::{Bound, RangeInclusive},
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -61,6 +62,8 @@ pub(crate) struct Engine<S> {
     pub(crate) next_key: Key,
     /// `true` if a child may ask for its siblings, which then need their references before they start.
     has_wired_child: bool,
+    /// The children whose restart waits for an earlier sibling. They are polled again after each event.
+    held_up: BTreeSet<Key>,
     woken: Arc<WokenQueue>,
     pub(crate) shared: Arc<Shared<S>>,
     commands: mpsc::Receiver<Command<S>>,
@@ -102,6 +105,7 @@ impl<S: SpawnSystem> Engine<S> {
             factory: builder.factory,
             next_key: 0,
             has_wired_child: false,
+            held_up: BTreeSet::new(),
             woken: Arc::default(),
             _guard: TaskGuard(shared.clone()),
             shared,
@@ -174,6 +178,11 @@ impl<S: SpawnSystem> Engine<S> {
             if let Some(reason) = ends {
                 return reason;
             }
+            for key in mem::take(&mut self.held_up) {
+                if let Some(entry) = self.entries.get(&key) {
+                    std::task::Wake::wake_by_ref(&entry.waker);
+                }
+            }
         }
         ExitReason::new(Exit::Shutdown, "it was stopped")
     }
@@ -231,8 +240,12 @@ impl<S: SpawnSystem> Engine<S> {
 
     /// Polls a child that has woken the supervisor.
     fn poll_child(&mut self, key: Key) -> Option<Event<S>> {
+        let waker = self.entries.get(&key)?.waker.for_poll();
+        if self.is_held_up(key) {
+            self.held_up.insert(key);
+            return None;
+        }
         let entry = self.entries.get_mut(&key)?;
-        let waker = entry.waker.for_poll();
         let cx = &mut Context::from_waker(&waker);
         match (entry.state, entry.past.as_mut().and_then(|past| past.retry.as_mut())) {
             (ChildState::Running, _) => match entry.driver.poll_ended(cx) {
@@ -242,6 +255,17 @@ impl<S: SpawnSystem> Engine<S> {
             (ChildState::Waiting, Some(retry)) => retry.as_mut().poll(cx).is_ready().then_some(Event::Retry(key)),
             _ => None,
         }
+    }
+
+    /// Returns `true` if the restart of this child may wait for an earlier sibling that is down. The supervisor starts one child
+    /// at a time, so it could not restart that sibling meanwhile.
+    fn is_held_up(&self, key: Key) -> bool {
+        let Some(entry) = self.entries.get(&key).filter(|entry| entry.state == ChildState::Waiting) else {
+            return false;
+        };
+        let needed = entry.driver.needed_to_start();
+        let earlier = needed.iter().filter_map(|name| self.by_name.get(name)).filter(|sibling| **sibling < key);
+        earlier.filter_map(|sibling| self.entries.get(sibling)).any(ChildEntry::is_down)
     }
 
     /// Handles a child that has ended by itself. Returns a reason if the supervisor has to end, too.
@@ -309,7 +333,9 @@ impl<S: SpawnSystem> Engine<S> {
         let mut all = siblings;
         all.push(key);
         all.sort_unstable();
-        all.iter().for_each(|key| self.reserve(*key));
+        for key in &all {
+            self.reserve(*key);
+        }
         for key in all {
             let Some(entry) = self.entries.get_mut(&key).filter(|entry| entry.state != ChildState::Running) else {
                 continue;
@@ -440,7 +466,7 @@ impl<S: SpawnSystem> Engine<S> {
             Make::Alone(make) => make(),
             Make::Wired(make) => {
                 self.has_wired_child = true;
-                make(Siblings { shared: self.shared.clone() })
+                make(Siblings::new(self.shared.clone()))
             }
         };
         if let Some(dispatcher) = dispatcher.below(self.dispatcher.as_ref()) {
@@ -478,7 +504,7 @@ impl<S: SpawnSystem> Engine<S> {
         entry.state = ChildState::Stopped;
         entry.forget_retry();
         entry.driver.end(reason);
-        self.shared.has_retired(&entry.name(key));
+        self.shared.actors().remove(&*entry.name(key));
         self.show(key);
     }
 

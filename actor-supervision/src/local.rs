@@ -4,6 +4,7 @@ use std::{
     any::Any,
     fmt::Display,
     future::poll_fn,
+    sync::Arc,
     task::{Context, Poll},
     time::Duration,
 };
@@ -12,11 +13,12 @@ use actor_core::{
     ActorSystem, BoxFuture, Dispatcher, DistributedActor, ErasedRef, Exit, ExitReason, IdOf, RestartableActor,
     SpawnOptions, SpawnSystem, later,
 };
-use actor_wire::now;
+use actor_wire::{lock, now};
 
 use crate::{
     child_driver::{ChildDriver, not_started},
     recipe::Recipe,
+    siblings::Given,
 };
 
 pub(crate) struct Local<A: DistributedActor, E> {
@@ -25,11 +27,17 @@ pub(crate) struct Local<A: DistributedActor, E> {
     dispatcher: Option<Dispatcher>,
     /// `true` if the last wait for the former state to end was in vain.
     is_stuck: bool,
+    /// Set for a wired child.
+    siblings: Option<Given>,
 }
 
 impl<A: DistributedActor, E> Local<A, E> {
     pub(crate) fn new(recipe: Recipe<A, E>) -> Self {
-        Self { recipe, restartable: None, dispatcher: None, is_stuck: false }
+        Self { recipe, restartable: None, dispatcher: None, is_stuck: false, siblings: None }
+    }
+
+    pub(crate) fn wired(recipe: Recipe<A, E>, siblings: Given) -> Self {
+        Self { siblings: Some(siblings), ..Self::new(recipe) }
     }
 }
 
@@ -58,6 +66,17 @@ where
 
     fn reserve(&mut self, system: &A::System) {
         self.restartable.get_or_insert_with(|| self.recipe.reserve(system, options(self.dispatcher.as_ref())));
+    }
+
+    fn needed_to_start(&self) -> Vec<Arc<str>> {
+        match &self.siblings {
+            Some(siblings) if A::HAS_ON_START => lock(siblings).keys().cloned().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn is_ending(&self) -> bool {
+        self.restartable.as_ref().is_some_and(RestartableActor::is_ending)
     }
 
     fn poll_ended(&mut self, cx: &mut Context<'_>) -> Poll<ExitReason> {
@@ -109,7 +128,11 @@ where
 }
 
 fn options<A: DistributedActor>(dispatcher: Option<&Dispatcher>) -> SpawnOptions<A> {
-    dispatcher.into_iter().fold(SpawnOptions::new().supervised(), SpawnOptions::dispatcher)
+    let options = SpawnOptions::new().supervised();
+    match dispatcher {
+        Some(dispatcher) => options.dispatcher(dispatcher),
+        None => options,
+    }
 }
 
 /// Returns `true` if the former state has ended.

@@ -1,25 +1,26 @@
 //! What the name of a child stands for.
 
-use std::any::Any;
+use std::{any::Any, collections::HashMap, sync::Arc};
 
 use actor_core::{ActorRef, ActorSystem, Callable, ErasedRef};
 
 use crate::child_driver::ChildDriver;
+
+/// Children by their names.
+pub(crate) type Names = HashMap<Arc<str>, Arc<Named>>;
 
 /// The reference or the handle of a child.
 pub(crate) struct Named {
     actor: Box<dyn Any + Send + Sync>,
     /// The `ErasedRef` of a child that is one actor.
     erased: Option<Box<dyn Any + Send + Sync>>,
-    /// `true` if the child was stopped, and its reference has ended. Only its siblings still get that.
-    pub(crate) has_ended: bool,
 }
 
 impl Named {
     /// Returns `None` if the child has no actor at the moment.
-    pub(crate) fn of<S: ActorSystem>(driver: &dyn ChildDriver<S>) -> Option<Self> {
+    pub(crate) fn of<S: ActorSystem>(driver: &dyn ChildDriver<S>) -> Option<Arc<Self>> {
         let erased = driver.erased().map(|erased| Box::new(erased) as _);
-        Some(Self { actor: driver.actor()?, erased, has_ended: false })
+        Some(Arc::new(Self { actor: driver.actor()?, erased }))
     }
 
     pub(crate) fn get<T: Clone + 'static>(&self) -> Option<T> {

@@ -1,9 +1,6 @@
 //! The state that all handles of one supervisor or actor group share.
 
-use std::{
-    collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard},
-};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use actor_core::{ActorRef, BoxFuture, Callable, DescribeSupervisor, SupervisorReport, may_block_child};
 use tokio::sync::{mpsc, oneshot};
@@ -14,7 +11,7 @@ use crate::{
     error::ChildError,
     factory::{Arguments, NewChild},
     lifecycle::Lifecycle,
-    named::Named,
+    named::{Named, Names},
     report::{ChildCount, ChildInfo},
     shown::Shown,
 };
@@ -41,7 +38,7 @@ pub(crate) type Listed = Vec<(ChildInfo, Option<Arc<dyn NestedSupervisor>>)>;
 pub(crate) struct Shared<S> {
     commands: mpsc::Sender<Command<S>>,
     /// The references of the children by name.
-    actors: Mutex<HashMap<Arc<str>, Named>>,
+    actors: Mutex<Names>,
     /// What tools see of this supervisor. It can be read while the supervisor starts or stops a child.
     pub(crate) shown: Shown,
     /// A request to stop is set here, so that it does not queue behind pending commands.
@@ -107,13 +104,6 @@ impl<S> Shared<S> {
         self.commands.is_closed()
     }
 
-    /// Reports that the reference of a child has ended. A wired sibling that restarts still gets it, and so can start.
-    pub(crate) fn has_retired(&self, name: &str) {
-        if let Some(named) = self.actors().get_mut(name) {
-            named.has_ended = true;
-        }
-    }
-
     /// Returns the reference of the child with this name, which is an `A` or implements the protocol `A`.
     pub(crate) fn reference<A: ?Sized + Callable + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
         self.find(name, Named::reference)
@@ -126,12 +116,11 @@ impl<S> Shared<S> {
 
     fn find<T>(&self, name: &str, with_type: fn(&Named) -> Option<T>) -> Result<T, ChildError> {
         let actors = self.actors();
-        let named = actors.get(name).filter(|named| !named.has_ended);
-        let named = named.ok_or_else(|| ChildError::Unknown { name: name.into() })?;
+        let named = actors.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
         with_type(named).ok_or_else(|| ChildError::WrongType { name: name.into() })
     }
 
-    pub(crate) fn actors(&self) -> MutexGuard<'_, HashMap<Arc<str>, Named>> {
+    pub(crate) fn actors(&self) -> MutexGuard<'_, Names> {
         actor_wire::lock(&self.actors)
     }
 }

@@ -1,27 +1,46 @@
 //! Children whose functions get the references of their siblings.
 
-use std::{any::type_name, error::Error, fmt, sync::Arc};
+use std::{
+    any::type_name,
+    error::Error,
+    fmt,
+    sync::{Arc, Mutex},
+};
 
 use actor_core::{ActorRef, BoxFuture, Callable, DistributedActor, SpawnSystem};
+use actor_wire::lock;
 
-use crate::{child_driver::ChildDriver, error::ChildError, local::Local, recipe::Recipe, shared::Shared};
+use crate::{child_driver::ChildDriver, error::ChildError, local::Local, named::Names, recipe::Recipe, shared::Shared};
 
 /// The children of a supervisor, as the function of a [wired](crate::Child::wired) child sees them.
 pub struct Siblings<S> {
-    pub(crate) shared: Arc<Shared<S>>,
+    shared: Arc<Shared<S>>,
+    given: Given,
 }
 
+/// The siblings that a wired child has been given in any of its starts.
+pub(crate) type Given = Arc<Mutex<Names>>;
+
 impl<S> Siblings<S> {
+    pub(crate) fn new(shared: Arc<Shared<S>>) -> Self {
+        Self { shared, given: Given::default() }
+    }
+
     /// Returns the child of the same supervisor that has this name. `A` is its type, or a protocol that it implements.
     ///
-    /// It may be a later child, or the wired child itself. Calls wait until it has started. If it has been stopped, they fail.
+    /// It may be a later child, or the wired child itself. Calls wait until it has started. If the sibling has been stopped or
+    /// removed since the wired child last got it, this returns the ended reference, so that the wired child can restart.
     ///
     /// # Errors
-    /// - [`ChildError::Unknown`] if there is no such child, or if it starts later on another node.
+    /// - [`ChildError::Unknown`] if there is no such child, if it is stopped, or if it starts later on another node.
     /// - [`ChildError::WrongType`] if it is not an `A`. A supervisor and an actor group are of no such type.
     pub fn get<A: ?Sized + Callable<System = S> + 'static>(&self, name: &str) -> Result<ActorRef<A>, ChildError> {
-        let actors = self.shared.actors();
-        let named = actors.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
+        let present = self.shared.actors().get(name).cloned();
+        let mut given = lock(&self.given);
+        if let Some(present) = present {
+            given.insert(name.into(), present);
+        }
+        let named = given.get(name).ok_or_else(|| ChildError::Unknown { name: name.into() })?;
         named.reference().ok_or_else(|| ChildError::WrongType { name: name.into() })
     }
 }
@@ -33,7 +52,7 @@ impl<S> fmt::Debug for Siblings<S> {
 }
 
 /// Any error, so that a function can use `?` on several types of them without naming one.
-pub(crate) type AnyError = Box<dyn Error + Send + Sync>;
+type AnyError = Box<dyn Error + Send + Sync>;
 
 /// Returns a child whose states `make` creates.
 pub(crate) fn wire<A, F>(make: Arc<F>, siblings: Siblings<A::System>) -> Box<dyn ChildDriver<A::System>>
@@ -41,6 +60,7 @@ where
     A: DistributedActor<System: SpawnSystem>,
     F: Fn(&Siblings<A::System>) -> Result<A, AnyError> + Send + Sync + 'static,
 {
+    let given = siblings.given.clone();
     let siblings = Arc::new(siblings);
     let make_state = move || -> BoxFuture<'static, Result<A, String>> {
         let make = make.clone();
@@ -48,7 +68,7 @@ where
         // The function runs when the future is polled, because panics are caught there.
         Box::pin(async move { make(&siblings).map_err(|error| explain(&error)) })
     };
-    Box::new(Local::new(Recipe::Function { name: type_name::<F>(), make: Arc::new(make_state) }))
+    Box::new(Local::wired(Recipe::Function { name: type_name::<F>(), make: Arc::new(make_state) }, given))
 }
 
 fn explain(error: &AnyError) -> String {

@@ -61,7 +61,9 @@ impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
     }
 
     async fn start(&mut self, engine: &mut Engine<S>) -> Result<(), StartError> {
-        self.lost.iter().for_each(LostChildren::warn);
+        if let Some(lost) = &self.lost {
+            lost.warn();
+        }
         let mut entered = Vec::new();
         for child in mem::take(&mut self.children) {
             let name = child.name.clone();
@@ -70,7 +72,9 @@ impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
             entered.push((key, name));
         }
         self.first_added = engine.next_key;
-        entered.iter().for_each(|(key, _)| engine.reserve(*key));
+        for (key, _) in &entered {
+            engine.reserve(*key);
+        }
         for (key, name) in entered {
             if engine.shared.lifecycle.asked_to_stop().is_some() || engine.is_too_late_to_start() {
                 return Err(StartError::new(&name, ExitReason::new(Exit::Shutdown, "it was stopped")));

@@ -283,6 +283,13 @@ where
         self.cell.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
     }
 
+    /// Returns `true` if the state has panicked or is stopping, or if there is none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_ending(&self) -> bool {
+        !self.cell.mailbox.takes_input()
+    }
+
     /// Polls for the same event as [`vacant`](Self::vacant). Only the task that polled last is woken.
     pub fn poll_vacant(&self, cx: &mut TaskContext<'_>) -> Poll<ExitReason> {
         self.restart_state.poll_vacant(cx.waker())

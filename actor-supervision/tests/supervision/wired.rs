@@ -1,15 +1,19 @@
 //! Children that get the references of their siblings, and children that are added later.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, mpsc},
+    time::Duration,
+};
 
 use actor_testkit::{CapturedLog, Network, alone_in_virtual_time, in_own_process};
 use distributed_actor::{
     ActorRef, Context, Dispatcher, Node, distributed_actor,
-    supervision::{Child, ChildError, Restart, Strategy, Supervisor, SupervisorBuilder, Tree},
+    supervision::{Backoff, Child, ChildError, Restart, Strategy, Supervisor, SupervisorBuilder, Tree},
 };
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
+const FLUSH_TIME: Duration = Duration::from_millis(10);
 
 #[distributed_actor]
 trait Count {
@@ -255,4 +259,130 @@ fn a_supervisor_that_restarts_without_its_added_children_warns_once() {
             assert!(matches!(&warnings()[..], [only] if only.contains("while it ran: `added`;")), "{:?}", warnings());
         });
     });
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_wired_child_restarts_although_its_sibling_is_gone() {
+    let node = Node::builder().start().await.unwrap();
+    for strategy in [Strategy::OneForOne, Strategy::OneForAll] {
+        for restart in [Restart::Temporary, Restart::Permanent] {
+            let brief = Child::new("b", Peer::default).restart(restart);
+            let tree = patient(strategy).child(knows("a", "b")).child(brief).start(&node).await.unwrap();
+            tree.stop_child("b").await.unwrap();
+            if restart == Restart::Permanent {
+                tree.remove_child("b").await.unwrap();
+            }
+            crash(&tree, "a").await;
+            assert_eq!(peer(&tree, "a").add_to_next().await, Ok(None), "{strategy:?} {restart:?}");
+            tree.add(Child::new("b", Peer::default)).await.unwrap();
+            tree.restart_child("a").await.unwrap();
+            assert_eq!(peer(&tree, "a").add_to_next().await, Ok(Some(1)));
+            tree.stop().await;
+            assert_eq!(node.actor_count(), 0);
+        }
+    }
+}
+
+struct Store;
+
+#[distributed_actor]
+impl Store {
+    /// Delays the end, so that the supervisor learns of its caller's crash first.
+    #[on_stop(always)]
+    async fn flush(&mut self) {
+        sleep(FLUSH_TIME).await;
+    }
+
+    #[local]
+    fn load(&mut self, panics: bool) {
+        assert!(!panics, "on purpose");
+    }
+}
+
+/// Needs its store to start, and crashes with it.
+struct Api {
+    store: ActorRef<Store>,
+}
+
+#[distributed_actor]
+impl Api {
+    #[on_start]
+    async fn start(&mut self) {
+        self.store.load(false).await.unwrap();
+    }
+
+    #[local]
+    async fn serve(&mut self, panics: bool) {
+        self.store.load(panics).await.unwrap();
+    }
+}
+
+fn api() -> Child<Node> {
+    Child::wired("api", |siblings| Ok(Api { store: siblings.get("store")? }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_child_that_needs_an_earlier_sibling_to_start_restarts_after_it() {
+    let node = Node::builder().start().await.unwrap();
+    for strategy in [Strategy::OneForOne, Strategy::RestForOne, Strategy::OneForAll] {
+        for pause in [Duration::ZERO, 2 * SECOND] {
+            let store = Child::new("store", || Store).backoff(Backoff::none().between(pause, pause));
+            let tree = patient(strategy).child(store).child(api()).start(&node).await.unwrap();
+            let api: ActorRef<Api> = tree.child("api").unwrap();
+            for round in 1..=3 {
+                let began = Instant::now();
+                assert!(api.serve(true).await.is_err());
+                assert_eq!(api.serve(false).await, Ok(()), "{strategy:?} {pause:?} {round}");
+                assert!(began.elapsed() <= pause + FLUSH_TIME, "{strategy:?} {pause:?} {round}: {:?}", began.elapsed());
+                // Methods that have proved short run on their callers.
+                for _ in 0..10 {
+                    api.serve(false).await.unwrap();
+                }
+            }
+            tree.stop().await;
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_that_waits_for_a_sibling_goes_on_when_that_is_stopped() {
+    let node = Node::builder().start().await.unwrap();
+    let slow = Backoff::none().between(60 * SECOND, 60 * SECOND);
+    let children = patient(Strategy::OneForOne).child(Child::new("a", Peer::default).backoff(slow));
+    let tree = children.child(knows("b", "a")).child(knows("c", "c")).start(&node).await.unwrap();
+    for name in ["a", "b", "c"] {
+        crash(&tree, name).await;
+    }
+    assert_eq!(tree.count().await.running, 1);
+    tree.stop_child("a").await.unwrap();
+    assert_eq!(peer(&tree, "b").add_to_next().await, Ok(None));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_that_awaits_a_later_sibling_fails_and_leaves_nothing() {
+    let node = Node::builder().start().await.unwrap();
+    let children = patient(Strategy::OneForOne).child(api()).child(Child::new("store", || Store));
+    let error = children.start(&node).await.unwrap_err();
+    assert_eq!(error.child(), "api");
+    assert_eq!(node.actor_count(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_that_fails_or_is_dropped_half_way_ends_the_references_of_later_children() {
+    let node = Node::builder().start().await.unwrap();
+    for is_dropped in [false, true] {
+        let (given, taken) = mpsc::channel();
+        let first = Child::wired("first", move |siblings| {
+            let last: ActorRef<dyn Count> = siblings.get("last")?;
+            given.send(last.clone()).unwrap();
+            Ok(Peer { next: Some(last), greets: true, ..Peer::default() })
+        });
+        let middle = if is_dropped { Child::new("middle", slow_peer) } else { knows("middle", "unknown") };
+        let children = patient(Strategy::OneForOne).child(first).child(middle).child(knows("last", "first"));
+        let started = timeout(SECOND / 2, children.start(&node)).await;
+        assert!(!matches!(started, Ok(Ok(_))));
+        taken.recv().unwrap().terminated().await;
+        sleep(SECOND).await;
+        assert_eq!(node.actor_count(), 0);
+    }
 }
