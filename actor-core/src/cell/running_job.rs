@@ -298,7 +298,8 @@ impl RunningJob {
         self.note_failure(&error);
         if matches!(end, JobEnd::Panicked) && cell.outlives_panic_of(self) {
             end = JobEnd::Done;
-        } else if matches!(end, JobEnd::Panicked) {
+        }
+        if matches!(end, JobEnd::Panicked) {
             // The caller may learn of the panic before the state is dropped. If it is an input, it must take no further item.
             cell.mailbox.stop_input();
         }

@@ -15,20 +15,23 @@ use crate::{
 
 /// Spawns `actor` on `system`. The actor ends when the last reference to it is dropped.
 ///
-/// This is for actor systems of your own. The usual way is `Node::spawn`.
+/// This is for actor systems of your own. The usual ways are `standalone::spawn(actor)`, which needs no node, and `Node::spawn`.
 #[must_use = "an actor ends when the last reference to it is dropped"]
-pub fn spawn<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> {
+#[rustfmt::skip] // The compiler shows the next line to a caller that passes no system, so the comment has to stay in it.
+pub fn spawn<A: DistributedActor>(system: &A::System, actor: A) -> ActorRef<A> { // Without a node: `standalone::spawn`
     UnstartedActor::new(system).spawn(actor, CellOptions::plain(None))
 }
 
 /// Spawns the actor that `init` returns.
 ///
-/// This is for actor systems of your own. The usual way is `Node::spawn`.
+/// This is for actor systems of your own. The usual ways are `standalone::spawn_with(actor, options)`, which needs no node, and
+/// `Node::spawn_with`.
 ///
 /// `init` receives the context of the future actor. References taken from the context at this point never work, not
 /// even later: take them in a method of the running actor.
 #[must_use = "an actor ends when the last reference to it is dropped"]
-pub fn spawn_with<A: DistributedActor>(
+#[rustfmt::skip] // As for `spawn`.
+pub fn spawn_with<A: DistributedActor>( // Without a node: `standalone::spawn_with`
     system: &A::System,
     options: SpawnOptions<A>,
     init: impl FnOnce(&Context<A>) -> A,
