@@ -466,9 +466,13 @@ pub use actor_transport::snapshot;
 /// [`stop`](ActorRef::stop). To stop all standalone actors of the runtime in order, also those of libraries, await
 /// `actor.system().shutdown()` on any of them.
 ///
+/// **A library must not shut down or close that node,** because the actors of other libraries end with it. A library stops or drops
+/// its own actors.
+///
 /// # Limits
 /// - Other nodes cannot reach these actors. [`Node::register`] fails with `WrongNode`, and a message or a reply with such a
-///   reference cannot be encoded. Methods under `#[local]`, and all other calls within the process, can pass it.
+///   reference cannot be encoded. Calls within the process can pass it, except for constructor calls and `exactly_once`, which
+///   always encode their arguments.
 /// - These actors can call and monitor actors of other nodes, but cannot link to them.
 /// - On a runtime without `enable_time`, a further thread keeps the time. tokio reveals that timers are missing only by a panic,
 ///   which is caught but printed. With `panic = "abort"`, the runtime needs timers.

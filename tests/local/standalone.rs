@@ -8,8 +8,10 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, CallError, Context, Node, Outcome, SystemError, Terminated, distributed_actor, standalone::spawn,
+    ActorRef, CallError, Context, Node, Outcome, SpawnOptions, Streaming, SystemError, Terminated, distributed_actor,
+    standalone::{spawn, spawn_with},
 };
+use futures::{FutureExt, StreamExt, stream};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
     sync::oneshot,
@@ -287,4 +289,83 @@ async fn it_links_within_the_process_and_a_link_to_a_peer_says_what_to_do() {
     linked.run(Box::new(move |ctx| ctx.link(&other))).await.unwrap();
     served.run(Box::new(|ctx| ctx.fail("expected"))).await.unwrap();
     assert!(matches!(linked.terminated().await, Terminated::Failed(reason) if reason.root().why() == "expected"));
+}
+
+#[test]
+fn a_spawn_that_races_with_the_end_of_the_last_actor_gets_a_running_node() {
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_time().build().unwrap();
+    thread::scope(|scope| {
+        for pause in [0, 1, 21] {
+            let runtime = &runtime;
+            scope.spawn(move || {
+                for _ in 0..20 {
+                    assert_eq!(runtime.block_on(async { spawn(Counter::default()).add(1).await }), Ok(1));
+                    thread::sleep(Duration::from_millis(pause));
+                }
+            });
+        }
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_node_or_of_a_handle_does_not_concern_standalone_actors() {
+    let kept = spawn(Counter::default());
+    let other = spawn(Counter::default());
+    drop(other.system().clone());
+    other.stop().await;
+    let node = Node::builder().start().await.unwrap();
+    let made_there = node.spawn(Counter::default()).another().await.unwrap();
+    node.shutdown().await;
+    drop(node);
+    assert_eq!(kept.add(1).await, Ok(1));
+    assert_eq!(made_there.add(1).await, Ok(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn its_calls_run_on_their_caller_also_with_options() {
+    let options = SpawnOptions::new().call_timeout(Duration::MAX).resume_after_panic().unbounded_mailbox();
+    let counter = spawn_with(Counter::default(), options);
+    let other = spawn(Counter::default());
+    for _ in 0..20 {
+        counter.add(1).await.unwrap();
+        counter.add_to(other.clone()).await.unwrap();
+    }
+    tokio::task::yield_now().await;
+    assert_eq!(counter.add(1).now_or_never(), Some(Ok(21)));
+    assert_eq!(counter.add_to(other.clone()).now_or_never(), Some(Ok(21)));
+}
+
+struct Holder(ActorRef<Counter>);
+
+#[distributed_actor]
+impl Holder {
+    #[distributed(spawn)]
+    fn create(counter: ActorRef<Counter>) -> Self {
+        Self(counter)
+    }
+
+    #[distributed]
+    fn counts(&self) -> Streaming<u64> {
+        let counter = self.0.clone();
+        Streaming::new(stream::repeat(counter).then(async |counter| counter.add(1).await.unwrap()))
+    }
+}
+
+#[test]
+fn a_stream_of_it_works_on_every_runtime() {
+    for runtime in runtimes() {
+        runtime.block_on(async {
+            let holder = spawn(Holder(spawn(Counter::default())));
+            let counts = holder.counts().await.unwrap();
+            drop(holder);
+            assert_eq!(counts.take(3).count().await, 3);
+        });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_constructor_call_refuses_its_reference_and_says_what_to_do() {
+    let node = Node::builder().start().await.unwrap();
+    let error = node.spawn_on(node.id(), Holder::spawn_create(spawn(Counter::default()))).await.unwrap_err();
+    assert!(error.to_string().contains("spawn it with `Node::spawn`"), "{error}");
 }
