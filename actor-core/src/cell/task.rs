@@ -6,6 +6,7 @@ use std::{
     future::poll_fn,
     sync::{Arc, Mutex},
     task::{Context, Poll},
+    time::Duration,
 };
 
 use actor_wire::{drop_safely, lock, now, runtime::try_id};
@@ -27,6 +28,10 @@ use crate::{
     },
 };
 
+/// For how many polls a method stays out of rounds after a long one. It is not forever, because a poll also takes long if the
+/// operating system interrupts its thread.
+const SHORT_POLLS_AFTER_LONG: u8 = 16;
+
 /// What an actor has to go on with.
 pub(super) enum Rest<S: ActorSystem> {
     /// Its first job, and those in the mailbox.
@@ -42,15 +47,15 @@ pub(super) struct ActorTask<S: ActorSystem> {
     cell: Arc<ActorCell<S>>,
     /// `None` once the actor is idle, or has ended.
     rest: Option<Rest<S>>,
-    /// `false` once a method has taken long between two yields, and so has to stay out of rounds.
-    may_join_rounds: bool,
+    /// How many polls have to be short before a method may join a round again.
+    short_polls_needed: u8,
 }
 
 impl<S: ActorSystem> ActorTask<S> {
     pub(super) fn new(cell: Arc<ActorCell<S>>, rest: Rest<S>) -> Self {
         // Callers need not wait a moment for the state.
         cell.mailbox.begins(false);
-        Self { cell, rest: Some(rest), may_join_rounds: true }
+        Self { cell, rest: Some(rest), short_polls_needed: 0 }
     }
 
     /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
@@ -78,7 +83,11 @@ impl<S: ActorSystem> ActorTask<S> {
         poll_fn(move |cx| {
             let Some(this) = &mut task else { return Poll::Ready(()) };
             let held = this.begin_poll();
+            let began = if this.short_polls_needed > 0 { Some(now()) } else { None };
             let (_, has_yielded) = notice_yield(|| as_method(|| this.work(Runner::Task(cx.waker()))));
+            if let Some(began) = began {
+                this.note_poll_time(now().saturating_duration_since(began));
+            }
             if has_yielded && this.fits_round() {
                 if let Some(task) = task.take() {
                     task.join_round();
@@ -126,8 +135,16 @@ impl<S: ActorSystem> ActorTask<S> {
         if self.fits_round() { self.join_round() } else { self.spawn() }
     }
 
+    fn note_poll_time(&mut self, time: Duration) {
+        if time.as_nanos() > u128::from(TURN_MAX) {
+            self.short_polls_needed = SHORT_POLLS_AFTER_LONG;
+        } else {
+            self.short_polls_needed = self.short_polls_needed.saturating_sub(1);
+        }
+    }
+
     fn fits_round(&self) -> bool {
-        self.may_join_rounds && matches!(self.rest, Some(Rest::Method(_))) && !self.cell.belongs_to_pool()
+        self.short_polls_needed == 0 && matches!(self.rest, Some(Rest::Method(_))) && !self.cell.belongs_to_pool()
     }
 
     fn join_round(self) {
@@ -176,7 +193,7 @@ impl<S: ActorSystem> Ready for ActorTask<S> {
         let took = now().saturating_duration_since(began);
         // Time in which it has waited for actors on other threads does not make a method long.
         let computed = took.saturating_sub(waited() - waited_before);
-        self.may_join_rounds = computed.as_nanos() <= u128::from(TURN_MAX);
+        self.note_poll_time(computed);
         if self.rest.is_some() {
             self.go_on_later(has_yielded);
         }
