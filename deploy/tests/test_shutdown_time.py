@@ -23,10 +23,11 @@ def number(file, pattern):
 def shutdown_time():
     limits, steps = durations("actor-session/src/limits.rs"), durations("actor-transport/src/node/shutdown.rs")
     steps |= durations("actor-transport/src/node/link/leaving.rs")
+    steps |= durations("actor-core/src/lifecycle/shutdown.rs")
     counts = {"SAVE_TIME_MIN": 1, "LAST_MESSAGES_TIME_MIN": 1, "HOOK_MARGIN": 2, "DRAIN_POLL": 2, "RECEIPT_POLL": 1}
     # Relayed connections end before the others. The wait for quiet peers is a part of the drain time.
     counts |= {"GOODBYE_TIME": 4, "GOODBYE_POLL": 3, "REPORT_TIME_MAX": 1, "QUIET_TIME_MAX": 0}
-    counts |= {"END_TIME_MAX": 1}
+    counts |= {"END_TIME_MAX": 1, "ENDING_POLL": 1}
     return math.ceil(
         durations("actor-gateway/src/server/shared.rs")["DRAIN_TIME_MAX"]
         + durations("actor-transport/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
