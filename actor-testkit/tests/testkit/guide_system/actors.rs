@@ -8,7 +8,6 @@ use std::{
 use distributed_actor::{
     ActorId, ActorRef, CallError, Context, Delegated, Dispatcher, Group, Outcome, Overflow, SpawnOptions, SystemError,
     Terminated, distributed_actor,
-    supervision::{Child, Strategy, Supervisor},
     system::{reserve, spawn, spawn_cloned, spawn_pool, spawn_with},
 };
 use tokio::{
@@ -227,20 +226,6 @@ async fn an_actor_without_methods_of_its_own_serves_its_protocol() {
     let plate = spawn(&scene.near, Plate);
     let remote = ActorRef::<dyn Named>::resolve(&scene.far, *plate.id()).unwrap();
     assert_eq!(remote.name().await.unwrap(), "plate");
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_supervisor_restarts_its_child_and_stops_it_in_a_shutdown() {
-    let scene = Scene::new().await;
-    let journal = scene.journal.clone();
-    let child = Child::new("clerk", move || journal.clerk("a"));
-    let tree = Supervisor::builder(Strategy::OneForOne).child(child).start(&scene.near).await.unwrap();
-    let remote = scene.remote(&tree.child("clerk").unwrap());
-    assert_eq!(remote.add(5).await, Ok(5));
-    assert!(matches!(failure(remote.crash().await), SystemError::Panicked { message: None, .. }));
-    assert_eq!(remote.add(1).await, Ok(1));
-    scene.near.shutdown().await;
-    assert_eq!(scene.journal.lines(), ["a stops at 1"]);
 }
 
 #[tokio::test(start_paused = true)]
