@@ -6,6 +6,20 @@ use distributed_actor::supervision::{Child, Strategy, Supervisor};
 
 include!("../../actor-testkit/tests/testkit/guide_system/program.rs");
 
+// The testkit plants bugs at these places of the program. Here they do nothing.
+
+fn plant_in_request(request: Request, _: &RemoteCall) -> Request {
+    request
+}
+
+fn plant_in_cancel(_: &mut Option<CancelToken>) {}
+
+fn plant_in_result<T>(_: &T) {}
+
+fn plant_in_network(_: &RemoteCall) -> impl Future<Output = Result<(), SystemError>> + use<> {
+    ready(Ok(()))
+}
+
 struct Clerk {
     count: u64,
     /// The count of each state that has stopped in order.
