@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_testkit::LogLines;
-use distributed_actor::{ActorRef, Limits, Node};
+use distributed_actor::{ActorRef, Limits, Node, SystemError};
 use tokio::net::TcpStream;
 
 use crate::isolated::isolated;
@@ -130,9 +130,8 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
         let found: ActorRef<Worker> = loop {
             match late.lookup(&*address, "worker").await {
                 // The closed connections are accepted first, and count against this address until they are read.
-                Err(error)
-                    if error.to_string().contains("too many connections")
-                        && freed.elapsed() < Duration::from_secs(1) => {}
+                // While descriptors are short, the node drops a connection that it refuses, without giving the reason.
+                Err(SystemError::Connect { .. }) if freed.elapsed() < Duration::from_secs(1) => {}
                 found => break found.unwrap(),
             }
         };
