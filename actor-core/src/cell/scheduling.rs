@@ -97,7 +97,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns what is known of a method's run time.
     #[inline(always)]
     pub(super) fn estimate(&self, method: &'static MethodInfo) -> Estimate {
-        let (place, limit) = (method.place(), self.system.settings().inline_time_max);
+        let place = method.place();
+        let limit = self.system.settings().inline_time_max;
         let estimate = self.estimates(method).estimate(place, limit);
         if estimate.nanos > 0 {
             return estimate;

@@ -79,7 +79,8 @@ impl<S: ActorSystem> Reservation<S> {
         cell.mailbox.revive();
         let this = Arc::new(Self { cell: Mutex::new(Some(cell.clone())), is_taken: CancelToken::new() });
         // A shutdown would wait in vain for the queued calls, unless the reservation is made by work that it waits for.
-        let (watched, ends_at_shutdown) = (this.clone(), !cell.is_draining());
+        let watched = this.clone();
+        let ends_at_shutdown = !cell.is_draining();
         drop(cell.execute(Box::pin(async move {
             let stopped = poll_fn(|cx| watched.poll_stopped(ends_at_shutdown, cx.waker()));
             if watched.is_taken.or_cancelled(stopped).await.is_some()

@@ -28,7 +28,8 @@ pub(super) fn expire_coarse_clock() -> bool {
 /// Parks this thread until an expired clock is read, or for `time`. Like `thread::park`, it may return earlier.
 #[cfg(not(target_family = "wasm"))]
 pub(super) fn park_until_clock_is_read(time: Duration) {
-    let (mut sleepers, me) = (lock(&SLEEPERS), std::thread::current());
+    let mut sleepers = lock(&SLEEPERS);
+    let me = std::thread::current();
     if MILLIS.load(Relaxed) == 0 {
         sleepers.push(me.clone());
         drop(sleepers);

@@ -115,7 +115,8 @@ pub fn forget(system: &dyn Watched) {
     let is_it = |watched: &WatchedSystem| ptr::addr_eq(watched.system.as_ptr(), system);
     let forgotten = watchdog.systems.iter().position(is_it).map(|place| watchdog.systems.swap_remove(place));
     watchdog.notice_fork();
-    let (thread, is_waiting) = (watchdog.dismiss_if_unneeded(), watchdog.is_waiting);
+    let thread = watchdog.dismiss_if_unneeded();
+    let is_waiting = watchdog.is_waiting;
     drop(watchdog);
     drop(forgotten);
     let Some(thread) = thread else { return };
@@ -184,7 +185,9 @@ fn run() {
 /// Stands in for the workers that have stalled.
 fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Work that this look misses reads the clock afterwards.
-    let (mut is_needed, mut is_busy, mut rest) = (expire_coarse_clock(), false, FOR_EVER);
+    let mut is_needed = expire_coarse_clock();
+    let mut is_busy = false;
+    let mut rest = FOR_EVER;
     let mut stalled = Vec::new();
     let mut systems = Vec::new();
     for WatchedSystem { system, runtimes } in &mut watchdog.systems {
@@ -236,7 +239,8 @@ impl WatchedRuntime {
     }
 
     fn look(&mut self) -> Look {
-        let (metrics, mut look) = (self.handle.metrics(), Look::default());
+        let metrics = self.handle.metrics();
+        let mut look = Look::default();
         for (worker, before) in self.workers.iter_mut().enumerate() {
             let progress = (metrics.worker_park_unpark_count(worker), metrics.worker_total_busy_duration(worker));
             let is_awake = progress.0.is_multiple_of(2);
