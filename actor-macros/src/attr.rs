@@ -71,14 +71,17 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
 pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> MethodOptions {
     let local = is(attribute, LOCAL);
     let mut options = MethodOptions { local, ..MethodOptions::default() };
-    let (mut result, mut spawn, mut urgent) = (None, None, None);
+    let mut result = None;
+    let mut spawn = None;
+    let mut urgent = None;
     let tokens = match &attribute.meta {
         Meta::Path(_) => TokenStream::new(),
         Meta::List(list) => list.tokens.clone(),
         Meta::NameValue(_) => {
-            let message = match local {
-                true => "write `#[local]`, or its options in parentheses",
-                false => "write `#[distributed]`, or `#[distributed(name = \"..\")]`",
+            let message = if local {
+                "write `#[local]`, or its options in parentheses"
+            } else {
+                "write `#[distributed]`, or `#[distributed(name = \"..\")]`"
             };
             errors.at(attribute, message);
             TokenStream::new()
@@ -127,7 +130,10 @@ pub(crate) fn is(attribute: &Attribute, name: &str) -> bool {
 
 /// Returns `true` if the path ends with that name. Only `local` must stand alone: other crates may have such an attribute.
 pub(crate) fn has_name(path: &Path, name: &str) -> bool {
-    path.segments.last().is_some_and(|segment| segment.ident == name) && (name != LOCAL || path.segments.len() == 1)
+    if name == LOCAL && path.segments.len() != 1 {
+        return false;
+    }
+    path.segments.last().is_some_and(|segment| segment.ident == name)
 }
 
 /// Returns `true` for the attributes that make a method callable through a reference.
@@ -309,7 +315,8 @@ fn flag(option: &Ident, input: ParseStream<'_>) -> syn::Result<Ident> {
 fn choose(slot: &mut Option<Cancellation>, word: Ident, errors: &mut Errors) {
     let choice = Cancellation { completes: word == COMPLETE, word: word.clone() };
     if slot.as_ref().is_some_and(|earlier| earlier.completes != choice.completes) {
-        return errors.at(word, "`complete` and `cancellable` contradict each other: keep one");
+        errors.at(word, "`complete` and `cancellable` contradict each other: keep one");
+        return;
     }
     once(slot, &word, choice, errors);
 }

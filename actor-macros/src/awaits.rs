@@ -19,7 +19,8 @@ const ATTRIBUTES: &str = "allow cfg cold deny deprecated distributed doc expect 
 /// Returns `false` if the body of `function` is known to have no await. `outer` are the attributes of its impl.
 pub(crate) fn may_await(function: &ImplItemFn, outer: &[Attribute]) -> bool {
     let is_known = |attribute: &Attribute| attribute.path().get_ident().is_some_and(|name| is_in(ATTRIBUTES, name));
-    !outer.iter().chain(&function.attrs).all(is_known) || has_await(function.block.to_token_stream())
+    let has_unknown_attribute = !outer.iter().chain(&function.attrs).all(is_known);
+    has_unknown_attribute || has_await(function.block.to_token_stream())
 }
 
 fn has_await(tokens: TokenStream) -> bool {
@@ -46,11 +47,13 @@ fn calls_unknown_macro(before: &[TokenTree]) -> bool {
     let [path @ .., Ident(name), Punct(bang)] = before else { return false };
     let is_path =
         |tokens: &[TokenTree]| matches!(tokens, [.., Punct(a), Punct(b)] if a.as_char() == ':' && b.as_char() == ':');
-    bang.as_char() == '!'
-        && match path {
-            [outer @ .., Ident(krate), _, _] if is_path(path) => is_path(outer) || !is_in(CRATES, krate),
-            _ => !is_in(STANDARD_MACROS, name) && !is_in(KEYWORDS, name),
-        }
+    if bang.as_char() != '!' {
+        return false;
+    }
+    match path {
+        [outer @ .., Ident(krate), _, _] if is_path(path) => is_path(outer) || !is_in(CRATES, krate),
+        _ => !is_in(STANDARD_MACROS, name) && !is_in(KEYWORDS, name),
+    }
 }
 
 fn is_in(names: &str, ident: &proc_macro2::Ident) -> bool {

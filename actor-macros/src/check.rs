@@ -82,12 +82,16 @@ pub(crate) fn header(item: &ItemImpl, errors: &mut Errors) -> Option<Ident> {
             }
         }
     }
-    (errors.count() == before).then(|| segment.ident.clone())
+    if errors.count() > before {
+        return None;
+    }
+    Some(segment.ident.clone())
 }
 
 /// Checks that there is an actor system: `actor_core` has no default one. Returns `None` if there is none.
 pub(crate) fn system(options: &ActorOptions, errors: &mut Errors) -> Option<()> {
-    if let (Some(path), None) = (&options.krate, &options.system)
+    if options.system.is_none()
+        && let Some(path) = &options.krate
         && path.segments.len() == 1
         && path.segments.last().is_some_and(|segment| segment.ident == "actor_core")
     {
@@ -101,7 +105,8 @@ pub(crate) fn system(options: &ActorOptions, errors: &mut Errors) -> Option<()> 
 pub(crate) fn extension(
     item: &ItemImpl,
     options: &ActorOptions,
-    (hooks, replies): (&[Hook], &[Method]),
+    hooks: &[Hook],
+    replies: &[Method],
     errors: &mut Errors,
 ) -> Option<()> {
     if let Some(name) = &options.name {
@@ -120,16 +125,13 @@ pub(crate) fn extension(
 
 /// Checks that a reentrant actor has methods that can interleave, and none whose calls are set aside.
 pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut Errors) {
-    if let Some(option) = options.reentrant
-        && !methods.iter().any(|method| matches!(method.receiver, Receiver::Shared(_)))
-    {
+    let Some(option) = options.reentrant else { return };
+    if !methods.iter().any(|method| matches!(method.receiver, Receiver::Shared(_))) {
         let message = "only methods with `&self` interleave: add one, or remove `reentrant`";
         errors.add(syn::Error::new(option, message));
     }
-    if options.reentrant.is_some() {
-        for when in methods.iter().filter_map(|method| method.options.when.as_ref()) {
-            errors.at(when, "`when` does not work in a reentrant actor: wait inside the method instead");
-        }
+    for when in methods.iter().filter_map(|method| method.options.when.as_ref()) {
+        errors.at(when, "`when` does not work in a reentrant actor: wait inside the method instead");
     }
 }
 
@@ -139,13 +141,16 @@ pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     let mut kept: Vec<Method> = Vec::new();
     for mut method in methods.drain(..) {
         let conditional = method.condition.is_some();
-        let mut others = kept.iter().filter(|other| !conditional || other.condition.is_none());
-        if let Some(other) = others.clone().find(|other| pinned(other).is_some() && pinned(other) == pinned(&method)) {
+        let others: Vec<_> = kept.iter().filter(|other| !conditional || other.condition.is_none()).collect();
+        let wire_name = pinned(&method);
+        if wire_name.is_some()
+            && let Some(other) = others.iter().find(|other| pinned(other) == wire_name)
+        {
             let message = format!("`{}` already has this name: choose another one", other.name());
             errors.at(&method.options.name, message);
             method.options.name = None;
         }
-        if others.any(|other| other.name() == method.name()) {
+        if others.iter().any(|other| other.name() == method.name()) {
             let message = format!("two distributed methods are named `{}`: rename one of them", method.name());
             errors.at(&method.ident, message);
         } else {
@@ -160,10 +165,9 @@ fn pinned(method: &Method) -> Option<String> {
 }
 
 /// Checks one method, whose own attributes have been removed. `contexts` are the `#[ctx]` attributes of its inputs.
-pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], is_local: bool, errors: &mut Errors) {
-    let kind = if is_local { attr::LOCAL } else { attr::DISTRIBUTED };
+pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, errors: &mut Errors) {
     qualifiers(signature, kind, errors);
-    name(signature, is_local, errors);
+    name(signature, kind, errors);
     generics(signature, kind, errors);
     receiver(signature, kind, errors);
     inputs(signature, contexts, kind, errors);
@@ -214,7 +218,7 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
         errors.add(syn::Error::new(option, "each actor decides whether it is reentrant: put `reentrant` on the impl"));
     }
     not_extended(options, errors);
-    (errors.count() == before).then_some(())
+    if errors.count() > before { None } else { Some(()) }
 }
 
 /// Rejects `#[async_trait]` on a protocol or its impl, and removes it. If that macro has run first, `signatures` have its
@@ -260,7 +264,8 @@ pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &m
     if let Some(choice) = &options.cancellation {
         errors.at(&choice.word, format!("put `{}` on the trait, or on the actor's own impl", choice.word));
     }
-    header(item, errors).filter(|_| errors.count() == before)
+    let ident = header(item, errors);
+    if errors.count() > before { None } else { ident }
 }
 
 fn not_extended(options: &ActorOptions, errors: &mut Errors) {
@@ -281,10 +286,11 @@ fn qualifiers(signature: &Signature, kind: &str, errors: &mut Errors) {
     }
 }
 
-fn name(signature: &Signature, is_local: bool, errors: &mut Errors) {
+fn name(signature: &Signature, kind: &str, errors: &mut Errors) {
     let name = plain_name(&signature.ident);
     if RESERVED.contains(&name.as_str()) {
-        let hint = if is_local { "" } else { " (`#[distributed(name = \"..\")]` can keep the name on the wire)" };
+        let hint =
+            if kind == attr::LOCAL { "" } else { " (`#[distributed(name = \"..\")]` can keep the name on the wire)" };
         errors.at(
             &signature.ident,
             format!("`{name}` is already a method of `ActorRef`, so callers could not reach this one: rename it{hint}"),
@@ -333,7 +339,8 @@ fn receiver(signature: &Signature, kind: &str, errors: &mut Errors) {
 }
 
 fn inputs(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, errors: &mut Errors) {
-    let (mut parameters, mut seen_context) = (0, false);
+    let mut parameters = 0;
+    let mut seen_context = false;
     for (input, context) in signature.inputs.iter().zip(contexts) {
         let FnArg::Typed(input) = input else {
             if let Some(attribute) = context {

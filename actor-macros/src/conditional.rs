@@ -12,16 +12,25 @@ use crate::attr;
 /// Returns the item for both values of its first open predicate, or `None` if it has none. `attribute` is the invocation
 /// of this macro.
 pub(crate) fn split(item: &mut Item, attribute: &TokenStream) -> Option<TokenStream> {
-    let has_hooks = matches!(item, Item::Impl(_));
-    let predicate = functions(item).into_iter().find_map(|(attributes, signature)| {
-        open(attributes, signature).or_else(|| of_hook(attributes).filter(|_| has_hooks))
-    })?;
-    let [with, without] = [true, false].map(|is_met| {
-        let mut item = item.clone();
-        Decision { predicate: predicate.to_string(), is_met }.item(&mut item);
-        item
-    });
+    let predicate = first_open_predicate(item)?;
+    let mut with = item.clone();
+    Decision { predicate: predicate.to_string(), is_met: true }.item(&mut with);
+    let mut without = item.clone();
+    Decision { predicate: predicate.to_string(), is_met: false }.item(&mut without);
     Some(quote!(#[cfg(#predicate)] #attribute #with #[cfg(not(#predicate))] #attribute #without))
+}
+
+fn first_open_predicate(item: &mut Item) -> Option<TokenStream> {
+    let has_hooks = matches!(item, Item::Impl(_));
+    for (attributes, signature) in functions(item) {
+        if let Some(predicate) = open(attributes, signature) {
+            return Some(predicate);
+        }
+        if has_hooks && let Some(predicate) = of_hook(attributes) {
+            return Some(predicate);
+        }
+    }
+    None
 }
 
 fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
@@ -60,7 +69,10 @@ fn is_own(meta: &Meta) -> bool {
 fn of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
     let is_hook =
         |attribute| !attr::is_mark(attribute) && attr::OF_METHODS.iter().any(|name| attr::is(attribute, name));
-    attr::condition(attributes).filter(|_| attributes.iter().any(is_hook)).map(|condition| condition.0)
+    if !attributes.iter().any(is_hook) {
+        return None;
+    }
+    attr::condition(attributes).map(|condition| condition.0)
 }
 
 /// The value of one predicate.
@@ -97,15 +109,16 @@ impl Decision {
         if of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
             return true;
         }
-        let without_conditions = |mut attribute: Attribute| {
-            let is_condition = |meta: &Meta| meta.path().is_ident("cfg");
+        let is_condition = |meta: &Meta| meta.path().is_ident("cfg");
+        for mut attribute in std::mem::take(attributes) {
             if let Some((predicate, mut inner)) = attr::conditional(&attribute.meta) {
                 inner.retain(|meta| !is_condition(meta));
                 attribute = parse_quote!(#[cfg_attr(#predicate, #(#inner),*)]);
             }
-            (!is_condition(&attribute.meta)).then_some(attribute)
-        };
-        *attributes = attributes.drain(..).filter_map(without_conditions).collect();
+            if !is_condition(&attribute.meta) {
+                attributes.push(attribute);
+            }
+        }
         self.is_met
     }
 
@@ -113,8 +126,9 @@ impl Decision {
         for attribute in std::mem::take(attributes) {
             match attr::conditional(&attribute.meta) {
                 Some((predicate, inner)) if predicate.to_string() == self.predicate => {
-                    let inner = inner.into_iter().filter(|_| self.is_met);
-                    attributes.extend(inner.map(|meta| Attribute { meta, ..attribute.clone() }));
+                    if self.is_met {
+                        attributes.extend(inner.into_iter().map(|meta| Attribute { meta, ..attribute.clone() }));
+                    }
                 }
                 _ => attributes.push(attribute),
             }

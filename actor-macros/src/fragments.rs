@@ -50,7 +50,9 @@ fn prepared(tokens: TokenStream) -> TokenStream {
 fn prepared_group(group: Group, before: &[TokenTree]) -> Group {
     let follows = |sign| before.last().is_some_and(|last| is_sign(last, sign));
     let is_fragment = group.delimiter() == Delimiter::None;
-    if let Some(body) = braces(&group).filter(|_| follows('=') || ends_with_signature(before)) {
+    if let Some(body) = braces(&group)
+        && (follows('=') || ends_with_signature(before))
+    {
         if has_inner_attributes(&body) {
             return body;
         }
@@ -84,7 +86,8 @@ fn braces(group: &Group) -> Option<Group> {
 
 /// The macro reads such attributes as those of the function, so syn has to see them.
 fn has_inner_attributes(body: &Group) -> bool {
-    body.stream().into_iter().take(2).zip(['#', '!']).filter(|(tree, sign)| is_sign(tree, *sign)).count() == 2
+    let start: Vec<_> = body.stream().into_iter().take(2).collect();
+    matches!(&start[..], [first, second] if is_sign(first, '#') && is_sign(second, '!'))
 }
 
 fn ends_with_signature(tokens: &[TokenTree]) -> bool {

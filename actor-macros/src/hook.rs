@@ -34,22 +34,25 @@ impl When {
 
 /// Removes the attributes of hooks from a function. Returns the hook, if the function is a valid one.
 pub(crate) fn take(function: &mut ImplItemFn, errors: &mut Errors) -> Taken {
-    let found: Vec<_> = When::ALL
-        .into_iter()
-        .filter_map(|when| Some((when, attr::take(&mut function.attrs, when.attribute()).pop()?)))
-        .collect();
+    let mut found = Vec::new();
+    for when in When::ALL {
+        if let Some(attribute) = attr::take(&mut function.attrs, when.attribute()).pop() {
+            found.push((when, attribute));
+        }
+    }
     let Some((when, attribute)) = found.first() else { return Taken::None };
     let before = errors.count();
     for (_, other) in found.iter().skip(1) {
         errors.at(other, "a method can have only one such attribute: write another method for this one");
     }
     if let Some(mark) = attr::take_marks(&mut function.attrs).first() {
-        let (other, name) = (attr::name_of_mark(mark), when.attribute());
+        let other = attr::name_of_mark(mark);
+        let name = when.attribute();
         errors.at(mark, format!("a method cannot be both `#[{other}]` and `#[{name}]`: remove one of them"));
     }
     let contexts = attr::take_contexts(&mut function.sig);
     let hook = read(function, *when, &contexts, attribute, errors);
-    if errors.count() > before { Taken::Wrong } else { hook.map_or(Taken::Wrong, Taken::Hook) }
+    if errors.count() > before { Taken::Wrong } else { Taken::Hook(hook) }
 }
 
 /// The result of looking for a hook.
@@ -67,7 +70,7 @@ fn read(
     contexts: &[Option<Attribute>],
     attribute: &Attribute,
     errors: &mut Errors,
-) -> Option<Hook> {
+) -> Hook {
     let signature = &function.sig;
     let name = when.attribute();
     let is_always = when == When::Stop && attribute.parse_args::<Ident>().is_ok_and(|option| option == "always");
@@ -78,11 +81,13 @@ fn read(
     if !signature.generics.params.is_empty() {
         errors.at(&signature.generics, format!("a method under `#[{name}]` cannot be generic"));
     }
-    match signature.receiver().map(|receiver| &receiver.kind) {
-        Some(ReceiverKind::Reference(_, None, _)) => {}
-        _ => errors.at(&signature.ident, format!("a method under `#[{name}]` needs `&mut self` or `&self`")),
+    let receiver = signature.receiver().map(|receiver| &receiver.kind);
+    if !matches!(receiver, Some(ReceiverKind::Reference(_, None, _))) {
+        errors.at(&signature.ident, format!("a method under `#[{name}]` needs `&mut self` or `&self`"));
     }
-    if let (When::Stop | When::Terminated | When::Reminder, ReturnType::Type(_, ty)) = (when, &signature.output) {
+    if when != When::Start
+        && let ReturnType::Type(_, ty) = &signature.output
+    {
         errors.at(ty, format!("a method under `#[{name}]` returns nothing: remove the return type"));
     }
     let mut arguments = Vec::new();
@@ -102,11 +107,5 @@ fn read(
     if arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count() > most {
         errors.at(&signature.inputs, format!("`#[{name}]` takes {expected}"));
     }
-    Some(Hook {
-        when,
-        ident: signature.ident.clone(),
-        asynchronous: signature.asyncness.is_some(),
-        is_always,
-        arguments,
-    })
+    Hook { when, ident: signature.ident.clone(), asynchronous: signature.asyncness.is_some(), is_always, arguments }
 }

@@ -31,12 +31,15 @@ pub(crate) struct Actor {
 impl Actor {
     /// Returns the parameters in which the instances of a protocol differ: all but its lifetime and its actor system.
     pub(crate) fn instance_generics(&self) -> Generics {
+        if !self.is_protocol {
+            return Generics::default();
+        }
         let is_of_instance = |parameter: &&GenericParam| match parameter {
             GenericParam::Type(parameter) => !self.options.is_system(&parameter.ident),
             GenericParam::Const(_) => true,
             GenericParam::Lifetime(_) => false,
         };
-        let params = self.generics.params.iter().filter(|_| self.is_protocol).filter(is_of_instance).cloned().collect();
+        let params = self.generics.params.iter().filter(is_of_instance).cloned().collect();
         Generics { params, ..Generics::default() }
     }
 }

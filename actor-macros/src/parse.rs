@@ -23,8 +23,11 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
         errors.at(second, "`#[distributed_actor]` is given twice: keep one");
     }
     let before = errors.count();
-    let (mut methods, mut constructors, mut hooks) = (Vec::new(), Vec::new(), Vec::<Hook>::new());
-    let (mut replies, mut undistributed) = (Vec::new(), Vec::new());
+    let mut methods = Vec::new();
+    let mut constructors = Vec::new();
+    let mut hooks = Vec::<Hook>::new();
+    let mut replies = Vec::new();
+    let mut undistributed = Vec::new();
     let outer = &item.attrs;
     for item in &mut item.items {
         if let ImplItem::Fn(function) = item
@@ -45,14 +48,16 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
                 }
                 Taken::Hook(hook) => hooks.push(hook),
                 Taken::Wrong => {}
-                Taken::None => match method(&mut function.attrs, &function.vis, &mut function.sig, false, errors) {
-                    Some(constructor) if constructor.options.spawn => constructors.push(constructor),
-                    Some(method) => methods.push(Method {
-                        may_await: function.sig.asyncness.is_none() || may_await(function, outer),
-                        ..method
-                    }),
-                    None => {}
-                },
+                Taken::None => {
+                    let read = method(&mut function.attrs, &function.vis, &mut function.sig, DeclaredIn::Impl, errors);
+                    let Some(mut method) = read else { continue };
+                    if method.options.spawn {
+                        constructors.push(method);
+                    } else {
+                        method.may_await = function.sig.asyncness.is_none() || may_await(function, outer);
+                        methods.push(method);
+                    }
+                }
             },
             ImplItem::Const(item) => not_a_method(&mut item.attrs, errors),
             ImplItem::Type(item) => not_a_method(&mut item.attrs, errors),
@@ -69,7 +74,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     let ident = check::header(item, errors);
     undistributed.retain(|name| methods.iter().all(|method: &Method| method.ident != *name));
     match options.extend {
-        Some(_) => check::extension(item, &options, (&hooks, &replies), errors)?,
+        Some(_) => check::extension(item, &options, &hooks, &replies, errors)?,
         None => check::system(&options, errors)?,
     }
     Some(Actor {
@@ -93,16 +98,20 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         errors.at(second, "`#[distributed_actor]` is given twice: keep one");
     }
     let header = check::protocol(item, &options, errors);
-    let signatures =
-        item.items.iter().filter_map(|item| if let TraitItem::Fn(it) = item { Some(&it.sig) } else { None });
+    let signatures = item.items.iter().filter_map(|item| match item {
+        TraitItem::Fn(function) => Some(&function.sig),
+        _ => None,
+    });
     check::async_trait(&mut item.attrs, signatures, errors);
     // A refused method is left out, so that the impls and the references of the protocol cause no further errors.
-    let (mut methods, mut is_valid) = (Vec::new(), true);
+    let mut methods = Vec::new();
+    let mut is_valid = true;
     for each in &mut item.items {
         match each {
             TraitItem::Fn(function) if check::is_of_async_trait(&function.sig) => {}
             TraitItem::Fn(function) => {
-                methods.extend(method(&mut function.attrs, &item.vis, &mut function.sig, true, errors));
+                let read = method(&mut function.attrs, &item.vis, &mut function.sig, DeclaredIn::Protocol, errors);
+                methods.extend(read);
             }
             other => {
                 errors.at(other, "a protocol can only have methods: move this to another trait");
@@ -120,10 +129,14 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
     for parameter in item.generics.type_params_mut().filter(|parameter| !options.is_system(&parameter.ident)) {
         add_bounds_of_messages(parameter);
     }
-    let (ident, (_, arguments, _)) = (item.ident.clone(), item.generics.split_for_impl());
+    let ident = item.ident.clone();
+    let (_, arguments, _) = item.generics.split_for_impl();
     let mut generics = item.generics.clone();
     generics.params.insert(0, parse_quote!('__object));
-    header.filter(|()| is_valid).map(|()| Actor {
+    if header.is_none() || !is_valid {
+        return None;
+    }
+    Some(Actor {
         // With `'static`, rustc would not find that an `async fn` with a reference to this type is `Send`.
         ty: parse_quote!((dyn #ident #arguments + '__object)),
         ident,
@@ -144,8 +157,10 @@ fn add_bounds_of_messages(parameter: &mut TypeParam) {
     parameter.colon_token.get_or_insert_default();
     let written: Vec<_> = parameter.bounds.iter().map(tokens::text).collect();
     let needed = [("Send", parse_quote!(::core::marker::Send)), ("'static", parse_quote!('static))];
-    for (_, bound) in needed.into_iter().filter(|(text, _)| written.iter().all(|known| known != text)) {
-        parameter.bounds.push(bound);
+    for (text, bound) in needed {
+        if written.iter().all(|known| known != text) {
+            parameter.bounds.push(bound);
+        }
     }
 }
 
@@ -155,8 +170,10 @@ pub(crate) fn implementation(
     options: ActorOptions,
     errors: &mut Errors,
 ) -> Option<Implementation> {
-    let signatures =
-        item.items.iter().filter_map(|item| if let ImplItem::Fn(it) = item { Some(&it.sig) } else { None });
+    let signatures = item.items.iter().filter_map(|item| match item {
+        ImplItem::Fn(function) => Some(&function.sig),
+        _ => None,
+    });
     check::async_trait(&mut item.attrs, signatures, errors);
     for item in &mut item.items {
         let ImplItem::Fn(function) = item else { continue };
@@ -176,7 +193,7 @@ pub(crate) fn implementation(
     let ident = check::implementation(item, &options, errors)?;
     let (protocol, _) = item.trait_.as_ref()?;
     let is_open = is_open(&item.generics, protocol, &item.self_ty);
-    if let Some(option) = options.reentrant.filter(|_| is_open) {
+    if is_open && let Some(option) = options.reentrant {
         let message = "an impl for all instances of a protocol cannot be `reentrant`: write one for each instance";
         errors.add(syn::Error::new(option, message));
         return None;
@@ -203,8 +220,17 @@ fn is_open(generics: &Generics, protocol: &Path, actor: &Type) -> bool {
     }
     let mut determined = Determined(vec![actor.clone()]);
     determined.visit_generics(generics);
-    let is_free = |name| tokens::mentions(protocol, name) && !determined.0.iter().any(|ty| tokens::mentions(ty, name));
-    tokens::parameter_names(generics).chunks(1).any(is_free)
+    tokens::parameter_names(generics).into_iter().any(|name| {
+        let name = [name];
+        let is_determined = determined.0.iter().any(|ty| tokens::mentions(ty, &name));
+        tokens::mentions(protocol, &name) && !is_determined
+    })
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum DeclaredIn {
+    Impl,
+    Protocol,
 }
 
 /// Reads one method. Returns `None` if it is not distributed, or is invalid. The methods of a protocol are distributed
@@ -213,9 +239,10 @@ fn method(
     attributes: &mut Vec<Attribute>,
     visibility: &Visibility,
     signature: &mut Signature,
-    of_protocol: bool,
+    declared_in: DeclaredIn,
     errors: &mut Errors,
 ) -> Option<Method> {
+    let of_protocol = declared_in == DeclaredIn::Protocol;
     let marks = attr::take_marks(attributes);
     let contexts = attr::take_contexts(signature);
     if marks.is_empty() && !of_protocol {
@@ -225,13 +252,14 @@ fn method(
         }
         return None;
     }
-    let (before, signature) = (errors.count(), &as_async(shape::with_impl_traits(signature)));
+    let before = errors.count();
+    let signature = &as_async(shape::with_impl_traits(signature));
     for second in marks.iter().skip(1) {
-        match attr::name_of_mark(second) {
-            name if attr::is(&marks[0], name) => {
-                errors.at(second, format!("`#[{name}]` is given twice: put all options into one"));
-            }
-            _ => errors.at(second, "a method is either `#[distributed]` or `#[local]`: keep one"),
+        let name = attr::name_of_mark(second);
+        if attr::is(&marks[0], name) {
+            errors.at(second, format!("`#[{name}]` is given twice: put all options into one"));
+        } else {
+            errors.at(second, "a method is either `#[distributed]` or `#[local]`: keep one");
         }
     }
     let options = marks.first().map_or_else(MethodOptions::default, |mark| attr::method_options(mark, errors));
@@ -240,7 +268,8 @@ fn method(
     } else if options.spawn {
         check::constructor(signature, &contexts, errors);
     } else {
-        check::method(signature, &contexts, options.local, errors);
+        let kind = if options.local { attr::LOCAL } else { attr::DISTRIBUTED };
+        check::method(signature, &contexts, kind, errors);
     }
     if errors.count() > before {
         return None;
@@ -249,12 +278,21 @@ fn method(
         ReturnType::Default => None,
         ReturnType::Type(_, ty) => Some(&**ty),
     };
-    let delegated = declared.and_then(delegated).filter(|_| !options.spawn);
-    // A local method hands over its result as it is, also a `&'static str`.
-    let unchanged = delegated.or(declared.filter(|_| options.local));
-    let returned =
-        declared.filter(|_| unchanged.is_none()).map(|ty| (Shape::of(ty, Role::Result), shape::position(ty)));
-    let owned = returned.as_ref().map(|(shape, at)| shape.owned(Spelling::Qualified, *at));
+    let delegated = if options.spawn { None } else { declared.and_then(delegated) };
+    let mut result = None;
+    let mut returned = None;
+    if let Some(reply) = delegated {
+        result = Some(reply.clone());
+    } else if options.local {
+        // A local method hands over its result as it is, also a `&'static str`.
+        result = declared.cloned();
+    } else if let Some(ty) = declared {
+        let shape = Shape::of(ty, Role::Result);
+        result = Some(shape.owned(Spelling::Qualified, shape::position(ty)));
+        if !shape.is_owned() {
+            returned = Some(shape);
+        }
+    }
     Some(Method {
         ident: signature.ident.clone(),
         visibility: visibility.clone(),
@@ -264,8 +302,8 @@ fn method(
         receiver: signature.receiver().map_or(Receiver::None, receiver),
         arguments: arguments(signature, &contexts),
         lifetimes: lifetimes(signature),
-        result: unchanged.cloned().or(owned),
-        returned: returned.map(|(shape, _)| shape).filter(|shape| !shape.is_owned()),
+        result,
+        returned,
         delegates: delegated.is_some(),
         attributes: attr::carried(attributes),
         condition: attr::condition(attributes),
@@ -274,7 +312,8 @@ fn method(
 
 /// Reads a method under `#[on_reply]`. Returns `None` if it is invalid.
 fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
-    let (before, ImplItemFn { attrs, vis, sig, .. }) = (errors.count(), function);
+    let before = errors.count();
+    let ImplItemFn { attrs, vis, sig, .. } = function;
     for attribute in attr::take(attrs, attr::ON_REPLY) {
         if !matches!(attribute.meta, syn::Meta::Path(_)) {
             errors.at(attribute, "`#[on_reply]` takes no options");
@@ -285,7 +324,7 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
     }
     let contexts = attr::take_contexts(sig);
     let sig = &shape::with_impl_traits(sig);
-    check::method(sig, &contexts, false, errors);
+    check::method(sig, &contexts, attr::DISTRIBUTED, errors);
     if let ReturnType::Type(_, ty) = &sig.output {
         errors.at(ty, "a method under `#[on_reply]` returns nothing: remove the return type");
     }
@@ -298,7 +337,10 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
         let owned = tokens::text(result.shape.owned(Spelling::Plain, Span::call_site()));
         errors.at(&result.declared, format!("the result of a post is handed over, not lent: write `{owned}`"));
     }
-    (errors.count() == before).then(|| Method {
+    if errors.count() > before {
+        return None;
+    }
+    Some(Method {
         ident: sig.ident.clone(),
         visibility: vis.clone(),
         options: MethodOptions::default(),
@@ -335,25 +377,28 @@ fn receiver(receiver: &syn::Receiver) -> Receiver {
 }
 
 fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argument> {
-    let typed: Vec<_> = signature.inputs.iter().zip(contexts).filter_map(typed).collect();
-    let taken: Vec<_> = typed.iter().filter_map(|(pattern, ..)| written_name(pattern)).cloned().collect();
-    let argument = |(index, (pattern, ty, is_context)): (usize, &(&Pat, &Type, bool))| match tokens::peeled(ty) {
-        Type::Reference(reference) if *is_context => Argument::Context(reference.elem.clone()),
-        _ => {
-            let name = written_name(pattern).cloned().unwrap_or_else(|| free_name(index, pattern.span(), &taken));
-            let shape = Shape::of(ty, Role::Parameter);
-            let owned = shape.owned(Spelling::Qualified, shape::position(ty));
-            Argument::Value(Box::new(Parameter { name, declared: (*ty).clone(), shape, ty: owned }))
+    let mut typed = Vec::new();
+    for (input, context) in signature.inputs.iter().zip(contexts) {
+        if let FnArg::Typed(input) = input {
+            typed.push((input, context));
         }
-    };
-    typed.iter().enumerate().map(argument).collect()
-}
-
-fn typed<'a>((input, context): (&'a FnArg, &Option<Attribute>)) -> Option<(&'a Pat, &'a Type, bool)> {
-    match input {
-        FnArg::Typed(input) => Some((&input.pat, &input.ty, context.is_some())),
-        FnArg::Receiver(_) => None,
     }
+    let taken: Vec<_> = typed.iter().filter_map(|(input, _)| written_name(&input.pat)).cloned().collect();
+    let mut arguments = Vec::new();
+    for (index, (input, context)) in typed.into_iter().enumerate() {
+        let declared = &*input.ty;
+        if context.is_some()
+            && let Type::Reference(reference) = tokens::peeled(declared)
+        {
+            arguments.push(Argument::Context(reference.elem.clone()));
+            continue;
+        }
+        let name = written_name(&input.pat).cloned().unwrap_or_else(|| free_name(index, input.pat.span(), &taken));
+        let shape = Shape::of(declared, Role::Parameter);
+        let ty = shape.owned(Spelling::Qualified, shape::position(declared));
+        arguments.push(Argument::Value(Box::new(Parameter { name, declared: declared.clone(), shape, ty })));
+    }
+    arguments
 }
 
 /// Returns the name if the pattern is a plain identifier.
@@ -381,12 +426,13 @@ fn not_a_method(attributes: &mut Vec<Attribute>, errors: &mut Errors) {
 
 /// Returns the signature of the `async fn` that a `fn` which returns `impl Future` stands for.
 fn as_async(mut signature: Signature) -> Signature {
-    if let (None, ReturnType::Type(arrow, declared)) = (&signature.asyncness, &signature.output)
+    if signature.asyncness.is_none()
+        && let ReturnType::Type(arrow, declared) = &signature.output
         && let Type::ImplTrait(future) = tokens::peeled(declared)
         && let Some(output) = check::output_of_future(future)
     {
-        (signature.asyncness, signature.output) =
-            (Some(syn::Token![async](future.impl_token.span)), ReturnType::Type(*arrow, Box::new(output.clone())));
+        signature.asyncness = Some(syn::Token![async](future.impl_token.span));
+        signature.output = ReturnType::Type(*arrow, Box::new(output.clone()));
     }
     signature
 }

@@ -72,7 +72,8 @@ impl Shape {
 
     /// Returns the type that travels. Its new tokens have the position `at`.
     pub(crate) fn owned(&self, spelling: Spelling, at: Span) -> Type {
-        let (owned, is_plain) = (|shape: &Self| shape.owned(spelling, at), spelling == Spelling::Plain);
+        let owned = |shape: &Self| shape.owned(spelling, at);
+        let is_plain = spelling == Spelling::Plain;
         let at = Span::call_site().located_at(at);
         let generic = |path: &Path, arguments: &[&Self]| {
             let arguments = arguments.iter().map(|argument| owned(argument));
@@ -86,8 +87,8 @@ impl Shape {
             // A type of the user may have the same name, and be its own owned form.
             Self::Text(ty, _) => quote_spanned!(at=> <#ty as ::std::borrow::ToOwned>::Owned),
             Self::Slice(item) | Self::Items(item) => {
-                let (item, module) = (owned(item), (!is_plain).then(|| quote_spanned!(at=> ::std::vec::)));
-                quote_spanned!(at=> #module Vec<#item>)
+                let item = owned(item);
+                if is_plain { quote_spanned!(at=> Vec<#item>) } else { quote_spanned!(at=> ::std::vec::Vec<#item>) }
             }
             Self::Option(path, inner) => generic(path, &[inner]),
             Self::Result(path, parts) | Self::Collection(path, parts) => generic(path, &Vec::from_iter(parts)),
@@ -106,11 +107,15 @@ impl Shape {
     /// Returns `None` for a type that travels as it is.
     fn borrowing(ty: &Type, role: Role) -> Option<Self> {
         let may_borrow = |lifetime: Option<&Lifetime>| {
-            lifetime.is_some_and(|lifetime| lifetime.ident == "static") == (role == Role::Result)
+            let is_static = lifetime.is_some_and(|lifetime| lifetime.ident == "static");
+            match role {
+                Role::Parameter => !is_static,
+                Role::Result => is_static,
+            }
         };
         let all = |types: Vec<&Type>| {
             let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, role)).collect();
-            (!shapes.iter().all(Self::is_owned)).then_some(shapes)
+            if shapes.iter().all(Self::is_owned) { None } else { Some(shapes) }
         };
         let path = match peeled(ty) {
             Type::Reference(it) if it.mutability.is_none() && may_borrow(it.lifetime.as_ref()) => {
@@ -129,8 +134,10 @@ impl Shape {
         let arguments = arguments_of(ty, &name);
         match (name.as_str(), &arguments[..], written.args.first()?) {
             ("Cow", [inner], GenericArgument::Lifetime(lifetime)) if lifetime.ident != "static" => {
-                let inner = Self::behind_reference(inner, role).filter(|_| role == Role::Parameter);
-                inner.map(|inner| Self::Cow(inner.into()))
+                if role != Role::Parameter {
+                    return None;
+                }
+                Self::behind_reference(inner, role).map(|inner| Self::Cow(inner.into()))
             }
             _ if arguments.len() != written.args.len() => None,
             ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, role)?.into())),
@@ -143,8 +150,10 @@ impl Shape {
     /// Returns the shape of a reference to `ty`.
     fn behind_reference(ty: &Type, role: Role) -> Option<Self> {
         let last = last_segment(ty);
-        let plain = last.filter(|last| last.arguments.is_none());
-        if let Some((_, owned)) = TEXTS.iter().find(|(name, _)| plain.is_some_and(|last| last.ident == name)) {
+        if let Some(last) = last
+            && last.arguments.is_none()
+            && let Some((_, owned)) = TEXTS.iter().find(|(name, _)| last.ident == name)
+        {
             return Some(Self::Text(peeled(ty).clone(), owned));
         }
         match peeled(ty) {
@@ -171,7 +180,7 @@ impl Shape {
                 },
                 ("IntoIterator", GenericArgument::AssocType(item)) if item.ident == "Item" => {
                     let item = Self::of(&item.ty, Role::Parameter);
-                    (item.depth() == 0).then(|| Self::Items(item.into()))
+                    if item.depth() == 0 { Some(Self::Items(item.into())) } else { None }
                 }
                 _ => None,
             }
@@ -202,15 +211,17 @@ pub(crate) fn position(ty: &Type) -> Span {
 pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     let mut signature = signature.clone();
     for parameter in signature.generics.clone().type_params() {
-        let is_about = |predicate: &WherePredicate| match (predicate, &parameter.ident) {
-            (WherePredicate::Type(it), name) => {
-                matches!(peeled(&it.bounded_ty), Type::Path(ty) if ty.path.is_ident(name))
+        let is_about = |predicate: &WherePredicate| match predicate {
+            WherePredicate::Type(it) => {
+                matches!(peeled(&it.bounded_ty), Type::Path(ty) if ty.path.is_ident(&parameter.ident))
             }
             _ => false,
         };
         let mut bounds: Vec<_> = parameter.bounds.iter().cloned().collect();
         for predicate in signature.generics.where_clause.iter().flat_map(|clause| &clause.predicates) {
-            if let (WherePredicate::Type(it), true) = (predicate, is_about(predicate)) {
+            if is_about(predicate)
+                && let WherePredicate::Type(it) = predicate
+            {
                 bounds.extend(it.bounds.iter().cloned());
             }
         }
@@ -222,7 +233,7 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
         }
         for input in &mut signature.inputs {
             if let FnArg::Typed(input) = input {
-                Replace(&parameter.ident, &replacement).visit_type_mut(&mut input.ty);
+                Replace { parameter: &parameter.ident, replacement: &replacement }.visit_type_mut(&mut input.ty);
             }
         }
         let generics = &mut signature.generics;
@@ -235,12 +246,17 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     signature
 }
 
-struct Replace<'a>(&'a Ident, &'a Type);
+struct Replace<'a> {
+    parameter: &'a Ident,
+    replacement: &'a Type,
+}
 
 impl VisitMut for Replace<'_> {
     fn visit_type_mut(&mut self, ty: &mut Type) {
         match ty {
-            Type::Path(path) if path.qself.is_none() && path.path.is_ident(self.0) => *ty = self.1.clone(),
+            Type::Path(path) if path.qself.is_none() && path.path.is_ident(self.parameter) => {
+                *ty = self.replacement.clone()
+            }
             _ => visit_mut::visit_type_mut(self, ty),
         }
     }

@@ -137,7 +137,7 @@ pub(crate) fn mentions(tokens: impl ToTokens, names: &[Ident]) -> bool {
 /// Returns the tokens of a type as text with uniform spacing, such as `Result<Vec<u8>, E>`.
 pub(crate) fn text(tokens: impl ToTokens) -> String {
     let mut text = Text::default();
-    text.write(tokens.into_token_stream(), false);
+    text.write(tokens.into_token_stream(), Delimiter::None);
     text.out
 }
 
@@ -147,7 +147,8 @@ struct Text {
 }
 
 impl Text {
-    fn write(&mut self, tokens: TokenStream, is_tuple: bool) {
+    fn write(&mut self, tokens: TokenStream, delimiter: Delimiter) {
+        let is_tuple = delimiter == Delimiter::Parenthesis;
         let mut trees = tokens.into_iter().peekable();
         let mut commas = 0;
         while let Some(tree) = trees.next() {
@@ -189,7 +190,7 @@ impl Text {
             self.out.push(' ');
         }
         self.out.push_str(open);
-        self.write(group.stream(), group.delimiter() == Delimiter::Parenthesis);
+        self.write(group.stream(), group.delimiter());
         self.out.push_str(close);
     }
 

@@ -62,10 +62,12 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
     fn visit_type_reference(&mut self, reference: &'ast TypeReference) {
         let mut owned = self.whole.clone();
         Owned.visit_type_mut(&mut owned);
-        let (travels, owned) = (self.travels(), text(&owned));
+        let travels = self.travels();
+        let owned = text(&owned);
         let is_static = reference.lifetime.as_ref().is_some_and(|lifetime| lifetime.ident == "static");
         if is_static && self.is_local {
-            return self.visit_type(&reference.elem);
+            self.visit_type(&reference.elem);
+            return;
         }
         let message = match (self.role, reference.mutability, peeled(&reference.elem)) {
             (Role::Parameter, Some(_), _) => {

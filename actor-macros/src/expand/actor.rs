@@ -23,7 +23,8 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
     let messages = message::expand(&common);
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
     let replies = actor.replies.iter().map(|each| on_reply::expand(&common, each));
-    let (one_impl, checks) = (own_impl::one_generic_impl(&common), own_impl::checks(&common));
+    let one_impl = own_impl::one_generic_impl(&common);
+    let checks = own_impl::checks(&common);
     let code = quote! {
         #one_impl
 

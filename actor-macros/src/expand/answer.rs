@@ -37,20 +37,24 @@ const PLAIN_TYPES: [&str; 13] = [
 
 /// Generates the impls that say which methods of a protocol return futures. Takes the trait after its `async fn`s were rewritten.
 pub(crate) fn declarations(item: &ItemTrait, common: &Common<'_>) -> TokenStream {
-    let (support, protocol, generics) = (&common.support, common.protocol(), instance::unbounded(&common.of_codec));
-    let declarations = item.items.iter().filter_map(|item| {
-        let TraitItem::Fn(function) = item else { return None };
-        let (condition, hash) = (attr::condition(&function.attrs), hash(&function.sig.ident));
+    let support = &common.support;
+    let protocol = common.protocol();
+    let generics = instance::unbounded(&common.of_codec);
+    let mut declarations = TokenStream::new();
+    for item in &item.items {
+        let TraitItem::Fn(function) = item else { continue };
+        let condition = attr::condition(&function.attrs);
+        let hash = hash(&function.sig.ident);
         let is_async = matches!(&function.sig.output, ReturnType::Type(_, ty) if is_impl_future(ty));
-        Some(quote! {
+        declarations.extend(quote! {
             #condition
             #[automatically_derived]
             impl #generics #support::Declares<#hash> for dyn #protocol {
                 type IsAsync = #support::Flag<#is_async>;
             }
-        })
-    });
-    declarations.collect()
+        });
+    }
+    declarations
 }
 
 fn is_impl_future(ty: &Type) -> bool {
@@ -76,12 +80,14 @@ pub(crate) fn adapt(item: &mut ItemImpl, implementation: &Implementation) {
 
 fn has_plain_attributes(ImplItemFn { attrs, sig, .. }: &ImplItemFn) -> bool {
     let is_plain = |name: &PathSegment| PLAIN_ATTRIBUTES.iter().any(|plain| name.ident == plain);
-    attrs.iter().all(|attribute| attribute.path().segments.last().is_some_and(is_plain))
-        && sig.inputs.iter().all(|input| !matches!(input, FnArg::Typed(input) if !input.attrs.is_empty()))
+    let are_plain = attrs.iter().all(|attribute| attribute.path().segments.last().is_some_and(is_plain));
+    let has_attribute = |input: &FnArg| matches!(input, FnArg::Typed(input) if !input.attrs.is_empty());
+    are_plain && !sig.inputs.iter().any(has_attribute)
 }
 
 /// Generates a constant that says whether a function returns a future. `None` if no constant can tell.
-fn is_future(signature: &Signature, Implementation { generics, options, .. }: &Implementation) -> Option<TokenStream> {
+fn is_future(signature: &Signature, implementation: &Implementation) -> Option<TokenStream> {
+    let Implementation { generics, options, .. } = implementation;
     let ReturnType::Type(_, ty) = &signature.output else { return Some(quote!(false)) };
     if tokens::mentions(ty, &[Ident::new("impl", Span::call_site())]) || tokens::text(ty).contains('!') {
         return None;
@@ -96,7 +102,8 @@ fn is_future(signature: &Signature, Implementation { generics, options, .. }: &I
     match tokens::last_segment(ty).map(|segment| &segment.ident) {
         None => Some(quote!(false)),
         Some(name) if tokens::mentions(ty, &generic) => {
-            (generic.contains(name) || PLAIN_TYPES.iter().any(|plain| name == plain)).then(|| quote!(false))
+            let is_plain = generic.contains(name) || PLAIN_TYPES.iter().any(|plain| name == plain);
+            if is_plain { Some(quote!(false)) } else { None }
         }
         Some(_) => Some(
             quote!({ #[allow(unused_imports)] use #support::NotFuture as _; <#support::MaybeFuture<#ty>>::IS_FUTURE }),
@@ -107,12 +114,18 @@ fn is_future(signature: &Signature, Implementation { generics, options, .. }: &I
 /// Moves the body into a closure, so that `return` and `?` keep their meaning. It takes the parameters, which are therefore
 /// dropped in the usual order.
 fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementation: &Implementation) {
-    let (signature, protocol) = (&mut function.sig, &implementation.protocol);
-    let (result, at): (Type, _) = match &signature.output {
-        ReturnType::Default => (parse_quote!(()), signature.ident.span()),
-        ReturnType::Type(_, ty) => ((**ty).clone(), ty.span()),
+    let signature = &mut function.sig;
+    let protocol = &implementation.protocol;
+    let result: Type = match &signature.output {
+        ReturnType::Default => parse_quote!(()),
+        ReturnType::Type(_, ty) => (**ty).clone(),
     };
-    let (mut names, mut patterns) = (Vec::new(), Vec::new());
+    let at = match &signature.output {
+        ReturnType::Default => signature.ident.span(),
+        ReturnType::Type(_, ty) => ty.span(),
+    };
+    let mut names = Vec::new();
+    let mut patterns = Vec::new();
     for input in &mut signature.inputs {
         let FnArg::Typed(input) = input else { continue };
         let name = method::argument(names.len());
@@ -125,7 +138,9 @@ fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementa
         names.push(name);
     }
     // Errors point to the user's type, and lints still know that a macro has written the rest.
-    let (at, hash, body) = (Span::call_site().located_at(at), hash(&signature.ident), &function.block);
+    let at = Span::call_site().located_at(at);
+    let hash = hash(&signature.ident);
+    let body = &function.block;
     let here = tokens::located(support(&implementation.options), at);
     let output = quote_spanned!(at=> -> #here::Answer<#protocol, #hash, #is_future, #result>);
     signature.output = parse_quote!(#output);
@@ -135,6 +150,9 @@ fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementa
 
 /// Returns the FNV-1a hash of a method's name.
 fn hash(method: &Ident) -> u64 {
-    let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    tokens::plain_name(method).bytes().fold(0xcbf2_9ce4_8422_2325, add)
+    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+    for byte in tokens::plain_name(method).bytes() {
+        hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    }
+    hash
 }

@@ -19,7 +19,8 @@ use crate::{
 /// Generates the constant, whose value is `true` if the method returns a `Result`, the alias that depends on it, and
 /// the constant with the form of its error.
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (condition, Names { is_result, checked, form, .. }) = (&method.condition, Names::of(method));
+    let condition = &method.condition;
+    let Names { is_result, checked, form, .. } = Names::of(method);
     let declared = reply::declared(common, method);
     let answer = match reply::kind(common, method) {
         Kind::Probed => reply::probe(common, &declared),
@@ -33,7 +34,7 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let is_known = common.codec.is_none() && !common.actor.is_protocol;
     let state = if is_known { shared_state(common, method) } else { TokenStream::new() };
     // These types must not depend on the check that the state is `Send`: the state may hold the actor's own mailbox.
-    let is_checked = common.number.is_some_and(|number| number > 0) || common.actor.options.extend.is_some();
+    let is_checked = common.may_be_second_impl() || common.actor.options.extend.is_some();
     let actor = is_checked.then(|| quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
     let body = if travel.is_empty() && state.is_empty() && actor.is_none() {
         answer
@@ -46,7 +47,8 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
             __IS_RESULT
         })
     };
-    let (support, number) = (&common.support, reply::form(common, method));
+    let support = &common.support;
+    let number = reply::form(common, method);
     quote! {
         #condition const #is_result: ::core::primitive::bool = #body;
         #condition type #checked<__Type> = #support::Checked<__Type, { #is_result }>;
@@ -71,7 +73,8 @@ fn travel(common: &Common<'_>, method: &Method, parts: Vec<TokenStream>) -> Toke
     if questions.is_empty() {
         return TokenStream::new();
     }
-    let (user, system) = (method.ident.span(), &common.system);
+    let user = method.ident.span();
+    let system = &common.system;
     let support = tokens::located(common.support.clone(), user);
     let question = if method.options.local {
         quote_spanned!(user=> fn #name<__T: #support::LocalValue>() {})
@@ -89,7 +92,8 @@ fn travel(common: &Common<'_>, method: &Method, parts: Vec<TokenStream>) -> Toke
 /// Returns the types that a method's result is sent as: its value and its error.
 fn parts_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let declared = reply::declared(common, method);
-    if !common.is_concrete(&declared) || (method.options.local && method.result.is_none() && !method.options.result) {
+    let is_local_without_result = method.options.local && method.result.is_none() && !method.options.result;
+    if !common.is_concrete(&declared) || is_local_without_result {
         return Vec::new();
     }
     let (first, last) = result_ends(method);
@@ -106,10 +110,12 @@ fn parts_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
 /// Returns the type that a constructor's result is sent as: the id of its actor, or its error. Constructors are never
 /// generic.
 fn parts_of_constructor(common: &Common<'_>, constructor: &Method) -> Vec<TokenStream> {
-    let (declared, ty) = (reply::declared(common, constructor), &common.ty);
+    let declared = reply::declared(common, constructor);
+    let ty = &common.ty;
     let (first, last) = result_ends(constructor);
     let support = tokens::located(common.support.clone(), first);
-    let (sent, form) = (Ident::new("Sent", last), Names::of(constructor).form);
+    let sent = Ident::new("Sent", last);
+    let form = Names::of(constructor).form;
     vec![
         quote_spanned!(first=> <#support::ReplyOf<#declared, __IS_RESULT, #form> as #support::Constructed<#ty>>::#sent),
     ]
@@ -129,7 +135,8 @@ pub(crate) fn shared_state(common: &Common<'_>, method: &Method) -> TokenStream 
     if method.asynchronous.is_none() {
         return TokenStream::new();
     }
-    let (name, user) = (&method.ident, method.ident.span());
+    let name = &method.ident;
+    let user = method.ident.span();
     let support = tokens::located(common.support.clone(), user);
     let actor = common.checked_at(receiver);
     let question = quote_spanned!(user=> fn #name<__State: #support::SharedState>() {});

@@ -17,19 +17,20 @@ pub(crate) fn taken(common: &Common<'_>, method: &Method) -> (TokenStream, Token
     let lifetimes = &method.lifetimes;
     let generics = (!lifetimes.is_empty()).then(|| quote!(<#(#lifetimes),*>));
     let parameters = method.parameters().map(|parameter| {
-        let (name, ty) = (&parameter.name, common.spelled_out(&parameter.declared));
+        let name = &parameter.name;
+        let ty = common.spelled_out(&parameter.declared);
         quote!(#name: #ty)
     });
     let owned = method.parameters().map(|parameter| {
         let name = &parameter.name;
-        own(common, &parameter.shape, &quote!(#name), false)
+        own(common, &parameter.shape, &quote!(#name), Held::ByValue)
     });
     (quote!(#generics), quote!(#(#parameters),*), quote!((#(#owned,)*)))
 }
 
 /// Generates the owned form of what `method` has returned.
 pub(crate) fn returned(common: &Common<'_>, method: &Method, value: &TokenStream) -> TokenStream {
-    method.returned.as_ref().map_or_else(|| value.clone(), |shape| own(common, shape, value, false))
+    method.returned.as_ref().map_or_else(|| value.clone(), |shape| own(common, shape, value, Held::ByValue))
 }
 
 /// Generates the statements that shadow the owned `variable` with the argument that the method gets.
@@ -40,42 +41,53 @@ pub(crate) fn lend(common: &Common<'_>, shape: &Shape, variable: &Ident) -> Toke
     quote!(#(let #variable = #steps;)*)
 }
 
+#[derive(Clone, Copy, PartialEq)]
+enum Held {
+    ByValue,
+    ByReference,
+}
+
 /// Generates the owned form of `value`, which has that shape or is a reference to it.
-fn own(common: &Common<'_>, shape: &Shape, value: &TokenStream, is_reference: bool) -> TokenStream {
-    let inner = |shape: &Shape, value: &TokenStream| own(common, shape, value, is_reference);
-    let (item, support) = (quote!(__item), &common.support);
+fn own(common: &Common<'_>, shape: &Shape, value: &TokenStream, held: Held) -> TokenStream {
+    let inner = |shape: &Shape, value: &TokenStream| own(common, shape, value, held);
+    let item = quote!(__item);
+    let support = &common.support;
+    let is_reference = held == Held::ByReference;
     let moved = if is_reference { quote!(#support::copied(#value)) } else { value.clone() };
     let pointee = if is_reference { quote!((*#value)) } else { value.clone() };
     match shape {
         Shape::Owned(ty) if is_reference => copy(common, "copied", ty, value),
         Shape::Owned(_) => moved,
-        Shape::Reference(shape) => own(common, shape, &pointee, true),
+        Shape::Reference(shape) => own(common, shape, &pointee, Held::ByReference),
         Shape::Text(..) => quote!(::std::borrow::ToOwned::to_owned(#pointee)),
         Shape::Slice(shape) => match &**shape {
             Shape::Owned(ty) => copy(common, "copied_slice", ty, &pointee),
-            shape => collect(&vec(), 1, &pointee, &item, &own(common, shape, &item, true)),
+            shape => collect(&vec(), 1, &pointee, &item, &own(common, shape, &item, Held::ByReference)),
         },
-        Shape::Cow(shape) => match &**shape {
-            shape if shape.depth() > 1 => own(common, shape, &quote!(::core::ops::Deref::deref(&#moved)), false),
-            _ => quote!(::std::borrow::Cow::into_owned(#moved)),
-        },
+        Shape::Cow(shape) if shape.depth() > 1 => {
+            own(common, shape, &quote!(::core::ops::Deref::deref(&#moved)), Held::ByValue)
+        }
+        Shape::Cow(_) => quote!(::std::borrow::Cow::into_owned(#moved)),
         Shape::Into(ty) => {
             let ty = common.spelled_out(ty);
             quote!(::core::convert::Into::<#ty>::into(#moved))
         }
         Shape::AsRef(ty, shape) => {
             let ty = common.spelled_out(ty);
-            own(common, shape, &quote!(::core::convert::AsRef::<#ty>::as_ref(&#value)), false)
+            own(common, shape, &quote!(::core::convert::AsRef::<#ty>::as_ref(&#value)), Held::ByValue)
         }
-        Shape::Items(shape) => collect(&vec(), 1, &moved, &item, &own(common, shape, &item, false)),
+        Shape::Items(shape) => collect(&vec(), 1, &moved, &item, &own(common, shape, &item, Held::ByValue)),
         Shape::Result(_, parts) => {
-            let steps = [quote!(map), quote!(map_err)].into_iter().zip(parts).filter(|(_, part)| !part.is_owned());
-            steps.fold(moved, |value, (map, part)| {
-                let owned = own(common, part, &item, false);
-                quote!(::core::result::Result::#map(#value, |#item| #owned))
-            })
+            let mut result = moved;
+            for (map, part) in [quote!(map), quote!(map_err)].into_iter().zip(parts) {
+                if !part.is_owned() {
+                    let owned = own(common, part, &item, Held::ByValue);
+                    result = quote!(::core::result::Result::#map(#result, |#item| #owned));
+                }
+            }
+            result
         }
-        _ => map_parts(shape, value, is_reference, &inner),
+        _ => map_parts(shape, value, held, &inner),
     }
 }
 
@@ -83,7 +95,9 @@ fn own(common: &Common<'_>, shape: &Shape, value: &TokenStream, is_reference: bo
 /// reference to the result of the step before.
 fn view(common: &Common<'_>, shape: &Shape, level: usize, value: &TokenStream) -> TokenStream {
     let inner = |shape: &Shape, value: &TokenStream| view(common, shape, level, value);
-    let (item, support, is_now) = (quote!(__item), &common.support, shape.depth() == level);
+    let item = quote!(__item);
+    let support = &common.support;
+    let is_now = shape.depth() == level;
     match shape {
         Shape::Owned(ty) => copy(common, "copied", ty, value),
         _ if shape.depth() < level => quote!(#support::copied(#value)),
@@ -97,7 +111,7 @@ fn view(common: &Common<'_>, shape: &Shape, level: usize, value: &TokenStream) -
             quote!(::std::borrow::Cow::Borrowed(#borrowed))
         }
         Shape::Cow(shape) => inner(shape, value),
-        _ => map_parts(shape, value, true, &inner),
+        _ => map_parts(shape, value, Held::ByReference, &inner),
     }
 }
 
@@ -105,10 +119,11 @@ fn view(common: &Common<'_>, shape: &Shape, level: usize, value: &TokenStream) -
 fn map_parts(
     shape: &Shape,
     value: &TokenStream,
-    is_reference: bool,
+    held: Held,
     convert: &dyn Fn(&Shape, &TokenStream) -> TokenStream,
 ) -> TokenStream {
     let item = quote!(__item);
+    let is_reference = held == Held::ByReference;
     let tuple = |parts: &[Shape]| {
         let names: Vec<_> = (0..parts.len()).map(|index| format_ident!("__part{index}")).collect();
         let converted = parts.iter().zip(&names).map(|(part, name)| convert(part, &quote!(#name)));
@@ -116,11 +131,13 @@ fn map_parts(
     };
     match shape {
         Shape::Option(_, inner) => {
-            let (converted, as_ref) = (convert(inner, &item), is_reference.then(|| quote!(.as_ref())));
+            let converted = convert(inner, &item);
+            let as_ref = is_reference.then(|| quote!(.as_ref()));
             quote!(#value #as_ref.map(|#item| #converted))
         }
         Shape::Array(inner, _) => {
-            let (converted, each_ref) = (convert(inner, &item), is_reference.then(|| quote!(.each_ref())));
+            let converted = convert(inner, &item);
+            let each_ref = is_reference.then(|| quote!(.each_ref()));
             quote!(#value #each_ref.map(|#item| #converted))
         }
         Shape::Collection(path, parts) => {
@@ -152,7 +169,8 @@ fn collect(
 /// Generates the call of a function that clones. If `ty` is not `Clone`, rustc points at it.
 fn copy(common: &Common<'_>, function: &str, ty: &syn::Type, value: &TokenStream) -> TokenStream {
     let at = shape::position(ty);
-    let (support, function) = (tokens::located(common.support.clone(), at), Ident::new(function, at));
+    let support = tokens::located(common.support.clone(), at);
+    let function = Ident::new(function, at);
     let ty = common.spelled_out(ty);
     quote_spanned!(at=> #support::#function::<#ty>(#value))
 }

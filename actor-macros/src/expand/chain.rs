@@ -11,7 +11,8 @@ pub(crate) fn deref(
     common: &Common<'_>,
     generics: &Generics,
     ty: &TokenStream,
-    (actor, rest): (&TokenStream, &TokenStream),
+    actor: &TokenStream,
+    rest: &TokenStream,
     target: &TokenStream,
 ) -> TokenStream {
     let support = &common.support;
@@ -46,23 +47,19 @@ pub(crate) struct View {
 /// Generates the view of `viewed`, a protocol or the marker of a further impl. The view dereferences to `rest`.
 pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> View {
     let support = &common.support;
-    let [mut generics, mut of_viewed] = [(); 2].map(|()| common.of_codec.clone());
-    if common.instance.is_some() {
-        generics = Generics::default();
-    }
+    let mut generics = if common.instance.is_some() { Generics::default() } else { common.of_codec.clone() };
+    let mut of_viewed = common.of_codec.clone();
     for generics in [&mut generics, &mut of_viewed] {
         generics.params.push(parse_quote!(__Called: ?::core::marker::Sized + #support::Callable + 'static));
         generics.params.push(parse_quote!(__Rest));
     }
-    let ((declared, arguments, bounds), (of_viewed, _, viewed_bounds)) =
-        (generics.split_for_impl(), of_viewed.split_for_impl());
+    let (declared, arguments, bounds) = generics.split_for_impl();
+    let (of_viewed, _, viewed_bounds) = of_viewed.split_for_impl();
     let ty = quote!(dyn __View #arguments);
     // All instances of a generic protocol have one view, so their supertraits become a part of its `__Rest`.
-    let (methods, rest) = match common.instance {
-        Some(_) => (quote!(dyn __View<__Called, #rest>), &quote!(__Rest)),
-        None => (ty.clone(), rest),
-    };
-    let deref = deref(common, &generics, &ty, (&quote!(__Called), rest), &quote!(#support::Viewed::__target(self)));
+    let methods = if common.instance.is_some() { quote!(dyn __View<__Called, #rest>) } else { ty.clone() };
+    let rest = if common.instance.is_some() { &quote!(__Rest) } else { rest };
+    let deref = deref(common, &generics, &ty, &quote!(__Called), rest, &quote!(#support::Viewed::__target(self)));
     let items = quote! {
         pub trait __View #declared: #support::Viewed<__Called> #bounds {}
 
@@ -87,7 +84,8 @@ pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream
 pub(crate) fn part(
     support: &TokenStream,
     generics: &Generics,
-    (ty, actor): (&TokenStream, &TokenStream),
+    ty: &TokenStream,
+    actor: &TokenStream,
     view: &TokenStream,
     is_reentrant: bool,
 ) -> TokenStream {

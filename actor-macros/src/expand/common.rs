@@ -52,7 +52,8 @@ impl<'a> Common<'a> {
     /// Creates the parts of an actor's own impl, and gives it its number.
     pub(crate) fn of_own_impl(actor: &'a Actor) -> Self {
         let mut common = Self::new(actor);
-        let (support, label) = (&common.support, tokens::text(&actor.ty));
+        let support = &common.support;
+        let label = tokens::text(&actor.ty);
         if tokens::has_arguments(&actor.ty) {
             numbers::number(&actor.ident, Series::OwnImplsOfInstances, &label);
             common.first_part = numbers::count(&actor.ident, Series::PartsOfInstances);
@@ -63,7 +64,7 @@ impl<'a> Common<'a> {
             common.number = Some(numbers::number(&actor.ident, Series::OwnImpls, &label));
             common.checked = quote!(__Checked);
         }
-        if let Some(1..) = common.number {
+        if common.may_be_second_impl() {
             common.implementor = numbers::chosen(support, &quote!(__IS_ONLY));
         }
         common
@@ -73,10 +74,13 @@ impl<'a> Common<'a> {
         let options = &actor.options;
         let support = support(options);
         let ty = actor.ty.to_token_stream();
-        let (system, checked) = match options.extend {
-            Some(_) => (quote!(<__Checked as #support::Callable>::System), quote!(__Checked)),
-            None => (tokens::without_self(system(options, &support), &ty), ty.clone()),
+        let is_extension = options.extend.is_some();
+        let system = if is_extension {
+            quote!(<__Checked as #support::Callable>::System)
+        } else {
+            tokens::without_self(system(options, &support), &ty)
         };
+        let checked = if is_extension { quote!(__Checked) } else { ty.clone() };
         let name = tokens::plain_name(&actor.ident);
         let generics = without_self(&actor.generics, &ty);
         let context =
@@ -112,10 +116,15 @@ impl<'a> Common<'a> {
         common
     }
 
+    pub(crate) fn may_be_second_impl(&self) -> bool {
+        self.number.is_some_and(|number| number > 0)
+    }
+
     /// Returns the generics with the bound that the state is `Send`. If it is not, an impl with this bound is no error of
     /// its own.
     pub(crate) fn with_state(&self, generics: &Generics) -> Generics {
-        let (mut generics, Self { support, ty, .. }) = (generics.clone(), self);
+        let mut generics = generics.clone();
+        let Self { support, ty, .. } = self;
         if self.number.is_some() {
             generics.make_where_clause().predicates.push(syn::parse_quote!(#ty: #support::AssumedSend));
         }
@@ -141,8 +150,11 @@ impl<'a> Common<'a> {
 
     /// Returns the marker of one variant of a protocol's method.
     pub(crate) fn marker_of(&self, method: &Method, kind: &TokenStream) -> TokenStream {
-        let (Names { marker, .. }, instance) = (Names::of(method), self.instance.iter());
-        quote!(#marker<#kind #(, #instance)*>)
+        let marker = Names::of(method).marker;
+        match &self.instance {
+            Some(instance) => quote!(#marker<#kind, #instance>),
+            None => quote!(#marker<#kind>),
+        }
     }
 
     /// Returns the owned types of a method's parameters, as a tuple that depends on the method's checks.
@@ -177,8 +189,10 @@ impl<'a> Common<'a> {
 
     /// Returns the argument for a `#[ctx]` parameter whose type is a reference to `context`.
     pub(crate) fn context_argument(&self, context: &Type) -> TokenStream {
-        let (at, ty) = (context.span(), &self.ty);
-        let (context, support) = (self.spelled_out(context), tokens::located(self.support.clone(), at));
+        let at = context.span();
+        let ty = &self.ty;
+        let context = self.spelled_out(context);
+        let support = tokens::located(self.support.clone(), at);
         // With the user's span, the variable would have the hygiene of a `macro_rules!` around the impl.
         let variable = tokens::ident("__context", at);
         quote_spanned!(at=> <#context as #support::ContextParameter<#ty>>::of(#variable))
@@ -186,7 +200,8 @@ impl<'a> Common<'a> {
 
     /// Returns a protocol's trait, with its generic arguments.
     pub(crate) fn protocol(&self) -> TokenStream {
-        let (ident, (_, arguments, _)) = (&self.actor.ident, self.of_codec.split_for_impl());
+        let ident = &self.actor.ident;
+        let (_, arguments, _) = self.of_codec.split_for_impl();
         quote!(#ident #arguments)
     }
 
@@ -197,12 +212,14 @@ impl<'a> Common<'a> {
 
     /// Returns that supertrait, with its generic arguments.
     pub(crate) fn object_trait(&self) -> TokenStream {
-        let (ident, (_, arguments, _)) = (self.object_name(), self.of_codec.split_for_impl());
+        let ident = self.object_name();
+        let (_, arguments, _) = self.of_codec.split_for_impl();
         quote!(#ident #arguments)
     }
 
     pub(crate) fn bound(&self, actor: &TokenStream) -> Option<WherePredicate> {
-        let (support, codec) = (&self.support, self.codec.as_ref()?);
+        let support = &self.support;
+        let codec = self.codec.as_ref()?;
         let (_, arguments, _) = self.of_codec.split_for_impl();
         let system = &self.system;
         let requirement =
@@ -225,7 +242,8 @@ pub(crate) struct Names {
 
 impl Names {
     pub(crate) fn of(method: &Method) -> Self {
-        let (name, span) = (method.name(), method.ident.span());
+        let name = method.name();
+        let span = method.ident.span();
         Self {
             marker: tokens::ident(&format!("__{name}"), span),
             info: tokens::ident(&format!("__{name}_info"), span),
@@ -238,12 +256,15 @@ impl Names {
 
 /// Declares the marker of a method. It is no unit struct: its name would be a pattern that matches it.
 pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (Method { visibility, condition, .. }, Names { marker, .. }) = (method, Names::of(method));
+    let Method { visibility, condition, .. } = method;
+    let Names { marker, .. } = Names::of(method);
     let support = &common.support;
-    let body = match common.actor.is_protocol {
-        true if common.instance.is_some() => quote!(<__Kind, __Of> { __Impossible(__Kind, __Of) }),
-        true => quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) }),
-        false => quote!({}),
+    let body = if !common.actor.is_protocol {
+        quote!({})
+    } else if common.instance.is_some() {
+        quote!(<__Kind, __Of> { __Impossible(__Kind, __Of) })
+    } else {
+        quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) })
     };
     quote!(#[doc(hidden)] #condition #visibility enum #marker #body)
 }

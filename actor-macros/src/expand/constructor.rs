@@ -13,7 +13,8 @@ use crate::{attr, model::Method, tokens};
 
 pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let (condition, declaration) = (&constructor.condition, declare_marker(common, constructor));
+    let condition = &constructor.condition;
+    let declaration = declare_marker(common, constructor);
     let Names { marker, info: info_name, .. } = Names::of(constructor);
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
@@ -62,7 +63,8 @@ fn construct(common: &Common<'_>, constructor: &Method, made: &TokenStream) -> T
 /// Generates the entry in the process-wide registry.
 fn registration(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let (condition, name) = (&constructor.condition, constructor.name());
+    let condition = &constructor.condition;
+    let name = constructor.name();
     let Names { marker, .. } = Names::of(constructor);
     let entry = tokens::ident(&format!("__{name}_entry"), constructor.ident.span());
     quote! {

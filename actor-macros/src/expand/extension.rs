@@ -15,17 +15,25 @@ use crate::{model::Actor, tokens};
 pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let common = Common::new(actor);
     let Common { support, ty, .. } = &common;
-    let (condition, allow, name) = (&actor.condition, allow(), tokens::plain_name(&actor.ident));
-    let [part, extension] = [Series::Parts, Series::Extensions].map(|series| numbers::number(&actor.ident, series, ""));
+    let condition = &actor.condition;
+    let allow = allow();
+    let name = tokens::plain_name(&actor.ident);
+    let part = numbers::number(&actor.ident, Series::Parts, "");
+    let extension = numbers::number(&actor.ident, Series::Extensions, "");
     let parts_before = numbers::earlier(support, ty, &quote!(IS_PART), part);
     let extensions_before = numbers::earlier(support, ty, &quote!(IS_EXTENSION), extension);
-    let (own_impl, has_own_impl) = (chain::own_impl(support, ty), has_own_impl(&common));
+    let own_impl = chain::own_impl(support, ty);
+    let has_own_impl = has_own_impl(&common);
     let length = info::count(&actor.methods);
     let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
     let later = table::later(&common, &quote!({ __EXTENSION + 1 }));
-    let [entries, forwards, called] = [table::entries, table::forwards, table::called].map(|table| table(&common));
-    let (view, link) = (view(&common), chain::part(support, &actor.generics, (ty, ty), &quote!(__Extension), false));
+    let entries = table::entries(&common);
+    let forwards = table::forwards(&common);
+    let called = table::called(&common);
+    let view = view(&common);
+    let is_reentrant = false;
+    let link = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
     quote! {
         #condition
         #allow
@@ -78,7 +86,8 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
 
 fn has_own_impl(common: &Common<'_>) -> TokenStream {
     let at = common.actor.ident.span();
-    let (support, ty) = (tokens::located(common.support.clone(), at), tokens::located(common.ty.clone(), at));
+    let support = tokens::located(common.support.clone(), at);
+    let ty = tokens::located(common.ty.clone(), at);
     let flag = tokens::ident("__HAS_OWN_IMPL", at);
     quote_spanned!(at=> #support::assert_own_impl::<#ty, #support::Flag<#flag>>())
 }
@@ -87,7 +96,8 @@ fn has_own_impl(common: &Common<'_>) -> TokenStream {
 fn view(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, actor, .. } = common;
     let items = chain::view(common, &quote!(__Extension), &quote!(__Rest)).items;
-    let (view, target) = (quote!(dyn __View<#ty, __Rest>), quote!(#support::Viewed::__target(self)));
+    let view = quote!(dyn __View<#ty, __Rest>);
+    let target = quote!(#support::Viewed::__target(self));
     let methods = actor.methods.iter().map(|method| proxy::method(common, method, &target, None));
     let stand_ins = proxy::stand_ins(common, &syn::parse_quote!(<__Rest>), &view);
     quote! {

@@ -20,7 +20,8 @@ use crate::{
 pub(crate) fn codec_trait(common: &Common<'_>) -> TokenStream {
     let Some(codec) = &common.codec else { return TokenStream::new() };
     let whole = common.actor.condition.as_ref();
-    let (mut bounds, mut parts) = (Vec::new(), Vec::new());
+    let mut bounds = Vec::new();
+    let mut parts = Vec::new();
     for method in common.actor.methods.iter().chain(&common.actor.replies) {
         match &method.condition {
             None => add(&mut bounds, of_method(common, method)),
@@ -102,14 +103,16 @@ fn codec_of(common: &Common<'_>, ty: &Type) -> TokenStream {
     let ty = common.spelled_out(ty);
     let (first, last) = tokens::ends(&ty);
     let support = tokens::located(common.support.clone(), first);
-    let (open, close) = (quote_spanned!(first=> #support::Codec<), quote_spanned!(last=> >));
+    let open = quote_spanned!(first=> #support::Codec<);
+    let close = quote_spanned!(last=> >);
     quote!(#open #ty #close)
 }
 
 fn codec_of_reply(common: &Common<'_>, method: &Method, result: &TokenStream, is_result: &TokenStream) -> TokenStream {
     let (first, last) = method.result.as_ref().map_or_else(|| tokens::ends(&method.ident), tokens::ends);
     let support = tokens::located(common.support.clone(), first);
-    let (open, close) = (quote_spanned!(first=> #support::CodecOf<#support::ReplyOf<), quote_spanned!(last=> >>));
+    let open = quote_spanned!(first=> #support::CodecOf<#support::ReplyOf<);
+    let close = quote_spanned!(last=> >>);
     let form = reply::form(common, method);
     quote!(#open #result, #is_result, { #form } #close)
 }

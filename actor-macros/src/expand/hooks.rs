@@ -34,27 +34,37 @@ pub(crate) fn marks(common: &Common<'_>) -> TokenStream {
 fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     let Common { support, .. } = common;
     let user = hook.ident.span();
-    let call = call(common, hook);
-    let call = if hook.asynchronous { quote!(#call.await) } else { call };
-    let (name, flag, parameters) = match hook.when {
-        When::Start => (quote!(__on_start), Some(quote!(HAS_ON_START)), quote!()),
-        When::Stop => {
-            (quote!(__on_stop), Some(quote!(HAS_ON_STOP)), quote!(, __reason: &'__call #support::ExitReason,))
-        }
-        When::Terminated => {
-            (quote!(__on_terminated), None, quote!(, __who: #support::IdOf<Self>, __how: #support::Terminated,))
-        }
-        When::Reminder => {
-            (quote!(__on_reminder), Some(quote!(HAS_ON_REMINDER)), quote!(, __name: &'__call ::core::primitive::str,))
-        }
+    let mut call = call(common, hook);
+    if hook.asynchronous {
+        call = quote!(#call.await);
+    }
+    let name = match hook.when {
+        When::Start => quote!(__on_start),
+        When::Stop => quote!(__on_stop),
+        When::Terminated => quote!(__on_terminated),
+        When::Reminder => quote!(__on_reminder),
     };
-    let flags = flag.into_iter().chain(hook.is_always.then(|| quote!(STOPS_ALWAYS)));
-    let (output, call) = if hook.when == When::Start {
+    let parameters = match hook.when {
+        When::Start => quote!(),
+        When::Stop => quote!(, __reason: &'__call #support::ExitReason,),
+        When::Terminated => quote!(, __who: #support::IdOf<Self>, __how: #support::Terminated,),
+        When::Reminder => quote!(, __name: &'__call ::core::primitive::str,),
+    };
+    let mut flags = match hook.when {
+        When::Start => vec![quote!(HAS_ON_START)],
+        When::Stop => vec![quote!(HAS_ON_STOP)],
+        When::Terminated => Vec::new(),
+        When::Reminder => vec![quote!(HAS_ON_REMINDER)],
+    };
+    if hook.is_always {
+        flags.push(quote!(STOPS_ALWAYS));
+    }
+    let mut output = quote!(());
+    if hook.when == When::Start {
         let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user);
-        (quote!(::core::result::Result<(), #support::ExitReason>), quote!(#outcome(#call)))
-    } else {
-        (quote!(()), call)
-    };
+        output = quote!(::core::result::Result<(), #support::ExitReason>);
+        call = quote!(#outcome(#call));
+    }
     let future = future(&output, user, user);
     quote! {
         #(const #flags: ::core::primitive::bool = true;)*
@@ -67,15 +77,16 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
 fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
     // `Self` is another type than the actor only if an error has been reported.
     let common = &Common { ty: common.checked.clone(), ..common.clone() };
-    let (ty, ident) = (&common.ty, &hook.ident);
+    let ty = &common.ty;
+    let ident = &hook.ident;
     let values = hook.arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count();
-    let mut names = match (hook.when, values) {
+    let names = match (hook.when, values) {
         (When::Terminated, 2) => vec![quote!(__who), quote!(__how)],
         (When::Terminated, _) => vec![quote!(__how)],
         (When::Reminder, _) => vec![quote!(__name)],
         _ => vec![quote!(__reason)],
-    }
-    .into_iter();
+    };
+    let mut names = names.into_iter();
     let arguments = hook.arguments.iter().map(|argument| match argument {
         HookArgument::Context(context) => common.context_argument(context),
         HookArgument::Value => names.next().unwrap_or_default(),

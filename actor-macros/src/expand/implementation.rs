@@ -14,7 +14,8 @@ use crate::{model::Implementation, tokens};
 
 pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> TokenStream {
     answer::adapt(&mut item, implementation);
-    let (condition, allow) = (&implementation.condition, allow());
+    let condition = &implementation.condition;
+    let allow = allow();
     let implements = implements(implementation);
     let rest =
         if implementation.generics.params.is_empty() { concrete(implementation) } else { generic(implementation) };
@@ -32,9 +33,11 @@ pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> Tok
 
 fn implements(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, generics, options, .. } = implementation;
-    let (support, (declared, _, bounds)) = (support(options), generics.split_for_impl());
+    let support = support(options);
+    let (declared, _, bounds) = generics.split_for_impl();
     let sharing = options.reentrant.map(|at| {
-        let (here, ty) = (tokens::located(support.clone(), at), tokens::located(quote!(#ty), at));
+        let here = tokens::located(support.clone(), at);
+        let ty = tokens::located(quote!(#ty), at);
         let sharing = quote_spanned!(at=> #here::sharing::<#ty>());
         quote!(const SHARING: ::core::option::Option<#support::Sharing<Self>> = ::core::option::Option::Some(#sharing);)
     });
@@ -46,29 +49,38 @@ fn implements(implementation: &Implementation) -> TokenStream {
 
 fn concrete(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
-    let (support, user, ty) = (support(options), ident.span(), ty.to_token_stream());
+    let support = support(options);
+    let user = ident.span();
+    let ty = ty.to_token_stream();
     // rustc takes the impl for the chosen type to be public, and a system of the user's may be private.
     let (system_name, system) = match &options.system {
         Some(own) => numbers::public_name(&support, &quote!(__System), &own.to_token_stream()),
         None => (TokenStream::new(), system(options, &support)),
     };
     let state = {
-        let (support, ty) = (tokens::located(support.clone(), user), tokens::located(ty.clone(), user));
+        let support = tokens::located(support.clone(), user);
+        let ty = tokens::located(ty.clone(), user);
         quote_spanned!(user=> #support::assert_state::<#ty>())
     };
     let number = numbers::number(ident, Series::Parts, &tokens::text(protocol));
     let earlier = numbers::earlier(&support, &ty, &quote!(IS_PART), number);
     // The chain of an actor of another crate is complete. Under another name, the type has other numbers.
-    let (is_chained, index) = match index_in_instance(implementation) {
-        Some(index) => (quote!(true), quote!(if __HAS_OWN_IMPL { #index } else { __EARLIER })),
-        None => {
-            let (own_impl, name) = (chain::own_impl(&support, &ty), tokens::plain_name(ident));
-            (quote!((#own_impl).is_of(#name)), quote!(__EARLIER))
-        }
+    let index_in_instance = index_in_instance(implementation);
+    let is_chained = if index_in_instance.is_some() {
+        quote!(true)
+    } else {
+        let own_impl = chain::own_impl(&support, &ty);
+        let name = tokens::plain_name(ident);
+        quote!((#own_impl).is_of(#name))
     };
-    let (choice, in_chain) = (numbers::choice(&support, &ty), numbers::chosen(&support, &quote!(__IS_PART)));
+    let index = match index_in_instance {
+        Some(index) => quote!(if __HAS_OWN_IMPL { #index } else { __EARLIER }),
+        None => quote!(__EARLIER),
+    };
+    let choice = numbers::choice(&support, &ty);
+    let in_chain = numbers::chosen(&support, &quote!(__IS_PART));
     let bare = numbers::chosen(&support, &quote!(!__HAS_OWN_IMPL && __EARLIER == 0));
-    let part = chain::part(&support, generics, (&in_chain, &ty), &quote!(#protocol), options.reentrant.is_some());
+    let part = chain::part(&support, generics, &in_chain, &ty, &quote!(#protocol), options.reentrant.is_some());
     let is_reentrant = chain::is_reentrant_from(&support, &ty, &quote!(0));
     quote! {
         const _: [(); #state] = [];
@@ -102,13 +114,17 @@ fn concrete(implementation: &Implementation) -> TokenStream {
 /// Expands an impl with generic parameters. It fills a slot, in which the actor's own impl finds it.
 fn generic(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
-    let (support, ty) = (support(options), ty.to_token_stream());
+    let support = support(options);
+    let ty = ty.to_token_stream();
     let (declared, _, bounds) = generics.split_for_impl();
     if implementation.is_open {
         // No slot can name all instances, so each is added when a reference is converted. This slot is never read: it
         // only demands an impl of the actor's own.
-        let entry = quote!(#support::inventory::submit! { #support::RegisteredImplementation::open::<#ty>() });
-        let entry = (!tokens::has_arguments(&implementation.ty)).then_some(entry);
+        let entry = if tokens::has_arguments(&implementation.ty) {
+            TokenStream::new()
+        } else {
+            quote!(#support::inventory::submit! { #support::RegisteredImplementation::open::<#ty>() })
+        };
         return quote! {
             #[automatically_derived]
             impl #declared #support::ProtocolSlot<#protocol, { ::core::primitive::usize::MAX }> for #ty #bounds {}
@@ -117,7 +133,7 @@ fn generic(implementation: &Implementation) -> TokenStream {
     }
     let number = numbers::number(ident, Series::GenericProtocols, &tokens::text(protocol));
     let part = index_in_instance(implementation).map(|index| {
-        let part = chain::part(&support, generics, (&ty, &ty), &quote!(#protocol), options.reentrant.is_some());
+        let part = chain::part(&support, generics, &ty, &ty, &quote!(#protocol), options.reentrant.is_some());
         quote!(const __INDEX: ::core::primitive::usize = #index; #part)
     });
     quote! {
@@ -131,7 +147,11 @@ fn generic(implementation: &Implementation) -> TokenStream {
 ///
 /// A constant cannot ask about such a type. So the impl has an index only if the actor's own impl has come before it,
 /// which shows that the type belongs to this crate.
-fn index_in_instance(Implementation { protocol, ty, ident, .. }: &Implementation) -> Option<usize> {
+fn index_in_instance(implementation: &Implementation) -> Option<usize> {
+    let Implementation { protocol, ty, ident, .. } = implementation;
     let is_known = tokens::has_arguments(ty) && numbers::count(ident, Series::OwnImplsOfInstances) > 0;
-    is_known.then(|| numbers::number(ident, Series::PartsOfInstances, &tokens::text(protocol)))
+    if !is_known {
+        return None;
+    }
+    Some(numbers::number(ident, Series::PartsOfInstances, &tokens::text(protocol)))
 }

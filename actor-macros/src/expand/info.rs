@@ -19,9 +19,12 @@ use crate::{
 /// parameters.
 pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Method) -> TokenStream {
     let Common { support, actor, .. } = common;
-    let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
-    let (actor_name, method_name) = (plain_name(&actor.ident), method.name());
-    let (name, module) = (name(common, method), module(common));
+    let condition = &method.condition;
+    let Names { info, .. } = Names::of(method);
+    let actor_name = plain_name(&actor.ident);
+    let method_name = method.name();
+    let name = name(common, method);
+    let module = module(common);
     let plain = |shape: &Shape| shape.owned(Spelling::Plain, Span::call_site());
     let types: Vec<_> = method.parameters().map(|parameter| text(plain(&parameter.shape))).collect();
     let parameters = method.parameters().zip(&types).map(|(parameter, ty)| {
@@ -42,24 +45,32 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     // The call is not over when a method has returned that delegates its reply. Cancelling the call ends what waits
     // for the reply, and not the method.
     let is_async = method.asynchronous.is_some() || method.delegates;
-    let of_block = actor.options.cancellation.as_ref().filter(|_| !method.options.spawn);
+    let of_block = if method.options.spawn { None } else { actor.options.cancellation.as_ref() };
     let chosen = method.options.cancellation.as_ref().or(of_block).map(|choice| choice.completes);
-    let (delegates, is_urgent) = (method.delegates, method.options.urgent);
-    let (completes, cancellable) = match chosen {
-        None if actor.options.extend.is_some() && !method.options.spawn => (
-            quote!(match __OWN_IMPL.completes { ::core::option::Option::Some(__it) => __it, _ => #delegates }),
-            quote!(.cancellable_if(::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(false)))),
-        ),
-        Some(false) => (quote!(false), quote!(.cancellable_if(true))),
-        _ => (chosen.unwrap_or(delegates).to_token_stream(), TokenStream::new()),
+    let delegates = method.delegates;
+    let is_urgent = method.options.urgent;
+    let follows_own_impl = chosen.is_none() && actor.options.extend.is_some() && !method.options.spawn;
+    let completes = if follows_own_impl {
+        quote!(match __OWN_IMPL.completes { ::core::option::Option::Some(__it) => __it, _ => #delegates })
+    } else {
+        chosen.unwrap_or(delegates).to_token_stream()
+    };
+    let cancellable = if follows_own_impl {
+        quote!(.cancellable_if(::core::matches!(__OWN_IMPL.completes, ::core::option::Option::Some(false))))
+    } else if chosen == Some(false) {
+        quote!(.cancellable_if(true))
+    } else {
+        TokenStream::new()
     };
     let uses_context = method.uses_context();
     let constructs = method.options.spawn;
     let is_exclusive = matches!(method.receiver, Receiver::Exclusive);
     let of_protocol = actor.is_protocol;
-    let (local, registration) = match method.options.local {
-        true => (Some(quote!(.local())), None),
-        false => (None, Some(quote!(#condition #support::inventory::submit! { #support::Registered(&#info) }))),
+    let local = if method.options.local { quote!(.local()) } else { TokenStream::new() };
+    let registration = if method.options.local {
+        TokenStream::new()
+    } else {
+        quote!(#condition #support::inventory::submit! { #support::Registered(&#info) })
     };
     quote! {
         #condition
@@ -90,16 +101,16 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
 /// Returns the beginning of the names of the methods in an actor's own impl, or in a protocol.
 pub(crate) fn prefix(actor: &Actor) -> TokenStream {
     let rest = format!("::{}", plain_name(&actor.ident));
-    actor
-        .options
-        .name
-        .as_ref()
-        .map_or_else(|| quote!(::core::concat!(::core::module_path!(), #rest)), |name| quote!(#name))
+    match &actor.options.name {
+        Some(name) => quote!(#name),
+        None => quote!(::core::concat!(::core::module_path!(), #rest)),
+    }
 }
 
 /// Returns the method's name on the wire. It stays the same when the method moves to another impl of its actor.
 fn name(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (support, rest) = (&common.support, format!("::{}", method.name()));
+    let support = &common.support;
+    let rest = format!("::{}", method.name());
     match (&method.options.name, common.actor.options.extend) {
         (Some(whole), _) => quote!(#whole),
         (None, None) => {
@@ -124,9 +135,8 @@ fn module(common: &Common<'_>) -> TokenStream {
 
 /// Returns the position of a method in the table, without counting methods that `#[cfg]` removes.
 pub(crate) fn position(common: &Common<'_>, index: usize) -> TokenStream {
-    let start = common.actor.options.extend.map(|_| quote!(__START+));
     let before = count(&common.actor.methods[..index]);
-    quote!(#start #before)
+    if common.actor.options.extend.is_some() { quote!(__START + #before) } else { before }
 }
 
 /// Returns the number of those methods that `#[cfg]` leaves.

@@ -18,7 +18,8 @@ pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     if common.instance.is_none() {
         return TokenStream::new();
     }
-    let (support, called) = (&common.support, table::called(common));
+    let support = &common.support;
+    let called = table::called(common);
     let generics = unbounded(&common.actor.instance_generics());
     let types = generics.type_params().map(|parameter| &parameter.ident);
     quote! {
@@ -29,7 +30,8 @@ pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
 
 /// Generates the item of the `Callable` impl that lists the methods of the instance.
 pub(crate) fn of_protocol(common: &Common<'_>) -> Option<TokenStream> {
-    let (support, instance) = (&common.support, common.instance.as_ref()?);
+    let support = &common.support;
+    let instance = common.instance.as_ref()?;
     Some(quote! {
         const __INSTANCE: ::core::option::Option<fn() -> &'static [&'static #support::MethodInfo]> =
             ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC));
@@ -38,7 +40,9 @@ pub(crate) fn of_protocol(common: &Common<'_>) -> Option<TokenStream> {
 
 /// Generates the item of the `Method` impl that describes the method in the instance.
 pub(crate) fn of_method(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
-    let (support, instance, Names { info, .. }) = (&common.support, common.instance.as_ref()?, Names::of(method));
+    let support = &common.support;
+    let instance = common.instance.as_ref()?;
+    let Names { info, .. } = Names::of(method);
     Some(quote! {
         const INSTANCE: ::core::option::Option<#support::Instance> =
             ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC)[#info.position()]);

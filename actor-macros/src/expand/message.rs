@@ -59,7 +59,8 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
     if !has_variant(common, method) {
         return TokenStream::new();
     }
-    let (Common { support, ty, .. }, Names { marker, checked, .. }) = (common, Names::of(method));
+    let Common { support, ty, .. } = common;
+    let Names { marker, checked, .. } = Names::of(method);
     // In a second impl of an actor, the two types of messages differ. Its check has reported that.
     quote! {
         #[inline]

@@ -11,20 +11,26 @@ use super::{
 use crate::model::{Argument, Method, Receiver};
 
 pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
-    [description(common, index, method), implementation(common, method)].into_iter().collect()
+    let description = description(common, index, method);
+    let implementation = implementation(common, method);
+    quote!(#description #implementation)
 }
 
 /// Generates the method's marker, its `MethodInfo` and its checks.
 pub(crate) fn description(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
     let info = info::expand(common, &info::position(common, index), method);
-    [declare_marker(common, method), info, assertions::expand(common, method)].into_iter().collect()
+    let marker = declare_marker(common, method);
+    let checks = assertions::expand(common, method);
+    quote!(#marker #info #checks)
 }
 
 /// Generates the code that runs the method on `common.ty`.
 pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
-    let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
-    let (marker, bounded) = (common.marker(method), common.with_state(bounded));
+    let condition = &method.condition;
+    let Names { info, .. } = Names::of(method);
+    let marker = common.marker(method);
+    let bounded = common.with_state(bounded);
     let (declared, _, bounds) = bounded.split_for_impl();
     let arguments = common.arguments(method);
     let reply = reply::reply(common, method);
@@ -35,12 +41,12 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
                 ::core::option::Option::Some(<#ty>::#ready);
         }
     });
-    let never_waits = (method.asynchronous.is_some() && !method.may_await && !method.delegates).then(|| {
-        quote!(
-            const CAN_WAIT: ::core::primitive::bool = false;
-        )
-    });
-    let (follow, instance) = (follow(common, method), instance::of_method(common, method));
+    let mut never_waits = TokenStream::new();
+    if method.asynchronous.is_some() && !method.may_await && !method.delegates {
+        never_waits = quote! { const CAN_WAIT: ::core::primitive::bool = false; };
+    }
+    let follow = follow(common, method);
+    let instance = instance::of_method(common, method);
     let invoke = match (common.actor.options.reentrant, method.receiver) {
         (Some(_), Receiver::Shared(_)) => interleave(common, method),
         (_, Receiver::Shared(_)) if common.actor.is_protocol && !common.is_object => may_interleave(common, method),
@@ -68,11 +74,13 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let lend = assertions::reentrant_state(common);
     let invoke = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
-    let alone = match method.delegates {
-        true => never_invoked(common, method),
-        false => quote!(#invoke { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) }),
+    let alone = if method.delegates {
+        never_invoked(common, method)
+    } else {
+        quote!(#invoke { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) })
     };
-    let (shared, body) = (shared_header(common, method), body(common, method));
+    let shared = shared_header(common, method);
+    let body = body(common, method);
     quote! {
         const INTERLEAVES: ::core::primitive::bool = true;
 
@@ -89,14 +97,16 @@ fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Generates the code that runs a method of a protocol, which interleaves if the actor's impl is reentrant.
 fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let (protocol, alone) = (common.protocol(), invoke(common, method));
+    let protocol = common.protocol();
+    let alone = invoke(common, method);
     let shared = shared_header(common, method);
     let mut body = body(common, method);
     if method.asynchronous.is_some() {
         // The future cannot hold a reference to a state that is not known to be `Sync`.
-        let (call, result) =
-            (call(common, method), converted(common, method, &split(common, method), &quote!(__method.await)));
-        let (unpack, lent) = (unpack(common, method), lent(common, method));
+        let call = call(common, method);
+        let result = converted(common, method, &split(common, method), &quote!(__method.await));
+        let unpack = unpack(common, method);
+        let lent = lent(common, method);
         body = quote! {
             #unpack
             let __shared = #support::share::<#ty, dyn #protocol>(__actor);
@@ -127,13 +137,13 @@ fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
 fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     let Common { support, ty, .. } = common;
     let is_cursor = |ty: &syn::Type| ty.to_token_stream().to_string().trim_end_matches([' ', '>']).ends_with("Cursor");
-    let parameters = method.parameters().enumerate().filter(|_| !method.options.local);
-    let mut cursors = parameters.filter(|(_, parameter)| is_cursor(&parameter.ty));
-    let (Some((position, cursor)), None, Receiver::Shared(_)) = (cursors.next(), cursors.next(), method.receiver)
-    else {
+    if method.options.local || !matches!(method.receiver, Receiver::Shared(_)) {
         return None;
-    };
-    let (position, cursor) = (syn::Index::from(position), common.spelled_out(&cursor.ty));
+    }
+    let cursors: Vec<_> = method.parameters().enumerate().filter(|(_, parameter)| is_cursor(&parameter.ty)).collect();
+    let [(position, cursor)] = cursors[..] else { return None };
+    let position = syn::Index::from(position);
+    let cursor = common.spelled_out(&cursor.ty);
     Some(quote! {
         const FOLLOWS: ::core::primitive::bool = true;
 
@@ -147,10 +157,12 @@ fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
 
 /// Generates the code that runs a method which has the actor to itself.
 fn invoke(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (ty, body) = (&common.ty, body(common, method));
+    let ty = &common.ty;
+    let body = body(common, method);
     let actor = quote!(&'__call mut #ty);
     if method.delegates {
-        let (invoke, delegate) = (never_invoked(common, method), delegating(common, method, &quote!(delegate), &actor));
+        let invoke = never_invoked(common, method);
+        let delegate = delegating(common, method, &quote!(delegate), &actor);
         return quote!(#invoke #delegate { #body });
     }
     let header = header(common, method, &quote!(invoke), &actor);
@@ -169,9 +181,11 @@ fn never_invoked(common: &Common<'_>, method: &Method) -> TokenStream {
 
 fn shared_header(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
-    match method.delegates {
-        true => delegating(common, method, &quote!(delegate_shared), &quote!(&'__call #ty)),
-        false => header(common, method, &quote!(invoke_shared), &quote!(&'__call #ty)),
+    let actor = quote!(&'__call #ty);
+    if method.delegates {
+        delegating(common, method, &quote!(delegate_shared), &actor)
+    } else {
+        header(common, method, &quote!(invoke_shared), &actor)
     }
 }
 
@@ -219,8 +233,10 @@ fn split(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Generates code that unpacks the arguments, calls the user's function, and passes the returned value to `split`.
 pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> TokenStream {
-    let (call, wait) = (call(common, method), method.asynchronous.map(|_| quote!(.await)));
-    let (lent, result) = (lent(common, method), converted(common, method, split, &quote!(#call #wait)));
+    let call = call(common, method);
+    let wait = wait(method);
+    let lent = lent(common, method);
+    let result = converted(common, method, split, &quote!(#call #wait));
     let shared_state = if common.codec.is_some() && !common.actor.is_protocol {
         assertions::shared_state(common, method)
     } else {
@@ -236,6 +252,10 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
         #unpack
         #run
     }
+}
+
+pub(crate) fn wait(method: &Method) -> TokenStream {
+    if method.asynchronous.is_some() { quote!(.await) } else { TokenStream::new() }
 }
 
 fn unpack(common: &Common<'_>, method: &Method) -> TokenStream {
@@ -257,15 +277,20 @@ fn converted(common: &Common<'_>, method: &Method, split: &TokenStream, returned
 
 /// Generates the statements that turn the owned arguments into those which the user's function takes.
 pub(crate) fn lent(common: &Common<'_>, method: &Method) -> TokenStream {
-    let parameters = method.parameters().enumerate().filter(|_| !common.is_object);
+    if common.is_object {
+        return TokenStream::new();
+    }
+    let parameters = method.parameters().enumerate();
     parameters.map(|(index, parameter)| borrowing::lend(common, &parameter.shape, &argument(index))).collect()
 }
 
 /// Generates the call of the user's method, in a form that the user's own names cannot interfere with.
 pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (ty, ident) = (&common.ty, &method.ident);
+    let ty = &common.ty;
+    let ident = &method.ident;
     if common.is_object {
-        let (name, arguments) = (Names::of(method).marker, (0..method.parameters().count()).map(argument));
+        let name = Names::of(method).marker;
+        let arguments = (0..method.parameters().count()).map(argument);
         let object = common.object_trait();
         return quote!(<#ty as #object>::#name(__actor, __context #(, #arguments)*));
     }
@@ -274,8 +299,12 @@ pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
         Receiver::Shared(_) | Receiver::Exclusive => Some(quote!(__actor)),
     };
     let arguments = actor.into_iter().chain(arguments(common, method));
-    let protocol = common.actor.is_protocol.then(|| common.protocol()).into_iter();
-    quote!(<#ty #(as #protocol)*>::#ident(#(#arguments),*))
+    if common.actor.is_protocol {
+        let protocol = common.protocol();
+        quote!(<#ty as #protocol>::#ident(#(#arguments),*))
+    } else {
+        quote!(<#ty>::#ident(#(#arguments),*))
+    }
 }
 
 /// Returns what the user's method gets after `self`.

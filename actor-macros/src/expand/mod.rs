@@ -33,7 +33,8 @@ use crate::{attr, conditional, diagnostics::Errors, fragments, model::ActorOptio
 pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Errors::default();
     let options = attr::actor_options(written.clone(), &mut errors);
-    let (support, mut parsed) = (common::support(&options), fragments::parse_item(item.clone()));
+    let support = common::support(&options);
+    let mut parsed = fragments::parse_item(item.clone());
     if let Ok(item) = &mut parsed
         && let Some(both) = conditional::split(item, &quote!(#[#support::distributed_actor(#written)]))
     {

@@ -38,10 +38,11 @@ static IMPLS: Mutex<BTreeMap<(String, Series), Vec<String>>> = Mutex::new(BTreeM
 pub(crate) fn number(actor: &Ident, series: Series, label: &str) -> usize {
     let this = format!("{label} {:?}", Span::call_site());
     with(actor, series, |known| {
-        known.iter().position(|other| *other == this).unwrap_or_else(|| {
-            known.push(this);
-            known.len() - 1
-        })
+        if let Some(number) = known.iter().position(|other| *other == this) {
+            return number;
+        }
+        known.push(this);
+        known.len() - 1
     })
 }
 

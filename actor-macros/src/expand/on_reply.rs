@@ -16,9 +16,13 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let attributes = attr::repeated(attributes);
     let Names { marker, info: info_name, .. } = Names::of(method);
     let (declared, _, bounds) = bounded.split_for_impl();
-    let (info, checks) = (info::expand(common, &quote!(0), method), assertions::expand(common, method));
-    let (types, (generics, parameters, arguments)) = (common.arguments(method), borrowing::taken(common, method));
-    let (reply, result, body) = (reply::reply(common, method), reply::declared(common, method), body(common, method));
+    let info = info::expand(common, &quote!(0), method);
+    let checks = assertions::expand(common, method);
+    let types = common.arguments(method);
+    let (generics, parameters, arguments) = borrowing::taken(common, method);
+    let reply = reply::reply(common, method);
+    let result = reply::declared(common, method);
+    let body = body(common, method);
     let function = tokens::ident(&format!("reply_{}", method.name()), method.ident.span());
     let declaration = declare_marker(common, method);
     quote! {
@@ -60,7 +64,8 @@ pub(crate) fn table(common: &Common<'_>) -> TokenStream {
         return TokenStream::new();
     }
     let entries = actor.replies.iter().map(|method| {
-        let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
+        let condition = &method.condition;
+        let Names { marker, .. } = Names::of(method);
         quote!(#condition &const { #support::ReplyEntry::<#checked>::of::<#marker>() })
     });
     quote! {
@@ -71,10 +76,12 @@ pub(crate) fn table(common: &Common<'_>) -> TokenStream {
 }
 
 fn body(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (ty, ident) = (&common.ty, &method.ident);
+    let ty = &common.ty;
+    let ident = &method.ident;
     let names: Vec<_> = (0..method.parameters().count()).map(method::argument).collect();
     let arguments = method::arguments(common, method);
-    let (lent, wait) = (method::lent(common, method), method.asynchronous.map(|_| quote!(.await)));
+    let lent = method::lent(common, method);
+    let wait = method::wait(method);
     quote! {
         let (#(#names,)*) = __arguments;
         ::std::boxed::Box::pin(async move { #lent <#ty>::#ident(__actor #(, #arguments)*, __result) #wait })

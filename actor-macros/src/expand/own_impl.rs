@@ -18,11 +18,14 @@ pub(crate) fn checks(common: &Common<'_>) -> TokenStream {
     let Some(number) = common.number else { return TokenStream::new() };
     let Common { support, ty, actor, .. } = common;
     let at = actor.ident.span();
-    let (here, state) = (tokens::located(support.clone(), at), tokens::located(ty.clone(), at));
-    let (mut is_only, mut choice) = (None, None);
+    let here = tokens::located(support.clone(), at);
+    let state = tokens::located(ty.clone(), at);
+    let mut is_only = None;
+    let mut choice = None;
     if number > 0 {
         let earlier = numbers::earlier(support, ty, &quote!(IS_OWN_IMPL), number);
-        let (flag, declaration) = (tokens::ident("__IS_ONLY", at), numbers::choice(support, ty));
+        let flag = tokens::ident("__IS_ONLY", at);
+        let declaration = numbers::choice(support, ty);
         let check = quote_spanned!(at=> #here::assert_only_impl::<#state, #here::Flag<#flag>>());
         is_only = Some(quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
         let failed_part = failed_part(common);
@@ -55,8 +58,8 @@ fn failed_part(common: &Common<'_>) -> TokenStream {
         return TokenStream::new();
     }
     let number = numbers::number(&actor.ident, Series::Parts, "");
-    let (index, second) =
-        (numbers::earlier(support, ty, &quote!(IS_PART), number), numbers::chosen(support, &quote!(!__IS_ONLY)));
+    let index = numbers::earlier(support, ty, &quote!(IS_PART), number);
+    let second = numbers::chosen(support, &quote!(!__IS_ONLY));
     quote! {
         const __INDEX: ::core::primitive::usize = #index;
 
@@ -78,18 +81,19 @@ fn own_impl_info(common: &Common<'_>) -> TokenStream {
     if tokens::has_arguments(&actor.ty) {
         return TokenStream::new();
     }
-    let (name, prefix, length) = (tokens::plain_name(&actor.ident), info::prefix(actor), info::count(&actor.methods));
+    let name = tokens::plain_name(&actor.ident);
+    let prefix = info::prefix(actor);
+    let length = info::count(&actor.methods);
     let completes = match actor.options.cancellation.as_ref().map(|choice| choice.completes) {
         Some(completes) => quote!(::core::option::Option::Some(#completes)),
         None => quote!(::core::option::Option::None),
     };
-    let (holds, bound) = match common.number {
-        Some(1..) => (
-            quote!(trait __Holds {} impl __Holds for #support::Flag<true> {}),
-            quote!(where for<'__any> #support::Flag<__IS_ONLY>: __Holds),
-        ),
-        _ => Default::default(),
-    };
+    let mut holds = TokenStream::new();
+    let mut bound = TokenStream::new();
+    if common.may_be_second_impl() {
+        holds = quote!(trait __Holds {} impl __Holds for #support::Flag<true> {});
+        bound = quote!(where for<'__any> #support::Flag<__IS_ONLY>: __Holds);
+    }
     quote! {
         #holds
         #[automatically_derived]
@@ -114,7 +118,9 @@ pub(crate) fn one_generic_impl(common: &Common<'_>) -> TokenStream {
     let name = format!("__put_all_distributed_methods_of_{}_into_one_impl", tokens::plain_name(&common.actor.ident));
     let name = tokens::ident(&name, Span::call_site());
     let (declared, _, bounds) = common.generics.split_for_impl();
-    let (ty, condition, allow) = (&common.ty, &common.actor.condition, allow());
+    let ty = &common.ty;
+    let condition = &common.actor.condition;
+    let allow = allow();
     quote! {
         #condition
         #allow

@@ -26,32 +26,45 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let mut common = Common::new(protocol);
     let supertraits = Supertraits::of(&item, &common);
     common.chain = supertraits.chain(&common, quote!(()));
-    let (support, object, object_name) = (&common.support, common.object_trait(), common.object_name());
+    let support = &common.support;
+    let object = common.object_trait();
+    let object_name = common.object_name();
     let (of_object, _, object_bounds) = common.of_codec.split_for_impl();
     item.colon_token.get_or_insert_default();
     item.supertraits.push(parse_quote!(#object));
     let mut valid = protocol.methods.iter().peekable();
     for function in functions(&mut item) {
-        let is_refused_with_context = || tokens::mentions(&function.sig.inputs, &[format_ident!("Context")]);
-        let method = valid.next_if(|method| method.ident == function.sig.ident);
-        let uses_context = method.map_or_else(is_refused_with_context, Method::uses_context);
+        let uses_context = match valid.next_if(|method| method.ident == function.sig.ident) {
+            Some(method) => method.uses_context(),
+            None => tokens::mentions(&function.sig.inputs, &[format_ident!("Context")]),
+        };
         declare(function, uses_context, &common);
     }
-    let (condition, allow) = (&protocol.condition, allow());
-    let (declaration, implementation) = (proxy::declaration(&common), proxy::implementation(&common));
-    let (implementor, any_object) = (implementor(&common), any_object(&common));
+    let condition = &protocol.condition;
+    let allow = allow();
+    let declaration = proxy::declaration(&common);
+    let implementation = proxy::implementation(&common);
+    let implementor = implementor(&common);
+    let any_object = any_object(&common);
     let methods =
         protocol.methods.iter().enumerate().map(|(index, method)| method::description(&common, index, method));
     let on_objects = protocol.methods.iter().map(|method| method::implementation(&any_object, method));
     let on_actors = protocol.methods.iter().map(|method| method::implementation(&implementor, method));
     let object_signatures = protocol.methods.iter().map(|method| object_signature(&common, method));
-    let (codec, object_impl) = (generic::codec_trait(&common), object_impl(&implementor));
-    let (ident, actor, names) = (common.protocol(), &implementor.ty, table::names_are_new(&common));
-    let (entries, list) = (table::entries(&implementor), table::list(&common));
-    let (view, probes) = (view(&common, &supertraits), &supertraits.probes);
-    let (instance, upcast) = (instance::declaration(&common), upcast(&common, &any_object));
+    let codec = generic::codec_trait(&common);
+    let object_impl = object_impl(&implementor);
+    let ident = common.protocol();
+    let actor = &implementor.ty;
+    let names = table::names_are_new(&common);
+    let entries = table::entries(&implementor);
+    let list = table::list(&common);
+    let view = view(&common, &supertraits);
+    let probes = &supertraits.probes;
+    let instance = instance::declaration(&common);
+    let upcast = upcast(&common, &any_object);
     let unbounded = instance::unbounded(&common.of_codec);
-    let (reachable, answers) = (supertraits.reachable(&implementor), answer::declarations(&item, &common));
+    let reachable = supertraits.reachable(&implementor);
+    let answers = answer::declarations(&item, &common);
     let (declared, _, bounds) = reachable.split_for_impl();
     quote! {
         #item
@@ -108,11 +121,14 @@ struct Supertraits {
 
 impl Supertraits {
     fn of(item: &ItemTrait, common: &Common<'_>) -> Self {
-        let (support, mut objects, mut probes) = (&common.support, Vec::new(), TokenStream::new());
+        let support = &common.support;
+        let mut objects = Vec::new();
+        let mut probes = TokenStream::new();
         for (index, bound) in item.supertraits.iter().enumerate() {
             let TypeParamBound::Trait(bound) = bound else { continue };
             let Some(probed) = probed(bound, common) else { continue };
-            let (object, name) = (quote!(dyn #bound), format_ident!("__IS_PROTOCOL_{index}"));
+            let object = quote!(dyn #bound);
+            let name = format_ident!("__IS_PROTOCOL_{index}");
             if tokens::mentions(&probed, &common.parameters) {
                 objects.push((object, None));
                 continue;
@@ -133,10 +149,12 @@ impl Supertraits {
     /// Returns the chain of their views, followed by `rest`.
     fn chain(&self, common: &Common<'_>, rest: TokenStream) -> TokenStream {
         let support = &common.support;
-        self.objects.iter().rfold(rest, |rest, (object, is_protocol)| {
+        let mut chain = rest;
+        for (object, is_protocol) in self.objects.iter().rev() {
             let is_protocol = is_protocol.clone().unwrap_or_else(|| quote!(true));
-            quote!(#support::Supertrait<#object, #is_protocol, #rest>)
-        })
+            chain = quote!(#support::Supertrait<#object, #is_protocol, #chain>);
+        }
+        chain
     }
 
     /// Returns the generics of an actor whose impls of these protocols can be found by other nodes, too.
@@ -157,7 +175,10 @@ impl Supertraits {
 ///
 /// A constant cannot name generic parameters, so `()` stands in for them. That is not needed for a lone actor system.
 fn probed(bound: &TraitBound, common: &Common<'_>) -> Option<TraitBound> {
-    let mut probed = Some(bound.clone()).filter(|bound| !tokens::mentions(bound, &[format_ident!("Self")]))?;
+    if tokens::mentions(bound, &[format_ident!("Self")]) {
+        return None;
+    }
+    let mut probed = bound.clone();
     let list = match &mut probed.path.segments.last_mut()?.arguments {
         PathArguments::None => return Some(probed),
         PathArguments::Parenthesized(_) => return None,
@@ -180,7 +201,9 @@ fn probed(bound: &TraitBound, common: &Common<'_>) -> Option<TraitBound> {
 
 /// Generates the impl by which a reference to any protocol that extends this one converts into a reference to it.
 fn upcast(common: &Common<'_>, any_object: &Common<'_>) -> TokenStream {
-    let (support, protocol, object) = (&common.support, common.protocol(), &any_object.ty);
+    let support = &common.support;
+    let protocol = common.protocol();
+    let object = &any_object.ty;
     let (declared, _, bounds) = any_object.generics.split_for_impl();
     quote! {
         #[automatically_derived]
@@ -190,12 +213,15 @@ fn upcast(common: &Common<'_>, any_object: &Common<'_>) -> TokenStream {
 
 /// Generates the view through which the protocol's methods are called on an actor, or on a protocol that extends it.
 fn view(common: &Common<'_>, supertraits: &Supertraits) -> TokenStream {
-    let (support, protocol, called) = (&common.support, common.protocol(), quote!(__Called));
+    let support = &common.support;
+    let protocol = common.protocol();
+    let called = quote!(__Called);
     let rest = supertraits.chain(common, quote!(__Rest));
     let chain::View { ty, mut generics, items } = chain::view(common, &quote!(dyn #protocol), &rest);
     let has_kind = parse_quote!(<#called as #support::Callable>::Context: #support::ContextKind);
     generics.make_where_clause().predicates.push(has_kind);
-    let ((declared, _, bounds), target) = (generics.split_for_impl(), quote!(#support::Viewed::__target(self)));
+    let (declared, _, bounds) = generics.split_for_impl();
+    let target = quote!(#support::Viewed::__target(self));
     let methods = common.actor.methods.iter().map(|method| proxy::method(common, method, &target, Some(&called)));
     quote! {
         #items
@@ -243,10 +269,12 @@ fn declare(function: &mut TraitItemFn, uses_context: bool, common: &Common<'_>) 
     {
         future.bounds.push(parse_quote!(::core::marker::Send));
     }
-    let bound = match (uses_context, &common.codec) {
-        (false, _) => quote!(::core::marker::Sized),
-        (true, None) => quote!(#support::DistributedActor),
-        (true, Some(_)) => quote!(#support::DistributedActor<System = #system>),
+    let bound = if !uses_context {
+        quote!(::core::marker::Sized)
+    } else if common.codec.is_none() {
+        quote!(#support::DistributedActor)
+    } else {
+        quote!(#support::DistributedActor<System = #system>)
     };
     signature.generics.make_where_clause().predicates.push(parse_quote!(Self: #bound));
 }
@@ -269,7 +297,8 @@ impl VisitMut for SendBounds {
 /// Returns the parts for any actor that implements the protocol.
 fn implementor<'a>(common: &Common<'a>) -> Common<'a> {
     let Common { support, system, .. } = common;
-    let (ty, ident) = (quote!(__Actor), common.protocol());
+    let ty = quote!(__Actor);
+    let ident = common.protocol();
     let bounds = quote!(#ident + #support::DistributedActor<System = #system> + #support::Implements<dyn #ident>);
     Common { is_object: false, context: quote!(#support::Context<#ty>), ..generic_over(common, ty, &bounds) }
 }
@@ -294,7 +323,8 @@ fn generic_over<'a>(common: &Common<'a>, ty: TokenStream, bounds: &TokenStream) 
 /// no actor can implement the protocol like any other trait.
 fn object_impl(implementor: &Common<'_>) -> TokenStream {
     let Common { support, ty, system, actor, .. } = implementor;
-    let (protocol, object) = (implementor.protocol(), implementor.object_trait());
+    let protocol = implementor.protocol();
+    let object = implementor.object_trait();
     let uses_context = actor.methods.iter().any(Method::uses_context);
     let is_actor = uses_context.then(|| quote!(+ #support::DistributedActor<System = #system>));
     let mut generics = implementor.of_codec.clone();
@@ -311,9 +341,12 @@ fn object_impl(implementor: &Common<'_>) -> TokenStream {
 
 /// Generates the signature of a method that can be called on a trait object.
 fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (support, condition, name) = (&common.support, &method.condition, Names::of(method).marker);
+    let support = &common.support;
+    let condition = &method.condition;
+    let name = Names::of(method).marker;
     let arguments = method.parameters().enumerate().map(|(index, parameter)| {
-        let (name, ty) = (method::argument(index), &parameter.ty);
+        let name = method::argument(index);
+        let ty = &parameter.ty;
         quote!(#name: #ty)
     });
     let mut result = reply::declared(common, method);
@@ -335,9 +368,11 @@ fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
 
 fn object_method(implementor: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = implementor;
-    let (signature, call) = (object_signature(implementor, method), method::call(implementor, method));
+    let signature = object_signature(implementor, method);
+    let call = method::call(implementor, method);
     let context = method.uses_context().then(|| quote!(let __context = #support::own_context::<#ty>(__context);));
-    let (lent, wait) = (method::lent(implementor, method), method.asynchronous.map(|_| quote!(.await)));
+    let lent = method::lent(implementor, method);
+    let wait = method::wait(method);
     let returned = borrowing::returned(implementor, method, &quote!(#call #wait));
     let run = match method.asynchronous {
         None => quote!(#lent #returned),

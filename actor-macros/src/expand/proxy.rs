@@ -15,7 +15,8 @@ pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, proxy, generics, actor, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
     let doc = format!(" The distributed methods of `{}`, which are called through its references.", actor.ident);
-    let (condition, allow) = (&actor.condition, allow());
+    let condition = &actor.condition;
+    let allow = allow();
     let Some(module) = module(common) else {
         return quote! {
             #condition
@@ -53,14 +54,16 @@ pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
     let (declared, arguments, bounds) = generics.split_for_impl();
     let (_, _, codec_bounds) = bounded.split_for_impl();
     let methods = actor.methods.iter().map(|method| self::method(common, method, &quote!(self.0), None));
-    let (field, proxy) = match module(common) {
-        Some(module) => {
-            (quote!(impl #module::__Field for () { type Type = #support::Target<#ty>; }), quote!(#module::#proxy))
-        }
-        None => (TokenStream::new(), quote!(#proxy #arguments)),
+    let module = module(common);
+    let field =
+        module.as_ref().map(|module| quote!(impl #module::__Field for () { type Type = #support::Target<#ty>; }));
+    let proxy = match &module {
+        Some(module) => quote!(#module::#proxy),
+        None => quote!(#proxy #arguments),
     };
-    let (callable, stand_ins) = (callable(common, &proxy), stand_ins(common, generics, &proxy));
-    let deref = chain::deref(common, generics, &proxy, (ty, &common.chain), &quote!(&self.0));
+    let callable = callable(common, &proxy);
+    let stand_ins = stand_ins(common, generics, &proxy);
+    let deref = chain::deref(common, generics, &proxy, ty, &common.chain, &quote!(&self.0));
     quote! {
         #field
         #callable
@@ -88,15 +91,20 @@ pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
 fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let Common { support, implementor, generics, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
-    let (message, called) = (message::name(common), table::called(common));
+    let message = message::name(common);
+    let called = table::called(common);
     let instance = instance::of_protocol(common);
-    let ((system_name, system), (context_name, context)) = match common.number {
-        Some(1..) => (
-            numbers::public_name(support, &quote!(__System), &common.system),
-            numbers::public_name(support, &quote!(__Context), &quote!(#support::Context<#implementor>)),
-        ),
-        _ => ((TokenStream::new(), common.system.clone()), (TokenStream::new(), common.context.clone())),
+    let name_of = |name: TokenStream, ty: &TokenStream| {
+        if common.may_be_second_impl() {
+            numbers::public_name(support, &name, ty)
+        } else {
+            (TokenStream::new(), ty.clone())
+        }
     };
+    let (system_name, system) = name_of(quote!(__System), &common.system);
+    let context =
+        if common.may_be_second_impl() { quote!(#support::Context<#implementor>) } else { common.context.clone() };
+    let (context_name, context) = name_of(quote!(__Context), &context);
     quote! {
         #system_name
         #context_name
@@ -129,24 +137,26 @@ pub(crate) fn method(
     let ident = tokens::borrowed(&method.ident);
     let (mut generics, parameters, tuple) = borrowing::taken(common, method);
     let arguments = common.arguments_value(method, tuple);
-    let (marker, ty, bounds) = match called {
-        None => (common.marker(method), &common.ty, None),
-        Some(called) => {
-            let marker = common.marker_of(method, &quote!(#support::KindOf<#called>));
-            let types = method.parameters().map(|parameter| &parameter.ty);
-            let types = common.arguments_type(method, quote!((#(#types,)*)));
-            let mut bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
-            if common.instance.is_some() {
-                let (system, lifetimes) = (&common.system, &method.lifetimes);
-                let mut own = common.of_codec.clone();
-                own.params.extend(lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
-                let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
-                bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
-                generics = own.split_for_impl().0.into_token_stream();
-            }
-            (marker, called, Some(bounds))
-        }
+    let ty = called.unwrap_or(&common.ty);
+    let marker = match called {
+        None => common.marker(method),
+        Some(called) => common.marker_of(method, &quote!(#support::KindOf<#called>)),
     };
+    let mut bounds = TokenStream::new();
+    if let Some(called) = called {
+        let types = method.parameters().map(|parameter| &parameter.ty);
+        let types = common.arguments_type(method, quote!((#(#types,)*)));
+        bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
+        if common.instance.is_some() {
+            let system = &common.system;
+            let mut own = common.of_codec.clone();
+            own.params.extend(method.lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
+            let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
+            bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
+            let (declared, _, _) = own.split_for_impl();
+            generics = declared.into_token_stream();
+        }
+    }
     quote! {
         #attributes
         #condition

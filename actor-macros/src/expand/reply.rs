@@ -38,7 +38,8 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Returns the type that implements `Reply`.
 pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
+    let support = &common.support;
+    let Names { is_result, form, .. } = Names::of(method);
     let declared = declared(common, method);
     if method.options.local {
         return quote!(#support::LocalReply<#declared, { #is_result }>);
@@ -48,7 +49,8 @@ pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Returns the impl whose functions convert the error of what the method has returned.
 pub(crate) fn conversion(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
+    let support = &common.support;
+    let Names { is_result, form, .. } = Names::of(method);
     let declared = declared(common, method);
     quote!(<#support::As<#declared, { #is_result }> as #support::InForm<{ #form }>>)
 }
@@ -84,7 +86,10 @@ pub(crate) fn may_convert(common: &Common<'_>, method: &Method) -> bool {
 /// Returns a type without generic parameters whose error has the same form. A constant can ask only about such a type.
 fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
     let support = &common.support;
-    let concrete = |ty: &Type| Some(common.spelled_out(ty)).filter(|ty| !is_generic(common, ty));
+    let concrete = |ty: &Type| {
+        let ty = common.spelled_out(ty);
+        if is_generic(common, &ty) { None } else { Some(ty) }
+    };
     // Replaces the arguments that are generic.
     let instance = |ty: &Type, stand_ins: &[Type]| {
         let Type::Path(mut ty) = tokens::peeled(ty).clone() else { return None };
@@ -96,20 +101,26 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
         }
         concrete(&Type::Path(ty))
     };
-    concrete(result).or_else(|| match written_result(result) {
-        Some((_, error)) => {
-            let of_call = Some(error).filter(|error| tokens::is_named(error, "CallError"));
-            let stand_ins = [parse_quote!(::core::primitive::u8), parse_quote!(#support::SystemError)];
-            let error = concrete(error).or_else(|| instance(of_call?, &stand_ins))?;
-            Some(quote!(::core::result::Result<(), #error>))
-        }
-        None if tokens::is_named(result, "Result") && !may_project(common, result) => {
-            let any: Type = parse_quote!(#support::AnyValue<'__any>);
-            let result = instance(result, std::slice::from_ref(&any))?;
-            Some(quote!(for<'__any> fn(#any) -> #result))
-        }
-        None => None,
-    })
+    if let Some(result) = concrete(result) {
+        return Some(result);
+    }
+    if let Some((_, error)) = written_result(result) {
+        let error = match concrete(error) {
+            Some(error) => error,
+            None if tokens::is_named(error, "CallError") => {
+                let stand_ins = [parse_quote!(::core::primitive::u8), parse_quote!(#support::SystemError)];
+                instance(error, &stand_ins)?
+            }
+            None => return None,
+        };
+        return Some(quote!(::core::result::Result<(), #error>));
+    }
+    if !tokens::is_named(result, "Result") || may_project(common, result) {
+        return None;
+    }
+    let any: Type = parse_quote!(#support::AnyValue<'__any>);
+    let result = instance(result, std::slice::from_ref(&any))?;
+    Some(quote!(for<'__any> fn(#any) -> #result))
 }
 
 /// Returns `true` if an alias of `Result` may name an associated type of its argument, which a stand-in does not have.
@@ -136,9 +147,8 @@ fn may_project(common: &Common<'_>, alias: &Type) -> bool {
         "Sync",
         "Unpin",
     ];
-    let (Type::Path(path), [argument]) = (tokens::peeled(alias), &tokens::arguments_of(alias, "Result")[..]) else {
-        return false;
-    };
+    let Type::Path(path) = tokens::peeled(alias) else { return false };
+    let [argument] = tokens::arguments_of(alias, "Result")[..] else { return false };
     let Type::Path(argument) = tokens::peeled(argument) else { return false };
     if path.path.segments.iter().any(|segment| PLAIN_MODULES.iter().any(|name| segment.ident == name)) {
         return false;
@@ -149,7 +159,8 @@ fn may_project(common: &Common<'_>, alias: &Type) -> bool {
         WherePredicate::Type(it) if tokens::text(&it.bounded_ty) == tokens::text(argument) => Some(&it.bounds),
         _ => None,
     });
-    declared.map(|parameter| &parameter.bounds).chain(in_where_clause).flatten().any(|bound| match bound {
+    let mut bounds = declared.map(|parameter| &parameter.bounds).chain(in_where_clause).flatten();
+    bounds.any(|bound| match bound {
         TypeParamBound::Trait(bound) => {
             bound.path.segments.last().is_some_and(|last| !PLAIN_TRAITS.iter().any(|name| last.ident == name))
         }

@@ -17,10 +17,14 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     // Without the codec bounds: to check them, rustc would have to know whether a protocol makes the type an actor, which
     // depends on this mark.
     let (marked, _, own_bounds) = generics.split_for_impl();
-    let (entries, later) = (entries(common), later(common, &quote!(1)));
+    let entries = entries(common);
+    let later = later(common, &quote!(1));
     let is_reentrant = chain::is_reentrant_from(support, &quote!(Self), &quote!(#first_part));
-    let (names, list) = (names_are_new(common), list(common));
-    let (hooks, marks, about) = (hooks::items(common), hooks::marks(common), about(common));
+    let names = names_are_new(common);
+    let list = list(common);
+    let hooks = hooks::items(common);
+    let marks = hooks::marks(common);
+    let about = about(common);
     let replies = on_reply::table(common);
     quote! {
         #later
@@ -45,9 +49,14 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
 fn about(common: &Common<'_>) -> TokenStream {
     let Common { support, actor, .. } = common;
     let name = actor.options.name.as_ref().map_or_else(|| tokens::plain_name(&actor.ident), syn::LitStr::value);
-    let completes = actor.options.cancellation.iter().map(|choice| choice.completes);
+    let completes = actor.options.cancellation.as_ref().map(|choice| {
+let completes = choice.completes;
+quote! {
+            const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);
+        }
+});
     let name = quote! {
-        #(const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);)*
+        #completes
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(#name);
     };
     if !tokens::has_arguments(&actor.ty) {
@@ -76,8 +85,8 @@ pub(crate) fn later(common: &Common<'_>, next: &TokenStream) -> TokenStream {
     }
 }
 
-fn is_extensible(Common { actor, .. }: &Common<'_>) -> bool {
-    !actor.is_protocol && !tokens::has_arguments(&actor.ty)
+fn is_extensible(common: &Common<'_>) -> bool {
+    !common.actor.is_protocol && !tokens::has_arguments(&common.actor.ty)
 }
 
 /// Generates the entries of all methods, followed by those of the [`later`] impls.
@@ -110,7 +119,8 @@ pub(crate) fn called(common: &Common<'_>) -> TokenStream {
 /// Generates a table with one item for each method. `table` is its name.
 fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> TokenStream) -> TokenStream {
     let items = common.actor.methods.iter().map(|method| {
-        let (condition, item) = (&method.condition, item(method));
+        let condition = &method.condition;
+        let item = item(method);
         quote!(#condition #item)
     });
     let own = quote!(&[#(#items),*]);
@@ -125,7 +135,8 @@ pub(crate) fn list(common: &Common<'_>) -> TokenStream {
     let mut header = quote!(impl #declared #support::MethodList for #implementor #bounds);
     if common.is_object {
         // References outlive all lifetimes that a protocol's object could have.
-        let (protocol, (declared, ..)) = (common.protocol(), common.of_codec.split_for_impl());
+        let protocol = common.protocol();
+        let (declared, ..) = common.of_codec.split_for_impl();
         header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
     }
     let forwards = forwards(common);
@@ -145,11 +156,13 @@ pub(crate) fn names_are_new(common: &Common<'_>) -> TokenStream {
         return TokenStream::new();
     }
     let hashes = actor.methods.iter().map(|method| {
-        let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
+        let condition = &method.condition;
+        let Names { info, .. } = Names::of(method);
         quote!(#condition #info.hash())
     });
     let assertions = actor.methods.iter().skip(1).map(|method| {
-        let (condition, Names { mut info, .. }) = (&method.condition, Names::of(method));
+        let condition = &method.condition;
+        let Names { mut info, .. } = Names::of(method);
         let user = method.options.name.as_ref().map_or_else(|| method.ident.span(), syn::LitStr::span);
         info.set_span(user);
         let support = tokens::located(support.clone(), user);
