@@ -12,7 +12,7 @@ use syn::{
 use crate::{
     diagnostics::Errors,
     fragments,
-    model::{ActorOptions, Cancellation, Condition, MethodOptions},
+    model::{ActorOptions, Cancellation, CfgCondition, MethodOptions},
 };
 
 pub(crate) const DISTRIBUTED_ACTOR: &str = "distributed_actor";
@@ -42,21 +42,21 @@ const WHEN: &str = "when";
 /// Reads the options of `#[distributed_actor(..)]`.
 pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOptions {
     let mut options = ActorOptions::default();
-    read(tokens, errors, |option, input, errors| {
+    read_options(tokens, errors, |option, input, errors| {
         if option == SYSTEM {
             let system = value(option, "a type: `system = MySystem`", input)?;
-            once(&mut options.system, option, fragments::kept_whole(system), errors);
+            set_once(&mut options.system, option, fragments::kept_whole(system), errors);
         } else if option == CRATE {
             let path = value_with(option, "a path: `crate = ::distributed_actor`", input, Path::parse_mod_style)?;
-            once(&mut options.krate, option, path, errors);
+            set_once(&mut options.krate, option, path, errors);
         } else if option == NAME {
-            once(&mut options.name, option, name(option, input)?, errors);
+            set_once(&mut options.name, option, name(option, input)?, errors);
         } else if option == REENTRANT {
-            once(&mut options.reentrant, option, flag(option, input)?.span(), errors);
+            set_once(&mut options.reentrant, option, flag(option, input)?.span(), errors);
         } else if option == EXTEND {
-            once(&mut options.extend, option, flag(option, input)?.span(), errors);
+            set_once(&mut options.extend, option, flag(option, input)?.span(), errors);
         } else if option == COMPLETE || option == CANCELLABLE {
-            choose(&mut options.cancellation, flag(option, input)?, errors);
+            set_cancellation(&mut options.cancellation, flag(option, input)?, errors);
         } else {
             let known = "`system = Type`, `name = \"..\"`, `reentrant`, `complete`, `cancellable`, `extend` and \
                          `crate = path`";
@@ -87,23 +87,23 @@ pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> Meth
             TokenStream::new()
         }
     };
-    read(tokens, errors, |option, input, errors| {
+    read_options(tokens, errors, |option, input, errors| {
         if option == NAME && !local {
-            once(&mut options.name, option, name(option, input)?, errors);
+            set_once(&mut options.name, option, name(option, input)?, errors);
         } else if option == COMPLETE || option == CANCELLABLE {
-            choose(&mut options.cancellation, flag(option, input)?, errors);
+            set_cancellation(&mut options.cancellation, flag(option, input)?, errors);
         } else if option == URGENT {
-            once(&mut urgent, option, flag(option, input)?, errors);
+            set_once(&mut urgent, option, flag(option, input)?, errors);
         } else if option == WHEN {
             let ready = value(option, "the name of a method of the actor: `when = is_open`", input)?;
-            once(&mut options.when, option, ready, errors);
+            set_once(&mut options.when, option, ready, errors);
         } else if option == RESULT {
-            once(&mut result, option, flag(option, input)?, errors);
+            set_once(&mut result, option, flag(option, input)?, errors);
         } else if local {
             return Err(unknown(option, LOCAL, "`complete`, `cancellable`, `urgent`, `when = method` and `result`"));
         } else if option == SPAWN {
             // Recorded before its value is checked: even with an error, this is a constructor and not a method.
-            once(&mut spawn, option, (), errors);
+            set_once(&mut spawn, option, (), errors);
             flag(option, input)?;
         } else {
             return Err(unknown(
@@ -170,7 +170,7 @@ pub(crate) fn of_inputs(signature: &mut Signature) -> impl Iterator<Item = &mut 
 }
 
 /// Returns the combined predicate of all `#[cfg(..)]`, including those within `#[cfg_attr(..)]`.
-pub(crate) fn condition(attributes: &[Attribute]) -> Option<Condition> {
+pub(crate) fn condition(attributes: &[Attribute]) -> Option<CfgCondition> {
     let mut predicates = Vec::new();
     for attribute in attributes {
         if attribute.path().is_ident("cfg")
@@ -178,19 +178,19 @@ pub(crate) fn condition(attributes: &[Attribute]) -> Option<Condition> {
         {
             predicates.push(list.tokens.clone());
         }
-        for (when, inner) in each_conditional(attribute) {
+        for (predicate, inner) in each_conditional(attribute) {
             if inner.path().is_ident("cfg")
                 && let Meta::List(list) = &inner
             {
-                let then = &list.tokens;
-                predicates.push(quote!(any(not(#when), #then)));
+                let inner_predicate = &list.tokens;
+                predicates.push(quote!(any(not(#predicate), #inner_predicate)));
             }
         }
     }
     match predicates.as_slice() {
         [] => None,
-        [one] => Some(Condition(one.clone())),
-        several => Some(Condition(quote!(all(#(#several),*)))),
+        [one] => Some(CfgCondition(one.clone())),
+        several => Some(CfgCondition(quote!(all(#(#several),*)))),
     }
 }
 
@@ -202,9 +202,9 @@ pub(crate) fn carried(attributes: &[Attribute]) -> Vec<Attribute> {
         if wanted(attribute.path()) {
             carried.push(attribute.clone());
         }
-        for (when, inner) in each_conditional(attribute) {
+        for (predicate, inner) in each_conditional(attribute) {
             if wanted(inner.path()) {
-                carried.push(syn::parse_quote!(#[cfg_attr(#when, #inner)]));
+                carried.push(syn::parse_quote!(#[cfg_attr(#predicate, #inner)]));
             }
         }
     }
@@ -229,8 +229,8 @@ pub(crate) fn repeated(carried: &[Attribute]) -> TokenStream {
 
 /// Returns the attributes within a `#[cfg_attr(predicate, ..)]`, each with the predicate.
 fn each_conditional(attribute: &Attribute) -> Vec<(TokenStream, Meta)> {
-    let (when, inner) = conditional(&attribute.meta).unwrap_or_default();
-    inner.into_iter().map(|inner| (when.clone(), inner)).collect()
+    let (predicate, inner) = conditional(&attribute.meta).unwrap_or_default();
+    inner.into_iter().map(|inner| (predicate.clone(), inner)).collect()
 }
 
 /// Returns the predicate of a `cfg_attr(predicate, ..)`, and the attributes within it.
@@ -238,13 +238,13 @@ pub(crate) fn conditional(meta: &Meta) -> Option<(TokenStream, Vec<Meta>)> {
     let list = meta.require_list().ok().filter(|list| list.path.is_ident("cfg_attr"))?;
     let mut trees = list.tokens.clone().into_iter();
     let is_comma = |tree: &TokenTree| matches!(tree, TokenTree::Punct(punct) if punct.as_char() == ',');
-    let when = trees.by_ref().take_while(|tree| !is_comma(tree)).collect();
+    let predicate = trees.by_ref().take_while(|tree| !is_comma(tree)).collect();
     let inner = Punctuated::<Meta, Token![,]>::parse_terminated.parse2(trees.collect()).ok()?;
-    Some((when, inner.into_iter().collect()))
+    Some((predicate, inner.into_iter().collect()))
 }
 
 /// Reads `option, option = value, ..`. After an error, it continues after the next comma.
-fn read(
+fn read_options(
     tokens: TokenStream,
     errors: &mut Errors,
     mut each: impl FnMut(&Ident, ParseStream<'_>, &mut Errors) -> syn::Result<()>,
@@ -257,7 +257,7 @@ fn read(
                 Ok(()) => errors.add(input.error("expected a comma between two options")),
                 Err(error) => errors.add(error),
             }
-            to_the_next(input)?;
+            skip_to_next_option(input)?;
         }
         Ok(())
     };
@@ -267,7 +267,7 @@ fn read(
 }
 
 /// Skips the input up to and including the next comma that is not between angle brackets.
-fn to_the_next(input: ParseStream<'_>) -> syn::Result<()> {
+fn skip_to_next_option(input: ParseStream<'_>) -> syn::Result<()> {
     let mut depth = 0_usize;
     while !input.is_empty() {
         if depth == 0 && input.parse::<Option<Token![,]>>()?.is_some() {
@@ -312,16 +312,16 @@ fn flag(option: &Ident, input: ParseStream<'_>) -> syn::Result<Ident> {
     Ok(option.clone())
 }
 
-fn choose(slot: &mut Option<Cancellation>, word: Ident, errors: &mut Errors) {
+fn set_cancellation(slot: &mut Option<Cancellation>, word: Ident, errors: &mut Errors) {
     let choice = Cancellation { completes: word == COMPLETE, word: word.clone() };
     if slot.as_ref().is_some_and(|earlier| earlier.completes != choice.completes) {
         errors.at(word, "`complete` and `cancellable` contradict each other: keep one");
         return;
     }
-    once(slot, &word, choice, errors);
+    set_once(slot, &word, choice, errors);
 }
 
-fn once<T>(slot: &mut Option<T>, option: &Ident, value: T, errors: &mut Errors) {
+fn set_once<T>(slot: &mut Option<T>, option: &Ident, value: T, errors: &mut Errors) {
     if slot.replace(value).is_some() {
         errors.at(option, format!("`{option}` is given twice: keep one"));
     }

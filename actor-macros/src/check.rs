@@ -9,7 +9,7 @@ use syn::{
 use crate::{
     attr,
     diagnostics::Errors,
-    model::{ActorOptions, Hook, Method, Receiver},
+    model::{ActorOptions, Hook, Method, SelfParameter},
     tokens::{has_arguments, mentions, parameter_names, peeled, plain_name},
 };
 
@@ -106,13 +106,13 @@ pub(crate) fn extension(
     item: &ItemImpl,
     options: &ActorOptions,
     hooks: &[Hook],
-    replies: &[Method],
+    reply_methods: &[Method],
     errors: &mut Errors,
 ) -> Option<()> {
     if let Some(name) = &options.name {
         errors.at(name, "the impl without `extend` names all methods of the actor: put this option there");
     }
-    for ident in hooks.iter().map(|hook| &hook.ident).chain(replies.iter().map(|reply| &reply.ident)) {
+    for ident in hooks.iter().map(|hook| &hook.ident).chain(reply_methods.iter().map(|reply| &reply.ident)) {
         errors.at(ident, "the runtime calls this method: move it into the impl without `extend`");
     }
     if has_arguments(&item.self_ty) {
@@ -126,7 +126,7 @@ pub(crate) fn extension(
 /// Checks that a reentrant actor has methods that can interleave, and none whose calls are set aside.
 pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut Errors) {
     let Some(option) = options.reentrant else { return };
-    if !methods.iter().any(|method| matches!(method.receiver, Receiver::Shared(_))) {
+    if !methods.iter().any(|method| matches!(method.receiver, SelfParameter::Shared(_))) {
         let message = "only methods with `&self` interleave: add one, or remove `reentrant`";
         errors.add(syn::Error::new(option, message));
     }
@@ -142,9 +142,9 @@ pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     for mut method in methods.drain(..) {
         let conditional = method.condition.is_some();
         let others: Vec<_> = kept.iter().filter(|other| !conditional || other.condition.is_none()).collect();
-        let wire_name = pinned(&method);
+        let wire_name = chosen_wire_name(&method);
         if wire_name.is_some()
-            && let Some(other) = others.iter().find(|other| pinned(other) == wire_name)
+            && let Some(other) = others.iter().find(|other| chosen_wire_name(other) == wire_name)
         {
             let message = format!("`{}` already has this name: choose another one", other.name());
             errors.at(&method.options.name, message);
@@ -160,7 +160,7 @@ pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     *methods = kept;
 }
 
-fn pinned(method: &Method) -> Option<String> {
+fn chosen_wire_name(method: &Method) -> Option<String> {
     method.options.name.as_ref().map(syn::LitStr::value)
 }
 

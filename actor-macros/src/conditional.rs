@@ -14,19 +14,19 @@ use crate::attr;
 pub(crate) fn split(item: &mut Item, attribute: &TokenStream) -> Option<TokenStream> {
     let predicate = first_open_predicate(item)?;
     let mut with = item.clone();
-    Decision { predicate: predicate.to_string(), is_met: true }.item(&mut with);
+    Decision { predicate: predicate.to_string(), is_met: true }.apply_to_item(&mut with);
     let mut without = item.clone();
-    Decision { predicate: predicate.to_string(), is_met: false }.item(&mut without);
+    Decision { predicate: predicate.to_string(), is_met: false }.apply_to_item(&mut without);
     Some(quote!(#[cfg(#predicate)] #attribute #with #[cfg(not(#predicate))] #attribute #without))
 }
 
 fn first_open_predicate(item: &mut Item) -> Option<TokenStream> {
     let has_hooks = matches!(item, Item::Impl(_));
     for (attributes, signature) in functions(item) {
-        if let Some(predicate) = open(attributes, signature) {
+        if let Some(predicate) = predicate_of_own_attribute(attributes, signature) {
             return Some(predicate);
         }
-        if has_hooks && let Some(predicate) = of_hook(attributes) {
+        if has_hooks && let Some(predicate) = condition_of_hook(attributes) {
             return Some(predicate);
         }
     }
@@ -50,7 +50,7 @@ fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
 }
 
 /// Returns a predicate that decides what a function is to this macro.
-fn open(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
+fn predicate_of_own_attribute(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
     let first = |attributes: &[Attribute]| {
         let mut conditional = attributes.iter().filter_map(|attribute| attr::conditional(&attribute.meta));
         conditional.find(|(_, inner)| inner.iter().any(is_own)).map(|(predicate, _)| predicate)
@@ -66,7 +66,7 @@ fn is_own(meta: &Meta) -> bool {
 }
 
 /// Returns the condition under which a hook exists. Methods keep theirs: the generated code repeats it.
-fn of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
+fn condition_of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
     let is_hook =
         |attribute| !attr::is_mark(attribute) && attr::OF_METHODS.iter().any(|name| attr::is(attribute, name));
     if !attributes.iter().any(is_hook) {
@@ -82,7 +82,7 @@ struct Decision {
 }
 
 impl Decision {
-    fn item(&self, item: &mut Item) {
+    fn apply_to_item(&self, item: &mut Item) {
         if let Item::Impl(item) = item {
             item.items.retain_mut(|item| match item {
                 ImplItem::Fn(function) => self.keeps(&mut function.attrs),
@@ -93,9 +93,9 @@ impl Decision {
         for (attributes, signature) in functions(item) {
             let is_marked = |attributes: &[Attribute]| attributes.iter().any(|attribute| is_own(&attribute.meta));
             let was_marked = is_marked(attributes);
-            self.attributes(attributes);
+            self.apply_to_attributes(attributes);
             for of_input in attr::of_inputs(signature) {
-                self.attributes(of_input);
+                self.apply_to_attributes(of_input);
                 // The function is an ordinary one in this build, and its context an ordinary parameter.
                 if has_marks && was_marked && !is_marked(attributes) {
                     of_input.retain(|attribute| !is_own(&attribute.meta));
@@ -106,7 +106,7 @@ impl Decision {
 
     /// Returns `false` for a hook that does not exist, and removes the condition of one that does.
     fn keeps(&self, attributes: &mut Vec<Attribute>) -> bool {
-        if of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
+        if condition_of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
             return true;
         }
         let is_condition = |meta: &Meta| meta.path().is_ident("cfg");
@@ -122,7 +122,7 @@ impl Decision {
         self.is_met
     }
 
-    fn attributes(&self, attributes: &mut Vec<Attribute>) {
+    fn apply_to_attributes(&self, attributes: &mut Vec<Attribute>) {
         for attribute in std::mem::take(attributes) {
             match attr::conditional(&attribute.meta) {
                 Some((predicate, inner)) if predicate.to_string() == self.predicate => {

@@ -19,13 +19,13 @@ const SEALED: &str = "__distributed_actor_body";
 /// Parses an item. The body of each function in it is one [`Expr::Verbatim`], unless it has inner attributes.
 pub(crate) fn parse_item(tokens: TokenStream) -> syn::Result<Item> {
     let mut item = syn::parse2(prepared(tokens))?;
-    Mend.visit_item_mut(&mut item);
+    Unseal.visit_item_mut(&mut item);
     Ok(item)
 }
 
 /// Returns the type with parentheses around the fragments that need them.
 pub(crate) fn kept_whole(mut ty: Type) -> Type {
-    Mend.visit_type_mut(&mut ty);
+    Unseal.visit_type_mut(&mut ty);
     ty
 }
 
@@ -106,9 +106,9 @@ fn is_sign(tree: &TokenTree, sign: char) -> bool {
 }
 
 /// Unseals the bodies, and puts parentheses in place of invisible groups where they are needed.
-struct Mend;
+struct Unseal;
 
-impl VisitMut for Mend {
+impl VisitMut for Unseal {
     fn visit_block_mut(&mut self, sealed: &mut Block) {
         match &sealed.stmts[..] {
             [Stmt::Macro(call)] if call.mac.path.is_ident(SEALED) => {

@@ -5,11 +5,11 @@ use syn::{Attribute, FnArg, Ident, ImplItemFn, ReceiverKind, ReturnType, Type};
 use crate::{
     attr,
     diagnostics::Errors,
-    model::{Hook, HookArgument, When},
+    model::{Hook, HookArgument, HookEvent},
     tokens,
 };
 
-impl When {
+impl HookEvent {
     const ALL: [Self; 4] = [Self::Start, Self::Stop, Self::Terminated, Self::Reminder];
 
     pub(crate) fn attribute(self) -> &'static str {
@@ -33,49 +33,49 @@ impl When {
 }
 
 /// Removes the attributes of hooks from a function. Returns the hook, if the function is a valid one.
-pub(crate) fn take(function: &mut ImplItemFn, errors: &mut Errors) -> Taken {
+pub(crate) fn take(function: &mut ImplItemFn, errors: &mut Errors) -> FoundHook {
     let mut found = Vec::new();
-    for when in When::ALL {
-        if let Some(attribute) = attr::take(&mut function.attrs, when.attribute()).pop() {
-            found.push((when, attribute));
+    for event in HookEvent::ALL {
+        if let Some(attribute) = attr::take(&mut function.attrs, event.attribute()).pop() {
+            found.push((event, attribute));
         }
     }
-    let Some((when, attribute)) = found.first() else { return Taken::None };
+    let Some((event, attribute)) = found.first() else { return FoundHook::None };
     let before = errors.count();
     for (_, other) in found.iter().skip(1) {
         errors.at(other, "a method can have only one such attribute: write another method for this one");
     }
     if let Some(mark) = attr::take_marks(&mut function.attrs).first() {
         let other = attr::name_of_mark(mark);
-        let name = when.attribute();
+        let name = event.attribute();
         errors.at(mark, format!("a method cannot be both `#[{other}]` and `#[{name}]`: remove one of them"));
     }
     let contexts = attr::take_contexts(&mut function.sig);
-    let hook = read(function, *when, &contexts, attribute, errors);
-    if errors.count() > before { Taken::Wrong } else { Taken::Hook(hook) }
+    let hook = read(function, *event, &contexts, attribute, errors);
+    if errors.count() > before { FoundHook::Invalid } else { FoundHook::Hook(hook) }
 }
 
 /// The result of looking for a hook.
-pub(crate) enum Taken {
+pub(crate) enum FoundHook {
     /// The function is not a hook.
     None,
     /// The function is an invalid hook. The errors have been reported.
-    Wrong,
+    Invalid,
     Hook(Hook),
 }
 
 fn read(
     function: &ImplItemFn,
-    when: When,
+    event: HookEvent,
     contexts: &[Option<Attribute>],
     attribute: &Attribute,
     errors: &mut Errors,
 ) -> Hook {
     let signature = &function.sig;
-    let name = when.attribute();
-    let is_always = when == When::Stop && attribute.parse_args::<Ident>().is_ok_and(|option| option == "always");
+    let name = event.attribute();
+    let is_always = event == HookEvent::Stop && attribute.parse_args::<Ident>().is_ok_and(|option| option == "always");
     if !is_always && !matches!(attribute.meta, syn::Meta::Path(_)) {
-        let options = if when == When::Stop { "only the option `always`" } else { "no options" };
+        let options = if event == HookEvent::Stop { "only the option `always`" } else { "no options" };
         errors.at(attribute, format!("`#[{name}]` takes {options}"));
     }
     if !signature.generics.params.is_empty() {
@@ -85,7 +85,7 @@ fn read(
     if !matches!(receiver, Some(ReceiverKind::Reference(_, None, _))) {
         errors.at(&signature.ident, format!("a method under `#[{name}]` needs `&mut self` or `&self`"));
     }
-    if when != When::Start
+    if event != HookEvent::Start
         && let ReturnType::Type(_, ty) = &signature.output
     {
         errors.at(ty, format!("a method under `#[{name}]` returns nothing: remove the return type"));
@@ -103,9 +103,9 @@ fn read(
             (None, _) => arguments.push(HookArgument::Value),
         }
     }
-    let (expected, most) = when.parameters();
+    let (expected, most) = event.parameters();
     if arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count() > most {
         errors.at(&signature.inputs, format!("`#[{name}]` takes {expected}"));
     }
-    Hook { when, ident: signature.ident.clone(), asynchronous: signature.asyncness.is_some(), is_always, arguments }
+    Hook { event, ident: signature.ident.clone(), asynchronous: signature.asyncness.is_some(), is_always, arguments }
 }

@@ -3,7 +3,7 @@
 use proc_macro2::{Span, TokenStream};
 use syn::{Attribute, GenericParam, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
 
-use crate::shape::Shape;
+use crate::shape::BorrowShape;
 
 /// An impl under `#[distributed_actor]`, or a protocol: a trait under it.
 pub(crate) struct Actor {
@@ -14,12 +14,12 @@ pub(crate) struct Actor {
     pub(crate) generics: Generics,
     pub(crate) options: ActorOptions,
     /// The condition under which the whole impl exists.
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<CfgCondition>,
     pub(crate) methods: Vec<Method>,
     /// The functions under `#[distributed(spawn)]`.
     pub(crate) constructors: Vec<Method>,
     /// The methods under `#[on_reply]`. The last parameter of each is its `result`, and not among its `arguments`.
-    pub(crate) replies: Vec<Method>,
+    pub(crate) reply_methods: Vec<Method>,
     /// At most one of each kind.
     pub(crate) hooks: Vec<Hook>,
     /// The names of the methods that are not distributed.
@@ -54,14 +54,14 @@ pub(crate) struct Implementation {
     pub(crate) ident: Ident,
     pub(crate) generics: Generics,
     pub(crate) options: ActorOptions,
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<CfgCondition>,
     /// `true` if one type of actor implements many instances of a generic protocol, as in `impl<E> Sink<E> for Log`.
     pub(crate) is_open: bool,
 }
 
 /// A method that the runtime calls.
 pub(crate) struct Hook {
-    pub(crate) when: When,
+    pub(crate) event: HookEvent,
     pub(crate) ident: Ident,
     pub(crate) asynchronous: bool,
     /// `true` under `#[on_stop(always)]`.
@@ -71,7 +71,7 @@ pub(crate) struct Hook {
 
 /// The event on which a hook is called.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum When {
+pub(crate) enum HookEvent {
     Start,
     Stop,
     Terminated,
@@ -121,18 +121,18 @@ pub(crate) struct Method {
     pub(crate) asynchronous: Option<Span>,
     /// `false` if the body is known to have no await.
     pub(crate) may_await: bool,
-    pub(crate) receiver: Receiver,
+    pub(crate) receiver: SelfParameter,
     pub(crate) arguments: Vec<Argument>,
     pub(crate) lifetimes: Vec<Lifetime>,
     /// The type of the reply, in its owned form. `None` if the signature declares no return type.
     pub(crate) result: Option<Type>,
     /// The shape of the declared return type, if that borrows.
-    pub(crate) returned: Option<Shape>,
+    pub(crate) returned: Option<BorrowShape>,
     /// `true` if the method returns its reply in a `Delegated<..>`.
     pub(crate) delegates: bool,
     /// The attributes that are copied to the proxy's method: docs and deprecation.
     pub(crate) attributes: Vec<Attribute>,
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<CfgCondition>,
 }
 
 /// The options of `#[distributed(..)]` or `#[local(..)]`.
@@ -152,7 +152,7 @@ pub(crate) struct MethodOptions {
 
 /// The `self` parameter of a method.
 #[derive(Clone, Copy)]
-pub(crate) enum Receiver {
+pub(crate) enum SelfParameter {
     /// `&self`, and its position in the source.
     Shared(Span),
     /// `&mut self`
@@ -174,13 +174,13 @@ pub(crate) struct Parameter {
     pub(crate) name: Ident,
     /// The type that callers pass, and the method gets.
     pub(crate) declared: Type,
-    pub(crate) shape: Shape,
+    pub(crate) shape: BorrowShape,
     /// The owned type that travels.
     pub(crate) ty: Type,
 }
 
 /// The predicate of all `#[cfg(..)]` on an item.
-pub(crate) struct Condition(pub(crate) TokenStream);
+pub(crate) struct CfgCondition(pub(crate) TokenStream);
 
 impl Method {
     /// Returns the name, without `r#`.

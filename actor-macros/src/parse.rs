@@ -11,9 +11,9 @@ use crate::{
     awaits::may_await,
     check,
     diagnostics::Errors,
-    hook::{self, Taken},
-    model::{Actor, ActorOptions, Argument, Hook, Implementation, Method, MethodOptions, Parameter, Receiver},
-    shape::{self, Role, Shape, Spelling},
+    hook::{self, FoundHook},
+    model::{Actor, ActorOptions, Argument, Hook, Implementation, Method, MethodOptions, Parameter, SelfParameter},
+    shape::{self, BorrowShape, Spelling, UsedAs},
     tokens,
 };
 
@@ -26,7 +26,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     let mut methods = Vec::new();
     let mut constructors = Vec::new();
     let mut hooks = Vec::<Hook>::new();
-    let mut replies = Vec::new();
+    let mut reply_methods = Vec::new();
     let mut undistributed = Vec::new();
     let outer = &item.attrs;
     for item in &mut item.items {
@@ -39,16 +39,16 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
         }
         match item {
             ImplItem::Fn(function) if function.attrs.iter().any(|attribute| attr::is(attribute, attr::ON_REPLY)) => {
-                replies.extend(reply(function, errors));
+                reply_methods.extend(reply_method(function, errors));
             }
             ImplItem::Fn(function) => match hook::take(function, errors) {
-                Taken::Hook(hook) if hooks.iter().any(|known| known.when == hook.when) => {
-                    let name = hook.when.attribute();
+                FoundHook::Hook(hook) if hooks.iter().any(|known| known.event == hook.event) => {
+                    let name = hook.event.attribute();
                     errors.at(&hook.ident, format!("there is already a method under `#[{name}]`: remove one of them"));
                 }
-                Taken::Hook(hook) => hooks.push(hook),
-                Taken::Wrong => {}
-                Taken::None => {
+                FoundHook::Hook(hook) => hooks.push(hook),
+                FoundHook::Invalid => {}
+                FoundHook::None => {
                     let read = method(&mut function.attrs, &function.vis, &mut function.sig, DeclaredIn::Impl, errors);
                     let Some(mut method) = read else { continue };
                     if method.options.spawn {
@@ -74,7 +74,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     let ident = check::header(item, errors);
     undistributed.retain(|name| methods.iter().all(|method: &Method| method.ident != *name));
     match options.extend {
-        Some(_) => check::extension(item, &options, &hooks, &replies, errors)?,
+        Some(_) => check::extension(item, &options, &hooks, &reply_methods, errors)?,
         None => check::system(&options, errors)?,
     }
     Some(Actor {
@@ -85,7 +85,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
         condition: attr::condition(&item.attrs),
         methods,
         constructors,
-        replies,
+        reply_methods,
         hooks,
         undistributed,
         is_protocol: false,
@@ -145,7 +145,7 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
         condition: attr::condition(&item.attrs),
         methods,
         constructors: Vec::new(),
-        replies: Vec::new(),
+        reply_methods: Vec::new(),
         hooks: Vec::new(),
         undistributed: Vec::new(),
         is_protocol: true,
@@ -287,7 +287,7 @@ fn method(
         // A local method hands over its result as it is, also a `&'static str`.
         result = declared.cloned();
     } else if let Some(ty) = declared {
-        let shape = Shape::of(ty, Role::Result);
+        let shape = BorrowShape::of(ty, UsedAs::Result);
         result = Some(shape.owned(Spelling::Qualified, shape::position(ty)));
         if !shape.is_owned() {
             returned = Some(shape);
@@ -299,7 +299,7 @@ fn method(
         options,
         asynchronous: signature.asyncness.map(|keyword| keyword.span),
         may_await: true,
-        receiver: signature.receiver().map_or(Receiver::None, receiver),
+        receiver: signature.receiver().map_or(SelfParameter::None, receiver),
         arguments: arguments(signature, &contexts),
         lifetimes: lifetimes(signature),
         result,
@@ -311,7 +311,7 @@ fn method(
 }
 
 /// Reads a method under `#[on_reply]`. Returns `None` if it is invalid.
-fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
+fn reply_method(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
     let before = errors.count();
     let ImplItemFn { attrs, vis, sig, .. } = function;
     for attribute in attr::take(attrs, attr::ON_REPLY) {
@@ -346,7 +346,7 @@ fn reply(function: &mut ImplItemFn, errors: &mut Errors) -> Option<Method> {
         options: MethodOptions::default(),
         asynchronous: sig.asyncness.map(|keyword| keyword.span),
         may_await: true,
-        receiver: sig.receiver().map_or(Receiver::None, receiver),
+        receiver: sig.receiver().map_or(SelfParameter::None, receiver),
         arguments,
         lifetimes: lifetimes(sig),
         result: Some(result.ty),
@@ -369,10 +369,10 @@ fn lifetimes(signature: &Signature) -> Vec<syn::Lifetime> {
     signature.generics.lifetimes().map(|parameter| parameter.lifetime.clone()).collect()
 }
 
-fn receiver(receiver: &syn::Receiver) -> Receiver {
+fn receiver(receiver: &syn::Receiver) -> SelfParameter {
     match receiver.kind {
-        ReceiverKind::Reference(_, _, Some(_)) => Receiver::Exclusive,
-        _ => Receiver::Shared(receiver.self_token.span),
+        ReceiverKind::Reference(_, _, Some(_)) => SelfParameter::Exclusive,
+        _ => SelfParameter::Shared(receiver.self_token.span),
     }
 }
 
@@ -394,7 +394,7 @@ fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argum
             continue;
         }
         let name = written_name(&input.pat).cloned().unwrap_or_else(|| free_name(index, input.pat.span(), &taken));
-        let shape = Shape::of(declared, Role::Parameter);
+        let shape = BorrowShape::of(declared, UsedAs::Parameter);
         let ty = shape.owned(Spelling::Qualified, shape::position(declared));
         arguments.push(Argument::Value(Box::new(Parameter { name, declared: declared.clone(), shape, ty })));
     }

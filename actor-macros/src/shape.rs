@@ -17,35 +17,35 @@ const COLLECTIONS: [(&str, usize); 6] =
 const TEXTS: [(&str, &str); 4] = [("str", "String"), ("Path", "PathBuf"), ("OsStr", "OsString"), ("CStr", "CString")];
 
 /// A type, taken apart as far as it borrows.
-pub(crate) enum Shape {
+pub(crate) enum BorrowShape {
     /// A type that travels as it is. The checks report it if it borrows in a way that has no shape.
     Owned(Type),
     /// `&T`, for a `T` with a size.
-    Reference(Box<Shape>),
+    Reference(Box<BorrowShape>),
     /// `&str` or another of [`TEXTS`]: the type behind the `&`, and the name of its owned form.
     Text(Type, &'static str),
     /// `&[T]`
-    Slice(Box<Shape>),
+    Slice(Box<BorrowShape>),
     /// `Cow<'_, T>`, with the shape of `&T`.
-    Cow(Box<Shape>),
+    Cow(Box<BorrowShape>),
     /// `impl Into<T>`
     Into(Type),
     /// `impl AsRef<T>`, with `T` and the shape of `&T`.
-    AsRef(Type, Box<Shape>),
+    AsRef(Type, Box<BorrowShape>),
     /// `impl IntoIterator<Item = T>`
-    Items(Box<Shape>),
-    Option(Path, Box<Shape>),
+    Items(Box<BorrowShape>),
+    Option(Path, Box<BorrowShape>),
     /// A `Result` or an alias of that name, with its value and perhaps its error.
-    Result(Path, Vec<Shape>),
+    Result(Path, Vec<BorrowShape>),
     /// One of [`COLLECTIONS`], with its items, or its keys and values.
-    Collection(Path, Vec<Shape>),
-    Tuple(Vec<Shape>),
-    Array(Box<Shape>, Expr),
+    Collection(Path, Vec<BorrowShape>),
+    Tuple(Vec<BorrowShape>),
+    Array(Box<BorrowShape>, Expr),
 }
 
 /// Where a type stands.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Role {
+pub(crate) enum UsedAs {
     /// It may borrow for the time of the call.
     Parameter,
     /// It may borrow for `'static`.
@@ -61,9 +61,9 @@ pub(crate) enum Spelling {
     Qualified,
 }
 
-impl Shape {
-    pub(crate) fn of(ty: &Type, role: Role) -> Self {
-        Self::borrowing(ty, role).unwrap_or_else(|| Self::Owned(ty.clone()))
+impl BorrowShape {
+    pub(crate) fn of(ty: &Type, used_as: UsedAs) -> Self {
+        Self::borrowing(ty, used_as).unwrap_or_else(|| Self::Owned(ty.clone()))
     }
 
     pub(crate) fn is_owned(&self) -> bool {
@@ -105,25 +105,25 @@ impl Shape {
     }
 
     /// Returns `None` for a type that travels as it is.
-    fn borrowing(ty: &Type, role: Role) -> Option<Self> {
+    fn borrowing(ty: &Type, used_as: UsedAs) -> Option<Self> {
         let may_borrow = |lifetime: Option<&Lifetime>| {
             let is_static = lifetime.is_some_and(|lifetime| lifetime.ident == "static");
-            match role {
-                Role::Parameter => !is_static,
-                Role::Result => is_static,
+            match used_as {
+                UsedAs::Parameter => !is_static,
+                UsedAs::Result => is_static,
             }
         };
         let all = |types: Vec<&Type>| {
-            let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, role)).collect();
+            let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, used_as)).collect();
             if shapes.iter().all(Self::is_owned) { None } else { Some(shapes) }
         };
         let path = match peeled(ty) {
             Type::Reference(it) if it.mutability.is_none() && may_borrow(it.lifetime.as_ref()) => {
-                return Self::behind_reference(&it.elem, role);
+                return Self::behind_reference(&it.elem, used_as);
             }
-            Type::ImplTrait(it) if role == Role::Parameter => return Self::of_bounds(it),
+            Type::ImplTrait(it) if used_as == UsedAs::Parameter => return Self::of_bounds(it),
             Type::Tuple(it) => return all(it.elems.iter().collect()).map(Self::Tuple),
-            Type::Array(it) => return Some(Self::Array(Self::borrowing(&it.elem, role)?.into(), it.len.clone())),
+            Type::Array(it) => return Some(Self::Array(Self::borrowing(&it.elem, used_as)?.into(), it.len.clone())),
             Type::Path(it) if it.qself.is_none() => &it.path,
             _ => return None,
         };
@@ -134,21 +134,21 @@ impl Shape {
         let arguments = arguments_of(ty, &name);
         match (name.as_str(), &arguments[..], written.args.first()?) {
             ("Cow", [inner], GenericArgument::Lifetime(lifetime)) if lifetime.ident != "static" => {
-                if role != Role::Parameter {
+                if used_as != UsedAs::Parameter {
                     return None;
                 }
-                Self::behind_reference(inner, role).map(|inner| Self::Cow(inner.into()))
+                Self::behind_reference(inner, used_as).map(|inner| Self::Cow(inner.into()))
             }
             _ if arguments.len() != written.args.len() => None,
-            ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, role)?.into())),
-            ("Result", [_] | [_, _], _) if role == Role::Result => Some(Self::Result(bare, all(arguments)?)),
+            ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, used_as)?.into())),
+            ("Result", [_] | [_, _], _) if used_as == UsedAs::Result => Some(Self::Result(bare, all(arguments)?)),
             _ if COLLECTIONS.contains(&(&name, arguments.len())) => Some(Self::Collection(bare, all(arguments)?)),
             _ => None,
         }
     }
 
     /// Returns the shape of a reference to `ty`.
-    fn behind_reference(ty: &Type, role: Role) -> Option<Self> {
+    fn behind_reference(ty: &Type, used_as: UsedAs) -> Option<Self> {
         let last = last_segment(ty);
         if let Some(last) = last
             && last.arguments.is_none()
@@ -157,11 +157,11 @@ impl Shape {
             return Some(Self::Text(peeled(ty).clone(), owned));
         }
         match peeled(ty) {
-            Type::Slice(slice) => Some(Self::Slice(Self::of(&slice.elem, role).into())),
+            Type::Slice(slice) => Some(Self::Slice(Self::of(&slice.elem, used_as).into())),
             Type::TraitObject(_) => None,
             // The checks ask whether `#[ctx]` is missing.
             _ if last.is_some_and(|last| last.ident == "Context" && !last.arguments.is_none()) => None,
-            ty => Some(Self::Reference(Self::of(ty, role).into())),
+            ty => Some(Self::Reference(Self::of(ty, used_as).into())),
         }
     }
 
@@ -173,13 +173,13 @@ impl Shape {
             let PathArguments::AngleBracketed(list) = &last.arguments else { return None };
             match (last.ident.to_string().as_str(), list.args.first()?) {
                 ("Into", GenericArgument::Type(ty)) => Some(Self::Into(ty.clone())),
-                ("AsRef", GenericArgument::Type(ty)) => match Self::behind_reference(ty, Role::Parameter)? {
+                ("AsRef", GenericArgument::Type(ty)) => match Self::behind_reference(ty, UsedAs::Parameter)? {
                     // A type with a size is not `AsRef` of itself.
                     Self::Reference(_) => None,
                     inner => Some(Self::AsRef(ty.clone(), inner.into())),
                 },
                 ("IntoIterator", GenericArgument::AssocType(item)) if item.ident == "Item" => {
-                    let item = Self::of(&item.ty, Role::Parameter);
+                    let item = Self::of(&item.ty, UsedAs::Parameter);
                     if item.depth() == 0 { Some(Self::Items(item.into())) } else { None }
                 }
                 _ => None,
@@ -228,12 +228,13 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
         let name = std::slice::from_ref(&parameter.ident);
         let Ok(replacement) = syn::parse2::<Type>(quote!((impl #(#bounds)+*))) else { continue };
         let is_only_in_inputs = mentions(&signature.inputs, name) && !mentions(&signature.output, name);
-        if !is_only_in_inputs || Shape::of(&replacement, Role::Parameter).is_owned() {
+        if !is_only_in_inputs || BorrowShape::of(&replacement, UsedAs::Parameter).is_owned() {
             continue;
         }
         for input in &mut signature.inputs {
             if let FnArg::Typed(input) = input {
-                Replace { parameter: &parameter.ident, replacement: &replacement }.visit_type_mut(&mut input.ty);
+                ReplaceParameter { parameter: &parameter.ident, replacement: &replacement }
+                    .visit_type_mut(&mut input.ty);
             }
         }
         let generics = &mut signature.generics;
@@ -246,12 +247,12 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     signature
 }
 
-struct Replace<'a> {
+struct ReplaceParameter<'a> {
     parameter: &'a Ident,
     replacement: &'a Type,
 }
 
-impl VisitMut for Replace<'_> {
+impl VisitMut for ReplaceParameter<'_> {
     fn visit_type_mut(&mut self, ty: &mut Type) {
         match ty {
             Type::Path(path) if path.qself.is_none() && path.path.is_ident(self.parameter) => {

@@ -17,10 +17,10 @@ pub(crate) fn ident(text: &str, at: Span) -> Ident {
 }
 
 /// Returns a name from the user's code for use in generated code.
-pub(crate) fn borrowed(ident: &Ident) -> Ident {
-    let mut borrowed = ident.clone();
-    borrowed.set_span(Span::call_site().located_at(ident.span()));
-    borrowed
+pub(crate) fn repeated_ident(ident: &Ident) -> Ident {
+    let mut repeated = ident.clone();
+    repeated.set_span(Span::call_site().located_at(ident.span()));
+    repeated
 }
 
 /// Returns the type without parentheses, and without the invisible groups that `macro_rules!` puts around fragments.
@@ -136,17 +136,17 @@ pub(crate) fn mentions(tokens: impl ToTokens, names: &[Ident]) -> bool {
 
 /// Returns the tokens of a type as text with uniform spacing, such as `Result<Vec<u8>, E>`.
 pub(crate) fn text(tokens: impl ToTokens) -> String {
-    let mut text = Text::default();
+    let mut text = TypeWriter::default();
     text.write(tokens.into_token_stream(), Delimiter::None);
     text.out
 }
 
 #[derive(Default)]
-struct Text {
+struct TypeWriter {
     out: String,
 }
 
-impl Text {
+impl TypeWriter {
     fn write(&mut self, tokens: TokenStream, delimiter: Delimiter) {
         let is_tuple = delimiter == Delimiter::Parenthesis;
         let mut trees = tokens.into_iter().peekable();

@@ -10,7 +10,7 @@ use syn::{
 use crate::{
     attr::LOCAL,
     diagnostics::Errors,
-    shape::{Role, Shape, Spelling, position},
+    shape::{BorrowShape, Spelling, UsedAs, position},
     tokens::{has_arguments, is_named, last_segment, peeled, text},
 };
 
@@ -23,7 +23,7 @@ pub(crate) fn parameter(ty: &Type, kind: &str, errors: &mut Errors) {
         errors.at(ty, "callers do not pass the context: mark it with `#[ctx]`, as in `#[ctx] ctx: &Context<Self>`");
         return;
     }
-    remaining_borrows(ty, Role::Parameter, kind == LOCAL, errors);
+    remaining_borrows(ty, UsedAs::Parameter, kind == LOCAL, errors);
 }
 
 /// Checks the type of a result.
@@ -32,18 +32,18 @@ pub(crate) fn result(ty: &Type, kind: &str, errors: &mut Errors) {
         errors.at(never, format!("a {kind} method cannot return `!`: remove the return type"));
         return;
     }
-    remaining_borrows(ty, Role::Result, kind == LOCAL, errors);
+    remaining_borrows(ty, UsedAs::Result, kind == LOCAL, errors);
 }
 
 /// Reports what the owned form of a type still borrows.
-fn remaining_borrows(ty: &Type, role: Role, is_local: bool, errors: &mut Errors) {
-    let owned = Shape::of(ty, role).owned(Spelling::Plain, position(ty));
-    Borrows { whole: &owned, role, is_local, errors }.visit_type(&owned);
+fn remaining_borrows(ty: &Type, used_as: UsedAs, is_local: bool, errors: &mut Errors) {
+    let owned = BorrowShape::of(ty, used_as).owned(Spelling::Plain, position(ty));
+    Borrows { whole: &owned, used_as, is_local, errors }.visit_type(&owned);
 }
 
 struct Borrows<'a> {
     whole: &'a Type,
-    role: Role,
+    used_as: UsedAs,
     /// `true` for a method under `#[local]`, which may pass whatever lives for `'static`.
     is_local: bool,
     errors: &'a mut Errors,
@@ -51,9 +51,9 @@ struct Borrows<'a> {
 
 impl Borrows<'_> {
     fn travels(&self) -> &'static str {
-        match self.role {
-            Role::Parameter => "a parameter is sent to the actor, and the macro does not know how to copy this one",
-            Role::Result => "a result is sent to the caller, so it cannot be borrowed",
+        match self.used_as {
+            UsedAs::Parameter => "a parameter is sent to the actor, and the macro does not know how to copy this one",
+            UsedAs::Result => "a result is sent to the caller, so it cannot be borrowed",
         }
     }
 }
@@ -61,7 +61,7 @@ impl Borrows<'_> {
 impl<'ast> Visit<'ast> for Borrows<'_> {
     fn visit_type_reference(&mut self, reference: &'ast TypeReference) {
         let mut owned = self.whole.clone();
-        Owned.visit_type_mut(&mut owned);
+        MakeOwned.visit_type_mut(&mut owned);
         let travels = self.travels();
         let owned = text(&owned);
         let is_static = reference.lifetime.as_ref().is_some_and(|lifetime| lifetime.ident == "static");
@@ -69,8 +69,8 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
             self.visit_type(&reference.elem);
             return;
         }
-        let message = match (self.role, reference.mutability, peeled(&reference.elem)) {
-            (Role::Parameter, Some(_), _) => {
+        let message = match (self.used_as, reference.mutability, peeled(&reference.elem)) {
+            (UsedAs::Parameter, Some(_), _) => {
                 format!(
                     "the actor gets a copy, and cannot change the caller's value: write `{owned}`, and return what has changed"
                 )
@@ -79,7 +79,7 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
                 "a trait object cannot be lent to a call: put it into a `Box` or an `Arc`".to_owned()
             }
             (_, _, Type::TraitObject(_)) => "a trait object cannot be sent: write a type".to_owned(),
-            (Role::Parameter, None, _) if is_static => {
+            (UsedAs::Parameter, None, _) if is_static => {
                 format!("an argument is lent only for the call: remove `'static`, or write `{owned}` to keep it")
             }
             _ => format!("{travels}: write `{owned}`"),
@@ -94,13 +94,15 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
     }
 
     fn visit_type_impl_trait(&mut self, ty: &'ast TypeImplTrait) {
-        let message = match (self.role, output_of_future(ty)) {
-            (Role::Parameter, _) | (Role::Result, None) if self.is_local => {
+        let message = match (self.used_as, output_of_future(ty)) {
+            (UsedAs::Parameter, _) | (UsedAs::Result, None) if self.is_local => {
                 "a call needs one known type: write it instead of `impl Trait`, or `Box<dyn Trait + Send>`".into()
             }
-            (Role::Parameter, _) => "the actor must know the type that it gets: write one, or `impl Into<Type>`".into(),
-            (Role::Result, Some(output)) => format!("write `async fn` and `-> {}`, without the future", text(output)),
-            (Role::Result, None) => "the caller must know the type: write it instead of `impl Trait`".into(),
+            (UsedAs::Parameter, _) => {
+                "the actor must know the type that it gets: write one, or `impl Into<Type>`".into()
+            }
+            (UsedAs::Result, Some(output)) => format!("write `async fn` and `-> {}`, without the future", text(output)),
+            (UsedAs::Result, None) => "the caller must know the type: write it instead of `impl Trait`".into(),
         };
         self.errors.at(ty, message);
     }
@@ -118,9 +120,9 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
 }
 
 /// Replaces each borrowed type by the owned one.
-struct Owned;
+struct MakeOwned;
 
-impl VisitMut for Owned {
+impl VisitMut for MakeOwned {
     fn visit_type_mut(&mut self, ty: &mut Type) {
         visit_mut::visit_type_mut(self, ty);
         let Type::Reference(reference) = ty else { return };
@@ -142,8 +144,8 @@ impl VisitMut for Owned {
 }
 
 pub(crate) fn output_of_future(ty: &TypeImplTrait) -> Option<&Type> {
-    struct Output<'ast>(Option<&'ast Type>);
-    impl<'ast> Visit<'ast> for Output<'ast> {
+    struct FutureOutput<'ast>(Option<&'ast Type>);
+    impl<'ast> Visit<'ast> for FutureOutput<'ast> {
         fn visit_generic_argument(&mut self, argument: &'ast GenericArgument) {
             if let GenericArgument::AssocType(assoc) = argument
                 && assoc.ident == "Output"
@@ -157,7 +159,7 @@ pub(crate) fn output_of_future(ty: &TypeImplTrait) -> Option<&Type> {
         _ => false,
     };
     let future = ty.bounds.iter().find(|bound| is_future(bound))?;
-    let mut output = Output(None);
+    let mut output = FutureOutput(None);
     output.visit_type_param_bound(future);
     output.0
 }

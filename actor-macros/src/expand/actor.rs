@@ -22,7 +22,7 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
     let table = table::expand(&common);
     let messages = message::expand(&common);
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
-    let replies = actor.replies.iter().map(|each| on_reply::expand(&common, each));
+    let reply_methods = actor.reply_methods.iter().map(|each| on_reply::expand(&common, each));
     let one_impl = own_impl::one_generic_impl(&common);
     let checks = own_impl::checks(&common);
     let code = quote! {
@@ -41,7 +41,7 @@ pub(crate) fn expand(actor: &Actor) -> (Option<WherePredicate>, TokenStream) {
             #messages
             #table
             #(#constructors)*
-            #(#replies)*
+            #(#reply_methods)*
         };
     };
     (common.bound(&quote!(Self)), code)

@@ -39,7 +39,7 @@ const PLAIN_TYPES: [&str; 13] = [
 pub(crate) fn declarations(item: &ItemTrait, common: &Common<'_>) -> TokenStream {
     let support = &common.support;
     let protocol = common.protocol();
-    let generics = instance::unbounded(&common.of_codec);
+    let generics = instance::unbounded(&common.codec_generics);
     let mut declarations = TokenStream::new();
     for item in &item.items {
         let TraitItem::Fn(function) = item else { continue };

@@ -8,11 +8,11 @@ use proc_macro2::{Ident, Span, TokenStream};
 use quote::{quote, quote_spanned};
 
 use super::{
-    common::{Common, Names},
-    reply::{self, Kind},
+    common::{Common, MethodNames},
+    reply::{self, ReturnKind},
 };
 use crate::{
-    model::{Method, Receiver},
+    model::{Method, SelfParameter},
     tokens,
 };
 
@@ -20,77 +20,80 @@ use crate::{
 /// the constant with the form of its error.
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let condition = &method.condition;
-    let Names { is_result, checked, form, .. } = Names::of(method);
+    let MethodNames { is_result, checked, form, .. } = MethodNames::of(method);
     let declared = reply::declared(common, method);
-    let answer = match reply::kind(common, method) {
-        Kind::Probed => reply::probe(common, &declared),
-        Kind::Value => quote!(false),
-        Kind::Result(_) => quote!(true),
+    let returns_result = match reply::kind(common, method) {
+        ReturnKind::Probed => reply::probe(common, &declared),
+        ReturnKind::Value => quote!(false),
+        ReturnKind::Result(_) => quote!(true),
     };
-    let parts =
-        if method.options.spawn { parts_of_constructor(common, method) } else { parts_of_method(common, method) };
-    let travel = travel(common, method, parts);
+    let sent_types = if method.options.spawn {
+        sent_types_of_constructor(common, method)
+    } else {
+        sent_types_of_method(common, method)
+    };
+    let sendable = sendable(common, method, sent_types);
     // An impl of a protocol is checked by itself: its `async fn` has to return a future that is `Send`.
-    let is_known = common.codec.is_none() && !common.actor.is_protocol;
-    let state = if is_known { shared_state(common, method) } else { TokenStream::new() };
+    let is_state_known = common.codec.is_none() && !common.actor.is_protocol;
+    let state = if is_state_known { shared_state(common, method) } else { TokenStream::new() };
     // These types must not depend on the check that the state is `Send`: the state may hold the actor's own mailbox.
-    let is_checked = common.may_be_second_impl() || common.actor.options.extend.is_some();
-    let actor = is_checked.then(|| quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
-    let body = if travel.is_empty() && state.is_empty() && actor.is_none() {
-        answer
+    let may_be_misplaced = common.may_be_second_impl() || common.actor.options.extend.is_some();
+    let is_placed = may_be_misplaced.then(|| quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
+    let body = if sendable.is_empty() && state.is_empty() && is_placed.is_none() {
+        returns_result
     } else {
         quote!({
-            const __IS_RESULT: ::core::primitive::bool = #answer;
-            #actor
-            #travel
+            const __IS_RESULT: ::core::primitive::bool = #returns_result;
+            #is_placed
+            #sendable
             #state
             __IS_RESULT
         })
     };
     let support = &common.support;
-    let number = reply::form(common, method);
+    let form_number = reply::form(common, method);
     quote! {
         #condition const #is_result: ::core::primitive::bool = #body;
         #condition type #checked<__Type> = #support::Checked<__Type, { #is_result }>;
-        #condition const #form: ::core::primitive::u8 = #number;
+        #condition const #form: ::core::primitive::u8 = #form_number;
     }
 }
 
 /// Checks that the parameters, the result and the error meet the serialization requirement. Those of a local method
 /// need only be `Send`.
-fn travel(common: &Common<'_>, method: &Method, parts: Vec<TokenStream>) -> TokenStream {
-    let mut questions = Vec::new();
+fn sendable(common: &Common<'_>, method: &Method, sent_types: Vec<TokenStream>) -> TokenStream {
+    let mut checks = Vec::new();
     let name = &method.ident;
     for parameter in method.parameters() {
         let ty = common.spelled_out(&parameter.ty);
         if common.is_concrete(&ty) {
             let (first, _) = tokens::ends(&ty);
-            questions.push(quote_spanned!(first=> let _ = #name::<#ty>;));
+            checks.push(quote_spanned!(first=> let _ = #name::<#ty>;));
         }
     }
     let (first, _) = result_ends(method);
-    questions.extend(parts.into_iter().map(|part| quote_spanned!(first=> let _ = #name::<#part>;)));
-    if questions.is_empty() {
+    checks.extend(sent_types.into_iter().map(|sent| quote_spanned!(first=> let _ = #name::<#sent>;)));
+    if checks.is_empty() {
         return TokenStream::new();
     }
-    let user = method.ident.span();
+    let user_span = method.ident.span();
     let system = &common.system;
-    let support = tokens::located(common.support.clone(), user);
-    let question = if method.options.local {
-        quote_spanned!(user=> fn #name<__T: #support::LocalValue>() {})
+    let support = tokens::located(common.support.clone(), user_span);
+    let function = if method.options.local {
+        quote_spanned!(user_span=> fn #name<__T: #support::LocalValue>() {})
     } else {
-        quote_spanned! {user=>
+        quote_spanned! {user_span=>
             fn #name<__T: ::core::marker::Send + 'static>()
             where
                 #support::RequirementIn<#system>: #support::Codec<__T>
             {}
         }
     };
-    quote!(#question #(#questions)*)
+    quote!(#function #(#checks)*)
 }
 
 /// Returns the types that a method's result is sent as: its value and its error.
-fn parts_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
+fn sent_types_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let declared = reply::declared(common, method);
     let is_local_without_result = method.options.local && method.result.is_none() && !method.options.result;
     if !common.is_concrete(&declared) || is_local_without_result {
@@ -98,24 +101,24 @@ fn parts_of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     }
     let (first, last) = result_ends(method);
     let support = tokens::located(common.support.clone(), first);
-    let form = Names::of(method).form;
+    let form = MethodNames::of(method).form;
     let reply = quote_spanned!(first=> <#support::ReplyOf<#declared, __IS_RESULT, #form> as #support::Carried>);
-    let part = |part| {
-        let part = Ident::new(part, last);
-        quote_spanned!(first=> #reply::#part)
+    let sent = |name| {
+        let name = Ident::new(name, last);
+        quote_spanned!(first=> #reply::#name)
     };
-    vec![part("Value"), part("Error")]
+    vec![sent("Value"), sent("Error")]
 }
 
 /// Returns the type that a constructor's result is sent as: the id of its actor, or its error. Constructors are never
 /// generic.
-fn parts_of_constructor(common: &Common<'_>, constructor: &Method) -> Vec<TokenStream> {
+fn sent_types_of_constructor(common: &Common<'_>, constructor: &Method) -> Vec<TokenStream> {
     let declared = reply::declared(common, constructor);
     let ty = &common.ty;
     let (first, last) = result_ends(constructor);
     let support = tokens::located(common.support.clone(), first);
     let sent = Ident::new("Sent", last);
-    let form = Names::of(constructor).form;
+    let form = MethodNames::of(constructor).form;
     vec![
         quote_spanned!(first=> <#support::ReplyOf<#declared, __IS_RESULT, #form> as #support::Constructed<#ty>>::#sent),
     ]
@@ -127,7 +130,7 @@ fn result_ends(method: &Method) -> (Span, Span) {
 
 /// Checks that the state can be shared between threads, if the method takes `&self` and needs that.
 pub(crate) fn shared_state(common: &Common<'_>, method: &Method) -> TokenStream {
-    let Receiver::Shared(receiver) = method.receiver else { return TokenStream::new() };
+    let SelfParameter::Shared(receiver) = method.receiver else { return TokenStream::new() };
     if common.actor.options.reentrant.is_some() {
         let lend = reentrant_state(common);
         return quote!(let _ = #lend;);
@@ -136,12 +139,12 @@ pub(crate) fn shared_state(common: &Common<'_>, method: &Method) -> TokenStream 
         return TokenStream::new();
     }
     let name = &method.ident;
-    let user = method.ident.span();
-    let support = tokens::located(common.support.clone(), user);
+    let user_span = method.ident.span();
+    let support = tokens::located(common.support.clone(), user_span);
     let actor = common.checked_at(receiver);
-    let question = quote_spanned!(user=> fn #name<__State: #support::SharedState>() {});
-    let asked = quote_spanned!(receiver=> let _ = #name::<#actor>;);
-    quote!({ #question #asked })
+    let function = quote_spanned!(user_span=> fn #name<__State: #support::SharedState>() {});
+    let check = quote_spanned!(receiver=> let _ = #name::<#actor>;);
+    quote!({ #function #check })
 }
 
 /// Returns the function that lends the state of a reentrant actor. Each use is the same check at the same position, so

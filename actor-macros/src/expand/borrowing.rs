@@ -7,13 +7,13 @@ use syn::Path;
 use super::common::Common;
 use crate::{
     model::Method,
-    shape::{self, Shape},
+    shape::{self, BorrowShape},
     tokens,
 };
 
 /// Generates the generics and the parameters of a function that takes the arguments of `method`, and the tuple of their
 /// owned forms.
-pub(crate) fn taken(common: &Common<'_>, method: &Method) -> (TokenStream, TokenStream, TokenStream) {
+pub(crate) fn caller_side(common: &Common<'_>, method: &Method) -> (TokenStream, TokenStream, TokenStream) {
     let lifetimes = &method.lifetimes;
     let generics = (!lifetimes.is_empty()).then(|| quote!(<#(#lifetimes),*>));
     let parameters = method.parameters().map(|parameter| {
@@ -36,8 +36,8 @@ pub(crate) fn returned(common: &Common<'_>, method: &Method, value: &TokenStream
 /// Generates the statements that shadow the owned `variable` with the argument that the method gets.
 ///
 /// A reference needs a place to point to. So `&[&str]` takes two steps: first a `Vec<&str>`, and then the slice.
-pub(crate) fn lend(common: &Common<'_>, shape: &Shape, variable: &Ident) -> TokenStream {
-    let steps = (1..=shape.depth()).map(|level| view(common, shape, level, &quote!((&#variable))));
+pub(crate) fn lend(common: &Common<'_>, shape: &BorrowShape, variable: &Ident) -> TokenStream {
+    let steps = (1..=shape.depth()).map(|level| lend_step(common, shape, level, &quote!((&#variable))));
     quote!(#(let #variable = #steps;)*)
 }
 
@@ -48,36 +48,36 @@ enum Held {
 }
 
 /// Generates the owned form of `value`, which has that shape or is a reference to it.
-fn own(common: &Common<'_>, shape: &Shape, value: &TokenStream, held: Held) -> TokenStream {
-    let inner = |shape: &Shape, value: &TokenStream| own(common, shape, value, held);
+fn own(common: &Common<'_>, shape: &BorrowShape, value: &TokenStream, held: Held) -> TokenStream {
+    let inner = |shape: &BorrowShape, value: &TokenStream| own(common, shape, value, held);
     let item = quote!(__item);
     let support = &common.support;
     let is_reference = held == Held::ByReference;
     let moved = if is_reference { quote!(#support::copied(#value)) } else { value.clone() };
     let pointee = if is_reference { quote!((*#value)) } else { value.clone() };
     match shape {
-        Shape::Owned(ty) if is_reference => copy(common, "copied", ty, value),
-        Shape::Owned(_) => moved,
-        Shape::Reference(shape) => own(common, shape, &pointee, Held::ByReference),
-        Shape::Text(..) => quote!(::std::borrow::ToOwned::to_owned(#pointee)),
-        Shape::Slice(shape) => match &**shape {
-            Shape::Owned(ty) => copy(common, "copied_slice", ty, &pointee),
+        BorrowShape::Owned(ty) if is_reference => copy(common, "copied", ty, value),
+        BorrowShape::Owned(_) => moved,
+        BorrowShape::Reference(shape) => own(common, shape, &pointee, Held::ByReference),
+        BorrowShape::Text(..) => quote!(::std::borrow::ToOwned::to_owned(#pointee)),
+        BorrowShape::Slice(shape) => match &**shape {
+            BorrowShape::Owned(ty) => copy(common, "copied_slice", ty, &pointee),
             shape => collect(&vec(), 1, &pointee, &item, &own(common, shape, &item, Held::ByReference)),
         },
-        Shape::Cow(shape) if shape.depth() > 1 => {
+        BorrowShape::Cow(shape) if shape.depth() > 1 => {
             own(common, shape, &quote!(::core::ops::Deref::deref(&#moved)), Held::ByValue)
         }
-        Shape::Cow(_) => quote!(::std::borrow::Cow::into_owned(#moved)),
-        Shape::Into(ty) => {
+        BorrowShape::Cow(_) => quote!(::std::borrow::Cow::into_owned(#moved)),
+        BorrowShape::Into(ty) => {
             let ty = common.spelled_out(ty);
             quote!(::core::convert::Into::<#ty>::into(#moved))
         }
-        Shape::AsRef(ty, shape) => {
+        BorrowShape::AsRef(ty, shape) => {
             let ty = common.spelled_out(ty);
             own(common, shape, &quote!(::core::convert::AsRef::<#ty>::as_ref(&#value)), Held::ByValue)
         }
-        Shape::Items(shape) => collect(&vec(), 1, &moved, &item, &own(common, shape, &item, Held::ByValue)),
-        Shape::Result(_, parts) => {
+        BorrowShape::Items(shape) => collect(&vec(), 1, &moved, &item, &own(common, shape, &item, Held::ByValue)),
+        BorrowShape::Result(_, parts) => {
             let mut result = moved;
             for (map, part) in [quote!(map), quote!(map_err)].into_iter().zip(parts) {
                 if !part.is_owned() {
@@ -93,61 +93,61 @@ fn own(common: &Common<'_>, shape: &Shape, value: &TokenStream, held: Held) -> T
 
 /// Generates one step of [`lend`]: it makes the references that have `level - 1` others within them. `value` is a
 /// reference to the result of the step before.
-fn view(common: &Common<'_>, shape: &Shape, level: usize, value: &TokenStream) -> TokenStream {
-    let inner = |shape: &Shape, value: &TokenStream| view(common, shape, level, value);
+fn lend_step(common: &Common<'_>, shape: &BorrowShape, level: usize, value: &TokenStream) -> TokenStream {
+    let inner = |shape: &BorrowShape, value: &TokenStream| lend_step(common, shape, level, value);
     let item = quote!(__item);
     let support = &common.support;
     let is_now = shape.depth() == level;
     match shape {
-        Shape::Owned(ty) => copy(common, "copied", ty, value),
+        BorrowShape::Owned(ty) => copy(common, "copied", ty, value),
         _ if shape.depth() < level => quote!(#support::copied(#value)),
-        Shape::Reference(_) if is_now => value.clone(),
-        Shape::Reference(shape) => inner(shape, value),
-        Shape::Text(ty, _) => quote!(::core::borrow::Borrow::<#ty>::borrow(#value)),
-        Shape::Slice(_) if is_now => quote!(::std::vec::Vec::as_slice(#value)),
-        Shape::Slice(shape) => collect(&vec(), 1, value, &item, &inner(shape, &item)),
-        Shape::Cow(shape) if is_now => {
+        BorrowShape::Reference(_) if is_now => value.clone(),
+        BorrowShape::Reference(shape) => inner(shape, value),
+        BorrowShape::Text(ty, _) => quote!(::core::borrow::Borrow::<#ty>::borrow(#value)),
+        BorrowShape::Slice(_) if is_now => quote!(::std::vec::Vec::as_slice(#value)),
+        BorrowShape::Slice(shape) => collect(&vec(), 1, value, &item, &inner(shape, &item)),
+        BorrowShape::Cow(shape) if is_now => {
             let borrowed = inner(shape, value);
             quote!(::std::borrow::Cow::Borrowed(#borrowed))
         }
-        Shape::Cow(shape) => inner(shape, value),
+        BorrowShape::Cow(shape) => inner(shape, value),
         _ => map_parts(shape, value, Held::ByReference, &inner),
     }
 }
 
 /// Generates an option, a collection, a tuple or an array, with each part of `value` converted.
 fn map_parts(
-    shape: &Shape,
+    shape: &BorrowShape,
     value: &TokenStream,
     held: Held,
-    convert: &dyn Fn(&Shape, &TokenStream) -> TokenStream,
+    convert: &dyn Fn(&BorrowShape, &TokenStream) -> TokenStream,
 ) -> TokenStream {
     let item = quote!(__item);
     let is_reference = held == Held::ByReference;
-    let tuple = |parts: &[Shape]| {
+    let tuple = |parts: &[BorrowShape]| {
         let names: Vec<_> = (0..parts.len()).map(|index| format_ident!("__part{index}")).collect();
         let converted = parts.iter().zip(&names).map(|(part, name)| convert(part, &quote!(#name)));
         (quote!((#(#names,)*)), quote!((#(#converted,)*)))
     };
     match shape {
-        Shape::Option(_, inner) => {
+        BorrowShape::Option(_, inner) => {
             let converted = convert(inner, &item);
             let as_ref = is_reference.then(|| quote!(.as_ref()));
             quote!(#value #as_ref.map(|#item| #converted))
         }
-        Shape::Array(inner, _) => {
+        BorrowShape::Array(inner, _) => {
             let converted = convert(inner, &item);
             let each_ref = is_reference.then(|| quote!(.each_ref()));
             quote!(#value #each_ref.map(|#item| #converted))
         }
-        Shape::Collection(path, parts) => {
+        BorrowShape::Collection(path, parts) => {
             let (pattern, converted) = match &parts[..] {
                 [only] => (item.clone(), convert(only, &item)),
                 parts => tuple(parts),
             };
             collect(path, parts.len(), value, &pattern, &converted)
         }
-        Shape::Tuple(parts) => {
+        BorrowShape::Tuple(parts) => {
             let (pattern, converted) = tuple(parts);
             quote!((match #value { #pattern => #converted }))
         }

@@ -36,7 +36,7 @@ pub(crate) fn deref(
 }
 
 /// A view that is being generated. It is generic over the actor `__Called`, and over the rest of its chain `__Rest`.
-pub(crate) struct View {
+pub(crate) struct GeneratedView {
     /// The trait object that has the methods.
     pub(crate) ty: TokenStream,
     pub(crate) generics: Generics,
@@ -45,10 +45,10 @@ pub(crate) struct View {
 }
 
 /// Generates the view of `viewed`, a protocol or the marker of a further impl. The view dereferences to `rest`.
-pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> View {
+pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> GeneratedView {
     let support = &common.support;
-    let mut generics = if common.instance.is_some() { Generics::default() } else { common.of_codec.clone() };
-    let mut of_viewed = common.of_codec.clone();
+    let mut generics = if common.instance.is_some() { Generics::default() } else { common.codec_generics.clone() };
+    let mut of_viewed = common.codec_generics.clone();
     for generics in [&mut generics, &mut of_viewed] {
         generics.params.push(parse_quote!(__Called: ?::core::marker::Sized + #support::Callable + 'static));
         generics.params.push(parse_quote!(__Rest));
@@ -77,7 +77,7 @@ pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream
 
         #deref
     };
-    View { ty, generics, items }
+    GeneratedView { ty, generics, items }
 }
 
 /// Generates the impl that puts `view` at `index` in the chain of `ty`. `actor` is the type that `ty` stands for.

@@ -4,9 +4,9 @@ use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote, quote_spanned};
 use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned};
 
-use super::numbers::{self, Series};
+use super::numbers::{self, ImplSeries};
 use crate::{
-    model::{Actor, ActorOptions, Condition, Method},
+    model::{Actor, ActorOptions, CfgCondition, Method},
     tokens,
 };
 
@@ -41,7 +41,7 @@ pub(crate) struct Common<'a> {
     /// These generics, with the codec trait as an additional bound.
     pub(crate) bounded: Generics,
     /// The generics of the codec trait: those of the impl, without the lifetime of a protocol's object.
-    pub(crate) of_codec: Generics,
+    pub(crate) codec_generics: Generics,
     /// The type that stands for the instance of a generic protocol: see `instance.rs`.
     pub(crate) instance: Option<TokenStream>,
     /// The names of the generic parameters.
@@ -55,13 +55,13 @@ impl<'a> Common<'a> {
         let support = &common.support;
         let label = tokens::text(&actor.ty);
         if tokens::has_arguments(&actor.ty) {
-            numbers::number(&actor.ident, Series::OwnImplsOfInstances, &label);
-            common.first_part = numbers::count(&actor.ident, Series::PartsOfInstances);
+            numbers::number(&actor.ident, ImplSeries::OwnImplsOfInstances, &label);
+            common.first_part = numbers::count(&actor.ident, ImplSeries::PartsOfInstances);
         }
         let first_part = common.first_part;
         common.chain = quote!(#support::Slot<#first_part>);
         if common.codec.is_none() {
-            common.number = Some(numbers::number(&actor.ident, Series::OwnImpls, &label));
+            common.number = Some(numbers::number(&actor.ident, ImplSeries::OwnImpls, &label));
             common.checked = quote!(__Checked);
         }
         if common.may_be_second_impl() {
@@ -85,10 +85,10 @@ impl<'a> Common<'a> {
         let generics = without_self(&actor.generics, &ty);
         let context =
             if actor.is_protocol { quote!(#support::ProtocolContext) } else { quote!(#support::Context<#ty>) };
-        let mut of_codec = generics.clone();
+        let mut codec_generics = generics.clone();
         let is_lifetime = |parameter: &GenericParam| matches!(parameter, GenericParam::Lifetime(_));
-        of_codec.params = of_codec.params.into_iter().filter(|parameter| !is_lifetime(parameter)).collect();
-        let is_generic = !of_codec.params.is_empty();
+        codec_generics.params = codec_generics.params.into_iter().filter(|parameter| !is_lifetime(parameter)).collect();
+        let is_generic = !codec_generics.params.is_empty();
         let of_instance = tokens::parameter_names(&actor.instance_generics());
         let mut common = Self {
             instance: (!of_instance.is_empty()).then(|| quote!(__Instance<#(#of_instance),*>)),
@@ -106,7 +106,7 @@ impl<'a> Common<'a> {
             bounded: generics.clone(),
             parameters: tokens::parameter_names(&generics),
             generics,
-            of_codec,
+            codec_generics,
             support,
             ty,
         };
@@ -144,13 +144,13 @@ impl<'a> Common<'a> {
         } else if self.instance.is_some() {
             self.marker_of(method, &quote!(#support::OnObject))
         } else {
-            Names::of(method).marker.into_token_stream()
+            MethodNames::of(method).marker.into_token_stream()
         }
     }
 
     /// Returns the marker of one variant of a protocol's method.
     pub(crate) fn marker_of(&self, method: &Method, kind: &TokenStream) -> TokenStream {
-        let marker = Names::of(method).marker;
+        let marker = MethodNames::of(method).marker;
         match &self.instance {
             Some(instance) => quote!(#marker<#kind, #instance>),
             None => quote!(#marker<#kind>),
@@ -159,7 +159,7 @@ impl<'a> Common<'a> {
 
     /// Returns the owned types of a method's parameters, as a tuple that depends on the method's checks.
     pub(crate) fn arguments(&self, method: &Method) -> TokenStream {
-        let checked = Names::of(method).checked;
+        let checked = MethodNames::of(method).checked;
         let types = method.parameters().map(|parameter| self.spelled_out(&parameter.ty));
         let arguments = self.arguments_type(method, quote!((#(#types,)*)));
         quote!(#checked<#arguments>)
@@ -201,7 +201,7 @@ impl<'a> Common<'a> {
     /// Returns a protocol's trait, with its generic arguments.
     pub(crate) fn protocol(&self) -> TokenStream {
         let ident = &self.actor.ident;
-        let (_, arguments, _) = self.of_codec.split_for_impl();
+        let (_, arguments, _) = self.codec_generics.split_for_impl();
         quote!(#ident #arguments)
     }
 
@@ -213,14 +213,14 @@ impl<'a> Common<'a> {
     /// Returns that supertrait, with its generic arguments.
     pub(crate) fn object_trait(&self) -> TokenStream {
         let ident = self.object_name();
-        let (_, arguments, _) = self.of_codec.split_for_impl();
+        let (_, arguments, _) = self.codec_generics.split_for_impl();
         quote!(#ident #arguments)
     }
 
     pub(crate) fn bound(&self, actor: &TokenStream) -> Option<WherePredicate> {
         let support = &self.support;
         let codec = self.codec.as_ref()?;
-        let (_, arguments, _) = self.of_codec.split_for_impl();
+        let (_, arguments, _) = self.codec_generics.split_for_impl();
         let system = &self.system;
         let requirement =
             if self.actor.is_protocol { quote!(RequirementIn<#system>) } else { quote!(RequirementOf<#actor>) };
@@ -229,7 +229,7 @@ impl<'a> Common<'a> {
 }
 
 /// The names of the items generated for one method.
-pub(crate) struct Names {
+pub(crate) struct MethodNames {
     /// The marker type of the method. A protocol's trait object has a method with this name.
     pub(crate) marker: Ident,
     pub(crate) info: Ident,
@@ -240,7 +240,7 @@ pub(crate) struct Names {
     pub(crate) form: Ident,
 }
 
-impl Names {
+impl MethodNames {
     pub(crate) fn of(method: &Method) -> Self {
         let name = method.name();
         let span = method.ident.span();
@@ -257,7 +257,7 @@ impl Names {
 /// Declares the marker of a method. It is no unit struct: its name would be a pattern that matches it.
 pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStream {
     let Method { visibility, condition, .. } = method;
-    let Names { marker, .. } = Names::of(method);
+    let MethodNames { marker, .. } = MethodNames::of(method);
     let support = &common.support;
     let body = if !common.actor.is_protocol {
         quote!({})
@@ -298,7 +298,7 @@ pub(crate) fn system(options: &ActorOptions, support: &TokenStream) -> TokenStre
     options.system.as_ref().map_or_else(|| quote!(#support::DefaultSystem), ToTokens::to_token_stream)
 }
 
-impl ToTokens for Condition {
+impl ToTokens for CfgCondition {
     fn to_tokens(&self, tokens: &mut TokenStream) {
         let predicate = &self.0;
         quote!(#[cfg(#predicate)]).to_tokens(tokens);

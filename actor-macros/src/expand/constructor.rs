@@ -6,7 +6,7 @@ use quote::quote;
 
 use super::{
     assertions, borrowing,
-    common::{Common, Names, declare_marker, future},
+    common::{Common, MethodNames, declare_marker, future},
     info, method, reply,
 };
 use crate::{attr, model::Method, tokens};
@@ -15,15 +15,15 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let condition = &constructor.condition;
     let declaration = declare_marker(common, constructor);
-    let Names { marker, info: info_name, .. } = Names::of(constructor);
+    let MethodNames { marker, info: info_name, .. } = MethodNames::of(constructor);
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
     let arguments = common.arguments(constructor);
     let reply = reply::reply(common, constructor);
-    let made = quote!(<#reply as #support::Constructed<#ty>>);
-    let construct = construct(common, constructor, &made);
+    let constructed = quote!(<#reply as #support::Constructed<#ty>>);
+    let construct = construct(common, constructor, &constructed);
     let registration = registration(common, constructor);
-    let value = value(common, constructor);
+    let spawn_function = spawn_function(common, constructor);
     quote! {
         #declaration
         #info
@@ -33,23 +33,23 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
         #condition
         impl #support::Constructor<#ty> for #marker {
             type Args = #arguments;
-            type Error = #made::Error;
-            type Answer = #made::Answer;
+            type Error = #constructed::Error;
+            type Answer = #constructed::Answer;
             const INFO: &'static #support::MethodInfo = &#info_name;
             #construct
         }
 
         #registration
-        #value
+        #spawn_function
     }
 }
 
-fn construct(common: &Common<'_>, constructor: &Method, made: &TokenStream) -> TokenStream {
+fn construct(common: &Common<'_>, constructor: &Method, constructed: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
-    let user = constructor.ident.span();
+    let user_span = constructor.ident.span();
     let output = quote!(::core::result::Result<#ty, Self::Error>);
-    let future = future(&output, constructor.asynchronous.unwrap_or(user), user);
-    let body = method::run(common, constructor, &quote!(#made::split));
+    let future = future(&output, constructor.asynchronous.unwrap_or(user_span), user_span);
+    let body = method::run(common, constructor, &quote!(#constructed::split));
     quote! {
         fn construct<'__call>(
             __context: &'__call #support::Context<#ty>,
@@ -65,7 +65,7 @@ fn registration(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let condition = &constructor.condition;
     let name = constructor.name();
-    let Names { marker, .. } = Names::of(constructor);
+    let MethodNames { marker, .. } = MethodNames::of(constructor);
     let entry = tokens::ident(&format!("__{name}_entry"), constructor.ident.span());
     quote! {
         #condition
@@ -78,13 +78,13 @@ fn registration(common: &Common<'_>, constructor: &Method) -> TokenStream {
 }
 
 /// Generates `Actor::spawn_name(..)`.
-fn value(common: &Common<'_>, constructor: &Method) -> TokenStream {
+fn spawn_function(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let Method { visibility, attributes, condition, .. } = constructor;
     let attributes = attr::repeated(attributes);
-    let Names { marker, .. } = Names::of(constructor);
+    let MethodNames { marker, .. } = MethodNames::of(constructor);
     let function = tokens::ident(&format!("spawn_{}", constructor.name()), constructor.ident.span());
-    let (generics, parameters, arguments) = borrowing::taken(common, constructor);
+    let (generics, parameters, arguments) = borrowing::caller_side(common, constructor);
     quote! {
         #condition
         impl #ty {

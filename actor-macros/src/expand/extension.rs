@@ -7,7 +7,7 @@ use super::{
     chain,
     common::{Common, allow},
     constructor, info, method,
-    numbers::{self, Series},
+    numbers::{self, ImplSeries},
     proxy, table,
 };
 use crate::{model::Actor, tokens};
@@ -18,8 +18,8 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let condition = &actor.condition;
     let allow = allow();
     let name = tokens::plain_name(&actor.ident);
-    let part = numbers::number(&actor.ident, Series::Parts, "");
-    let extension = numbers::number(&actor.ident, Series::Extensions, "");
+    let part = numbers::number(&actor.ident, ImplSeries::Parts, "");
+    let extension = numbers::number(&actor.ident, ImplSeries::Extensions, "");
     let parts_before = numbers::earlier(support, ty, &quote!(IS_PART), part);
     let extensions_before = numbers::earlier(support, ty, &quote!(IS_EXTENSION), extension);
     let own_impl = chain::own_impl(support, ty);
@@ -33,7 +33,7 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let called = table::called(&common);
     let view = view(&common);
     let is_reentrant = false;
-    let link = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
+    let part_impl = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
     quote! {
         #condition
         #allow
@@ -77,7 +77,7 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
             );
 
             #view
-            #link
+            #part_impl
             #(#methods)*
             #(#constructors)*
         };

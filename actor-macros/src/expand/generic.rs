@@ -9,48 +9,53 @@ use syn::{Ident, Type, parse_quote};
 
 use super::{
     common::{Common, allow},
-    reply::{self, Kind},
+    reply::{self, ReturnKind},
 };
 use crate::{
-    model::{Condition, Method},
+    model::{CfgCondition, Method},
     tokens,
 };
 
 /// Generates the trait, or nothing if the actor is not generic.
 pub(crate) fn codec_trait(common: &Common<'_>) -> TokenStream {
     let Some(codec) = &common.codec else { return TokenStream::new() };
-    let whole = common.actor.condition.as_ref();
+    let of_impl = common.actor.condition.as_ref();
     let mut bounds = Vec::new();
-    let mut parts = Vec::new();
-    for method in common.actor.methods.iter().chain(&common.actor.replies) {
+    let mut conditional_traits = Vec::new();
+    for method in common.actor.methods.iter().chain(&common.actor.reply_methods) {
         match &method.condition {
             None => add(&mut bounds, of_method(common, method)),
             Some(condition) => {
-                let part = tokens::ident(&format!("__{codec}_{}", method.name()), method.ident.span());
-                let (_, arguments, _) = common.of_codec.split_for_impl();
-                add(&mut bounds, vec![quote!(#part #arguments)]);
-                parts.push(conditional(common, &part, method, condition));
+                let name = tokens::ident(&format!("__{codec}_{}", method.name()), method.ident.span());
+                let (_, arguments, _) = common.codec_generics.split_for_impl();
+                add(&mut bounds, vec![quote!(#name #arguments)]);
+                conditional_traits.push(conditional(common, &name, method, condition));
             }
         }
     }
     let doc = format!(" The codecs that a system must have to run `{}`.", common.actor.ident);
-    let own = declaration(common, codec, &bounds, &quote!(#whole));
-    quote!(#[doc = #doc] #own #(#parts)*)
+    let own = declaration(common, codec, &bounds, &quote!(#of_impl));
+    quote!(#[doc = #doc] #own #(#conditional_traits)*)
 }
 
 /// Generates a trait with the bounds of a method under `#[cfg]`, and one without bounds for builds without the method.
-fn conditional(common: &Common<'_>, part: &Ident, method: &Method, Condition(predicate): &Condition) -> TokenStream {
-    let whole = common.actor.condition.as_ref();
-    let with = declaration(common, part, &of_method(common, method), &quote!(#whole #[cfg(#predicate)]));
-    let without = declaration(common, part, &[], &quote!(#whole #[cfg(not(#predicate))]));
+fn conditional(
+    common: &Common<'_>,
+    name: &Ident,
+    method: &Method,
+    CfgCondition(predicate): &CfgCondition,
+) -> TokenStream {
+    let of_impl = common.actor.condition.as_ref();
+    let with = declaration(common, name, &of_method(common, method), &quote!(#of_impl #[cfg(#predicate)]));
+    let without = declaration(common, name, &[], &quote!(#of_impl #[cfg(not(#predicate))]));
     quote!(#[doc(hidden)] #with #[doc(hidden)] #without)
 }
 
 /// Generates the trait, and its impl for every requirement that meets `bounds`.
 fn declaration(common: &Common<'_>, name: &Ident, bounds: &[TokenStream], condition: &TokenStream) -> TokenStream {
     let allow = allow();
-    let (declared, arguments, clause) = common.of_codec.split_for_impl();
-    let mut generics = common.of_codec.clone();
+    let (declared, arguments, clause) = common.codec_generics.split_for_impl();
+    let mut generics = common.codec_generics.clone();
     generics.params.push(parse_quote!(__Requirement));
     if !bounds.is_empty() {
         generics.make_where_clause().predicates.push(parse_quote!(__Requirement: #(#bounds)+*));
@@ -83,12 +88,12 @@ fn of_method(common: &Common<'_>, method: &Method) -> Vec<TokenStream> {
     let result = reply::declared(common, method);
     if !common.is_concrete(&result) {
         let of_reply = match (reply::kind(common, method), &method.result) {
-            (Kind::Value, Some(value)) => vec![codec_of(common, value)],
-            (Kind::Result(Some((value, error))), _) if !reply::may_convert(common, method) => {
+            (ReturnKind::Value, Some(value)) => vec![codec_of(common, value)],
+            (ReturnKind::Result(Some((value, error))), _) if !reply::may_convert(common, method) => {
                 vec![codec_of(common, value), codec_of(common, error)]
             }
-            (Kind::Result(_), _) => vec![codec_of_reply(common, method, &result, &quote!(true))],
-            (Kind::Probed | Kind::Value, _) => {
+            (ReturnKind::Result(_), _) => vec![codec_of_reply(common, method, &result, &quote!(true))],
+            (ReturnKind::Probed | ReturnKind::Value, _) => {
                 let probe = reply::probe(common, &result);
                 vec![codec_of_reply(common, method, &result, &probe)]
             }

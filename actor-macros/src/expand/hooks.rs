@@ -5,7 +5,7 @@ use quote::quote;
 
 use super::common::{Common, future};
 use crate::{
-    model::{Hook, HookArgument, When},
+    model::{Hook, HookArgument, HookEvent},
     tokens,
 };
 
@@ -15,57 +15,57 @@ pub(crate) fn items(common: &Common<'_>) -> TokenStream {
 }
 
 /// Generates the marker impls of an actor with `#[on_terminated]` or `#[on_reminder]`, beside the `DistributedActor` impl.
-pub(crate) fn marks(common: &Common<'_>) -> TokenStream {
+pub(crate) fn handler_impls(common: &Common<'_>) -> TokenStream {
     let Common { support, implementor, bounded, actor, .. } = common;
     let (declared, _, bounds) = bounded.split_for_impl();
-    let marks = actor.hooks.iter().filter_map(|hook| match hook.when {
-        When::Terminated => Some(quote!(TerminationHandler)),
-        When::Reminder => Some(quote!(ReminderHandler)),
-        When::Start | When::Stop => None,
+    let handlers = actor.hooks.iter().filter_map(|hook| match hook.event {
+        HookEvent::Terminated => Some(quote!(TerminationHandler)),
+        HookEvent::Reminder => Some(quote!(ReminderHandler)),
+        HookEvent::Start | HookEvent::Stop => None,
     });
     quote! {
         #(
             #[automatically_derived]
-            impl #declared #support::#marks for #implementor #bounds {}
+            impl #declared #support::#handlers for #implementor #bounds {}
         )*
     }
 }
 
 fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     let Common { support, .. } = common;
-    let user = hook.ident.span();
+    let user_span = hook.ident.span();
     let mut call = call(common, hook);
     if hook.asynchronous {
         call = quote!(#call.await);
     }
-    let name = match hook.when {
-        When::Start => quote!(__on_start),
-        When::Stop => quote!(__on_stop),
-        When::Terminated => quote!(__on_terminated),
-        When::Reminder => quote!(__on_reminder),
+    let name = match hook.event {
+        HookEvent::Start => quote!(__on_start),
+        HookEvent::Stop => quote!(__on_stop),
+        HookEvent::Terminated => quote!(__on_terminated),
+        HookEvent::Reminder => quote!(__on_reminder),
     };
-    let parameters = match hook.when {
-        When::Start => quote!(),
-        When::Stop => quote!(, __reason: &'__call #support::ExitReason,),
-        When::Terminated => quote!(, __who: #support::IdOf<Self>, __how: #support::Terminated,),
-        When::Reminder => quote!(, __name: &'__call ::core::primitive::str,),
+    let parameters = match hook.event {
+        HookEvent::Start => quote!(),
+        HookEvent::Stop => quote!(, __reason: &'__call #support::ExitReason,),
+        HookEvent::Terminated => quote!(, __who: #support::IdOf<Self>, __how: #support::Terminated,),
+        HookEvent::Reminder => quote!(, __name: &'__call ::core::primitive::str,),
     };
-    let mut flags = match hook.when {
-        When::Start => vec![quote!(HAS_ON_START)],
-        When::Stop => vec![quote!(HAS_ON_STOP)],
-        When::Terminated => Vec::new(),
-        When::Reminder => vec![quote!(HAS_ON_REMINDER)],
+    let mut flags = match hook.event {
+        HookEvent::Start => vec![quote!(HAS_ON_START)],
+        HookEvent::Stop => vec![quote!(HAS_ON_STOP)],
+        HookEvent::Terminated => Vec::new(),
+        HookEvent::Reminder => vec![quote!(HAS_ON_REMINDER)],
     };
     if hook.is_always {
         flags.push(quote!(STOPS_ALWAYS));
     }
     let mut output = quote!(());
-    if hook.when == When::Start {
-        let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user);
+    if hook.event == HookEvent::Start {
+        let outcome = tokens::located(quote!(#support::StartOutcome::outcome), user_span);
         output = quote!(::core::result::Result<(), #support::ExitReason>);
         call = quote!(#outcome(#call));
     }
-    let future = future(&output, user, user);
+    let future = future(&output, user_span, user_span);
     quote! {
         #(const #flags: ::core::primitive::bool = true;)*
         fn #name<'__call>(&'__call mut self, __context: &'__call #support::Context<Self> #parameters) -> #future {
@@ -80,10 +80,10 @@ fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
     let ty = &common.ty;
     let ident = &hook.ident;
     let values = hook.arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count();
-    let names = match (hook.when, values) {
-        (When::Terminated, 2) => vec![quote!(__who), quote!(__how)],
-        (When::Terminated, _) => vec![quote!(__how)],
-        (When::Reminder, _) => vec![quote!(__name)],
+    let names = match (hook.event, values) {
+        (HookEvent::Terminated, 2) => vec![quote!(__who), quote!(__how)],
+        (HookEvent::Terminated, _) => vec![quote!(__how)],
+        (HookEvent::Reminder, _) => vec![quote!(__name)],
         _ => vec![quote!(__reason)],
     };
     let mut names = names.into_iter();

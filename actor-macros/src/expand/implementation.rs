@@ -8,7 +8,7 @@ use syn::ItemImpl;
 use super::{
     answer, chain,
     common::{allow, support, system},
-    numbers::{self, Series},
+    numbers::{self, ImplSeries},
 };
 use crate::{model::Implementation, tokens};
 
@@ -17,7 +17,7 @@ pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> Tok
     let condition = &implementation.condition;
     let allow = allow();
     let implements = implements(implementation);
-    let rest =
+    let registration =
         if implementation.generics.params.is_empty() { concrete(implementation) } else { generic(implementation) };
     quote! {
         #item
@@ -25,7 +25,7 @@ pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> Tok
         #condition
         #allow
         const _: () = {
-            #rest
+            #registration
             #implements
         };
     }
@@ -50,7 +50,7 @@ fn implements(implementation: &Implementation) -> TokenStream {
 fn concrete(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
     let support = support(options);
-    let user = ident.span();
+    let user_span = ident.span();
     let ty = ty.to_token_stream();
     // rustc takes the impl for the chosen type to be public, and a system of the user's may be private.
     let (system_name, system) = match &options.system {
@@ -58,11 +58,11 @@ fn concrete(implementation: &Implementation) -> TokenStream {
         None => (TokenStream::new(), system(options, &support)),
     };
     let state = {
-        let support = tokens::located(support.clone(), user);
-        let ty = tokens::located(ty.clone(), user);
-        quote_spanned!(user=> #support::assert_state::<#ty>())
+        let support = tokens::located(support.clone(), user_span);
+        let ty = tokens::located(ty.clone(), user_span);
+        quote_spanned!(user_span=> #support::assert_state::<#ty>())
     };
-    let number = numbers::number(ident, Series::Parts, &tokens::text(protocol));
+    let number = numbers::number(ident, ImplSeries::Parts, &tokens::text(protocol));
     let earlier = numbers::earlier(&support, &ty, &quote!(IS_PART), number);
     // The chain of an actor of another crate is complete. Under another name, the type has other numbers.
     let index_in_instance = index_in_instance(implementation);
@@ -131,7 +131,7 @@ fn generic(implementation: &Implementation) -> TokenStream {
             #entry
         };
     }
-    let number = numbers::number(ident, Series::GenericProtocols, &tokens::text(protocol));
+    let number = numbers::number(ident, ImplSeries::GenericProtocols, &tokens::text(protocol));
     let part = index_in_instance(implementation).map(|index| {
         let part = chain::part(&support, generics, &ty, &ty, &quote!(#protocol), options.reentrant.is_some());
         quote!(const __INDEX: ::core::primitive::usize = #index; #part)
@@ -149,9 +149,9 @@ fn generic(implementation: &Implementation) -> TokenStream {
 /// which shows that the type belongs to this crate.
 fn index_in_instance(implementation: &Implementation) -> Option<usize> {
     let Implementation { protocol, ty, ident, .. } = implementation;
-    let is_known = tokens::has_arguments(ty) && numbers::count(ident, Series::OwnImplsOfInstances) > 0;
+    let is_known = tokens::has_arguments(ty) && numbers::count(ident, ImplSeries::OwnImplsOfInstances) > 0;
     if !is_known {
         return None;
     }
-    Some(numbers::number(ident, Series::PartsOfInstances, &tokens::text(protocol)))
+    Some(numbers::number(ident, ImplSeries::PartsOfInstances, &tokens::text(protocol)))
 }

@@ -5,13 +5,13 @@ use quote::{ToTokens, quote};
 use syn::{Attribute, LitStr, Meta};
 
 use super::{
-    common::{Common, Names},
+    common::{Common, MethodNames},
     reply::written_result,
 };
 use crate::{
     attr,
-    model::{Actor, Method, Receiver},
-    shape::{Shape, Spelling},
+    model::{Actor, Method, SelfParameter},
+    shape::{BorrowShape, Spelling},
     tokens::{plain_name, text},
 };
 
@@ -20,12 +20,12 @@ use crate::{
 pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Method) -> TokenStream {
     let Common { support, actor, .. } = common;
     let condition = &method.condition;
-    let Names { info, .. } = Names::of(method);
+    let MethodNames { info, .. } = MethodNames::of(method);
     let actor_name = plain_name(&actor.ident);
     let method_name = method.name();
     let name = name(common, method);
     let module = module(common);
-    let plain = |shape: &Shape| shape.owned(Spelling::Plain, Span::call_site());
+    let plain = |shape: &BorrowShape| shape.owned(Spelling::Plain, Span::call_site());
     let types: Vec<_> = method.parameters().map(|parameter| text(plain(&parameter.shape))).collect();
     let parameters = method.parameters().zip(&types).map(|(parameter, ty)| {
         let name = plain_name(&parameter.name);
@@ -64,7 +64,7 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     };
     let uses_context = method.uses_context();
     let constructs = method.options.spawn;
-    let is_exclusive = matches!(method.receiver, Receiver::Exclusive);
+    let is_exclusive = matches!(method.receiver, SelfParameter::Exclusive);
     let of_protocol = actor.is_protocol;
     let local = if method.options.local { quote!(.local()) } else { TokenStream::new() };
     let registration = if method.options.local {

@@ -8,7 +8,7 @@ use quote::quote;
 use syn::{GenericParam, Generics, parse_quote};
 
 use super::{
-    common::{Common, Names},
+    common::{Common, MethodNames},
     table,
 };
 use crate::model::Method;
@@ -42,7 +42,7 @@ pub(crate) fn of_protocol(common: &Common<'_>) -> Option<TokenStream> {
 pub(crate) fn of_method(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     let support = &common.support;
     let instance = common.instance.as_ref()?;
-    let Names { info, .. } = Names::of(method);
+    let MethodNames { info, .. } = MethodNames::of(method);
     Some(quote! {
         const INSTANCE: ::core::option::Option<#support::Instance> =
             ::core::option::Option::Some(|| #support::instance::<#instance>(__GENERIC)[#info.position()]);

@@ -6,8 +6,8 @@
 use proc_macro2::TokenStream;
 use quote::quote;
 
-use super::common::{Common, Names};
-use crate::model::{Method, Receiver};
+use super::common::{Common, MethodNames};
+use crate::model::{Method, SelfParameter};
 
 /// Generates the enum, or nothing if no method has a variant.
 pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
@@ -17,7 +17,7 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
         return TokenStream::new();
     }
     let conditions: Vec<_> = methods.iter().map(|method| &method.condition).collect();
-    let markers: Vec<_> = methods.iter().map(|method| Names::of(method).marker).collect();
+    let markers: Vec<_> = methods.iter().map(|method| MethodNames::of(method).marker).collect();
     let arguments: Vec<_> = methods.iter().map(|method| common.arguments(method)).collect();
     // A message is moved in words just after it was written. A shorter discriminant would stall the processor. An enum
     // with a `repr` needs a variant in every configuration.
@@ -60,7 +60,7 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
         return TokenStream::new();
     }
     let Common { support, ty, .. } = common;
-    let Names { marker, checked, .. } = Names::of(method);
+    let MethodNames { marker, checked, .. } = MethodNames::of(method);
     // In a second impl of an actor, the two types of messages differ. Its check has reported that.
     quote! {
         #[inline]
@@ -75,6 +75,6 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
 }
 
 fn has_variant(common: &Common<'_>, method: &Method) -> bool {
-    let interleaves = common.actor.options.reentrant.is_some() && matches!(method.receiver, Receiver::Shared(_));
+    let interleaves = common.actor.options.reentrant.is_some() && matches!(method.receiver, SelfParameter::Shared(_));
     common.number.is_some() && !interleaves && !method.delegates
 }

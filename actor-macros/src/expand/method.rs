@@ -5,10 +5,10 @@ use quote::{ToTokens, quote};
 
 use super::{
     assertions, borrowing,
-    common::{Common, Names, declare_marker, future},
+    common::{Common, MethodNames, declare_marker, future},
     info, instance, message, reply,
 };
-use crate::model::{Argument, Method, Receiver};
+use crate::model::{Argument, Method, SelfParameter};
 
 pub(crate) fn expand(common: &Common<'_>, index: usize, method: &Method) -> TokenStream {
     let description = description(common, index, method);
@@ -28,7 +28,7 @@ pub(crate) fn description(common: &Common<'_>, index: usize, method: &Method) ->
 pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let condition = &method.condition;
-    let Names { info, .. } = Names::of(method);
+    let MethodNames { info, .. } = MethodNames::of(method);
     let marker = common.marker(method);
     let bounded = common.with_state(bounded);
     let (declared, _, bounds) = bounded.split_for_impl();
@@ -48,8 +48,10 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
     let follow = follow(common, method);
     let instance = instance::of_method(common, method);
     let invoke = match (common.actor.options.reentrant, method.receiver) {
-        (Some(_), Receiver::Shared(_)) => interleave(common, method),
-        (_, Receiver::Shared(_)) if common.actor.is_protocol && !common.is_object => may_interleave(common, method),
+        (Some(_), SelfParameter::Shared(_)) => interleave(common, method),
+        (_, SelfParameter::Shared(_)) if common.actor.is_protocol && !common.is_object => {
+            may_interleave(common, method)
+        }
         _ => invoke(common, method),
     };
     quote! {
@@ -73,13 +75,13 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
 fn interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let lend = assertions::reentrant_state(common);
-    let invoke = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
+    let invoke = signature(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
     let alone = if method.delegates {
         never_invoked(common, method)
     } else {
         quote!(#invoke { <Self as #support::Method<#ty>>::invoke_shared(__actor, __context, __arguments) })
     };
-    let shared = shared_header(common, method);
+    let shared = shared_signature(common, method);
     let body = body(common, method);
     quote! {
         const INTERLEAVES: ::core::primitive::bool = true;
@@ -99,7 +101,7 @@ fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     let protocol = common.protocol();
     let alone = invoke(common, method);
-    let shared = shared_header(common, method);
+    let shared = shared_signature(common, method);
     let mut body = body(common, method);
     if method.asynchronous.is_some() {
         // The future cannot hold a reference to a state that is not known to be `Sync`.
@@ -137,7 +139,7 @@ fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
 fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     let Common { support, ty, .. } = common;
     let is_cursor = |ty: &syn::Type| ty.to_token_stream().to_string().trim_end_matches([' ', '>']).ends_with("Cursor");
-    if method.options.local || !matches!(method.receiver, Receiver::Shared(_)) {
+    if method.options.local || !matches!(method.receiver, SelfParameter::Shared(_)) {
         return None;
     }
     let cursors: Vec<_> = method.parameters().enumerate().filter(|(_, parameter)| is_cursor(&parameter.ty)).collect();
@@ -162,45 +164,45 @@ fn invoke(common: &Common<'_>, method: &Method) -> TokenStream {
     let actor = quote!(&'__call mut #ty);
     if method.delegates {
         let invoke = never_invoked(common, method);
-        let delegate = delegating(common, method, &quote!(delegate), &actor);
+        let delegate = delegating_signature(common, method, &quote!(delegate), &actor);
         return quote!(#invoke #delegate { #body });
     }
-    let header = header(common, method, &quote!(invoke), &actor);
-    quote!(#header { #body })
+    let signature = signature(common, method, &quote!(invoke), &actor);
+    quote!(#signature { #body })
 }
 
 /// Generates the items that say that a method returns its reply in a `Delegated<..>`.
 fn never_invoked(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
-    let invoke = header(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
+    let invoke = signature(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
     quote! {
         const DELEGATES: ::core::primitive::bool = true;
         #invoke { ::core::future::pending() }
     }
 }
 
-fn shared_header(common: &Common<'_>, method: &Method) -> TokenStream {
+fn shared_signature(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
     let actor = quote!(&'__call #ty);
     if method.delegates {
-        delegating(common, method, &quote!(delegate_shared), &actor)
+        delegating_signature(common, method, &quote!(delegate_shared), &actor)
     } else {
-        header(common, method, &quote!(invoke_shared), &actor)
+        signature(common, method, &quote!(invoke_shared), &actor)
     }
 }
 
 /// Generates the header of a function whose future returns a `Delegated<..>`.
-fn delegating(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
+fn delegating_signature(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
-    header_of(common, method, name, actor, &quote!(#support::Delegated<#support::DeclaredOf<Self, #ty>>))
+    signature_with_output(common, method, name, actor, &quote!(#support::Delegated<#support::DeclaredOf<Self, #ty>>))
 }
 
-fn header(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
+fn signature(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
-    header_of(common, method, name, actor, &quote!(#support::Returned<Self, #ty>))
+    signature_with_output(common, method, name, actor, &quote!(#support::Returned<Self, #ty>))
 }
 
-fn header_of(
+fn signature_with_output(
     common: &Common<'_>,
     method: &Method,
     name: &TokenStream,
@@ -208,8 +210,8 @@ fn header_of(
     output: &TokenStream,
 ) -> TokenStream {
     let context = &common.context;
-    let user = method.ident.span();
-    let future = future(output, method.asynchronous.unwrap_or(user), user);
+    let user_span = method.ident.span();
+    let future = future(output, method.asynchronous.unwrap_or(user_span), user_span);
     quote! {
         fn #name<'__call>(
             __actor: #actor,
@@ -289,14 +291,14 @@ pub(crate) fn call(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
     let ident = &method.ident;
     if common.is_object {
-        let name = Names::of(method).marker;
+        let name = MethodNames::of(method).marker;
         let arguments = (0..method.parameters().count()).map(argument);
         let object = common.object_trait();
         return quote!(<#ty as #object>::#name(__actor, __context #(, #arguments)*));
     }
     let actor = match method.receiver {
-        Receiver::None => None,
-        Receiver::Shared(_) | Receiver::Exclusive => Some(quote!(__actor)),
+        SelfParameter::None => None,
+        SelfParameter::Shared(_) | SelfParameter::Exclusive => Some(quote!(__actor)),
     };
     let arguments = actor.into_iter().chain(arguments(common, method));
     if common.actor.is_protocol {

@@ -52,7 +52,7 @@ pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> Toke
         },
         Ok(mut other) => {
             not_an_actor(&other, &mut errors);
-            Strip.visit_item_mut(&mut other);
+            RemoveOwnAttributes.visit_item_mut(&mut other);
             other.into_token_stream()
         }
         Err(error) => {
@@ -70,7 +70,7 @@ pub(crate) fn misplaced(item: TokenStream) -> TokenStream {
     let error = syn::Error::new(Span::call_site(), message).to_compile_error();
     let item = match syn::parse2::<ImplItemFn>(item.clone()) {
         Ok(mut function) => {
-            Strip.visit_impl_item_fn_mut(&mut function);
+            RemoveOwnAttributes.visit_impl_item_fn_mut(&mut function);
             function.into_token_stream()
         }
         Err(_) => item,
@@ -106,9 +106,9 @@ fn not_an_actor(item: &Item, errors: &mut Errors) {
 }
 
 /// Removes this macro's attributes from methods, so that rustc does not report them as unknown.
-struct Strip;
+struct RemoveOwnAttributes;
 
-impl Strip {
+impl RemoveOwnAttributes {
     fn method(attributes: &mut Vec<Attribute>, signature: &mut syn::Signature) {
         for name in attr::OF_METHODS {
             attr::take(attributes, name);
@@ -117,7 +117,7 @@ impl Strip {
     }
 }
 
-impl VisitMut for Strip {
+impl VisitMut for RemoveOwnAttributes {
     fn visit_impl_item_fn_mut(&mut self, function: &mut ImplItemFn) {
         Self::method(&mut function.attrs, &mut function.sig);
     }

@@ -15,7 +15,7 @@ use crate::tokens;
 
 /// The impls that are counted together.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Series {
+pub(crate) enum ImplSeries {
     /// Impls without generic parameters and without `extend`.
     OwnImpls,
     /// Impls under `extend`.
@@ -30,12 +30,12 @@ pub(crate) enum Series {
     PartsOfInstances,
 }
 
-static IMPLS: Mutex<BTreeMap<(String, Series), Vec<String>>> = Mutex::new(BTreeMap::new());
+static IMPLS: Mutex<BTreeMap<(String, ImplSeries), Vec<String>>> = Mutex::new(BTreeMap::new());
 
 /// Returns the number of the impl that is being expanded. `label` tells impls apart that have no position.
 ///
 /// An editor expands an impl again and again, and gets the same number for it.
-pub(crate) fn number(actor: &Ident, series: Series, label: &str) -> usize {
+pub(crate) fn number(actor: &Ident, series: ImplSeries, label: &str) -> usize {
     let this = format!("{label} {:?}", Span::call_site());
     with(actor, series, |known| {
         if let Some(number) = known.iter().position(|other| *other == this) {
@@ -47,11 +47,11 @@ pub(crate) fn number(actor: &Ident, series: Series, label: &str) -> usize {
 }
 
 /// Returns how many impls have a number so far.
-pub(crate) fn count(actor: &Ident, series: Series) -> usize {
+pub(crate) fn count(actor: &Ident, series: ImplSeries) -> usize {
     with(actor, series, |known| known.len())
 }
 
-fn with<T>(actor: &Ident, series: Series, run: impl FnOnce(&mut Vec<String>) -> T) -> T {
+fn with<T>(actor: &Ident, series: ImplSeries, run: impl FnOnce(&mut Vec<String>) -> T) -> T {
     let mut impls = IMPLS.lock().unwrap_or_else(PoisonError::into_inner);
     run(impls.entry((tokens::plain_name(actor), series)).or_default())
 }

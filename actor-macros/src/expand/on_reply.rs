@@ -5,7 +5,7 @@ use quote::quote;
 
 use super::{
     assertions, borrowing,
-    common::{Common, Names, declare_marker},
+    common::{Common, MethodNames, declare_marker},
     info, method, reply,
 };
 use crate::{attr, model::Method, tokens};
@@ -14,12 +14,12 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let Method { visibility, attributes, condition, .. } = method;
     let attributes = attr::repeated(attributes);
-    let Names { marker, info: info_name, .. } = Names::of(method);
+    let MethodNames { marker, info: info_name, .. } = MethodNames::of(method);
     let (declared, _, bounds) = bounded.split_for_impl();
     let info = info::expand(common, &quote!(0), method);
     let checks = assertions::expand(common, method);
     let types = common.arguments(method);
-    let (generics, parameters, arguments) = borrowing::taken(common, method);
+    let (generics, parameters, arguments) = borrowing::caller_side(common, method);
     let reply = reply::reply(common, method);
     let result = reply::declared(common, method);
     let body = body(common, method);
@@ -60,12 +60,12 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Generates the item of the `DistributedActor` impl that lists these methods.
 pub(crate) fn table(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, actor, .. } = common;
-    if actor.replies.is_empty() {
+    if actor.reply_methods.is_empty() {
         return TokenStream::new();
     }
-    let entries = actor.replies.iter().map(|method| {
+    let entries = actor.reply_methods.iter().map(|method| {
         let condition = &method.condition;
-        let Names { marker, .. } = Names::of(method);
+        let MethodNames { marker, .. } = MethodNames::of(method);
         quote!(#condition &const { #support::ReplyEntry::<#checked>::of::<#marker>() })
     });
     quote! {

@@ -9,7 +9,7 @@ use quote::{quote, quote_spanned};
 use super::{
     common::{Common, allow},
     info,
-    numbers::{self, Series},
+    numbers::{self, ImplSeries},
 };
 use crate::tokens;
 
@@ -57,7 +57,7 @@ fn failed_part(common: &Common<'_>) -> TokenStream {
     if tokens::has_arguments(&actor.ty) {
         return TokenStream::new();
     }
-    let number = numbers::number(&actor.ident, Series::Parts, "");
+    let number = numbers::number(&actor.ident, ImplSeries::Parts, "");
     let index = numbers::earlier(support, ty, &quote!(IS_PART), number);
     let second = numbers::chosen(support, &quote!(!__IS_ONLY));
     quote! {

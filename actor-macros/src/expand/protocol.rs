@@ -13,7 +13,7 @@ use syn::{
 
 use super::{
     answer, borrowing, chain,
-    common::{Common, Names, allow},
+    common::{Common, MethodNames, allow},
     generic, instance, method, proxy, reply, table,
 };
 use crate::{
@@ -29,7 +29,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let support = &common.support;
     let object = common.object_trait();
     let object_name = common.object_name();
-    let (of_object, _, object_bounds) = common.of_codec.split_for_impl();
+    let (of_object, _, object_bounds) = common.codec_generics.split_for_impl();
     item.colon_token.get_or_insert_default();
     item.supertraits.push(parse_quote!(#object));
     let mut valid = protocol.methods.iter().peekable();
@@ -57,12 +57,12 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let actor = &implementor.ty;
     let names = table::names_are_new(&common);
     let entries = table::entries(&implementor);
-    let list = table::list(&common);
+    let method_list = table::method_list(&common);
     let view = view(&common, &supertraits);
     let probes = &supertraits.probes;
     let instance = instance::declaration(&common);
     let upcast = upcast(&common, &any_object);
-    let unbounded = instance::unbounded(&common.of_codec);
+    let unbounded = instance::unbounded(&common.codec_generics);
     let reachable = supertraits.reachable(&implementor);
     let answers = answer::declarations(&item, &common);
     let (declared, _, bounds) = reachable.split_for_impl();
@@ -91,7 +91,7 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
             #(#on_objects)*
             #(#on_actors)*
             #names
-            #list
+            #method_list
             #object_impl
             #upcast
             #answers
@@ -217,7 +217,7 @@ fn view(common: &Common<'_>, supertraits: &Supertraits) -> TokenStream {
     let protocol = common.protocol();
     let called = quote!(__Called);
     let rest = supertraits.chain(common, quote!(__Rest));
-    let chain::View { ty, mut generics, items } = chain::view(common, &quote!(dyn #protocol), &rest);
+    let chain::GeneratedView { ty, mut generics, items } = chain::view(common, &quote!(dyn #protocol), &rest);
     let has_kind = parse_quote!(<#called as #support::Callable>::Context: #support::ContextKind);
     generics.make_where_clause().predicates.push(has_kind);
     let (declared, _, bounds) = generics.split_for_impl();
@@ -312,7 +312,7 @@ fn any_object<'a>(common: &Common<'a>) -> Common<'a> {
 }
 
 fn generic_over<'a>(common: &Common<'a>, ty: TokenStream, bounds: &TokenStream) -> Common<'a> {
-    let mut generics = common.of_codec.clone();
+    let mut generics = common.codec_generics.clone();
     generics.params.push(parse_quote!(#ty: #bounds));
     let mut bounded = generics.clone();
     bounded.make_where_clause().predicates.extend(common.bound(&ty));
@@ -327,7 +327,7 @@ fn object_impl(implementor: &Common<'_>) -> TokenStream {
     let object = implementor.object_trait();
     let uses_context = actor.methods.iter().any(Method::uses_context);
     let is_actor = uses_context.then(|| quote!(+ #support::DistributedActor<System = #system>));
-    let mut generics = implementor.of_codec.clone();
+    let mut generics = implementor.codec_generics.clone();
     generics.params.push(parse_quote!(#ty: #protocol #is_actor));
     let (declared, _, bounds) = generics.split_for_impl();
     let methods = actor.methods.iter().map(|method| object_method(implementor, method));
@@ -343,7 +343,7 @@ fn object_impl(implementor: &Common<'_>) -> TokenStream {
 fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
     let support = &common.support;
     let condition = &method.condition;
-    let name = Names::of(method).marker;
+    let name = MethodNames::of(method).marker;
     let arguments = method.parameters().enumerate().map(|(index, parameter)| {
         let name = method::argument(index);
         let ty = &parameter.ty;

@@ -134,8 +134,8 @@ pub(crate) fn method(
     let support = &common.support;
     let Method { visibility, attributes, condition, .. } = method;
     let attributes = attr::repeated(attributes);
-    let ident = tokens::borrowed(&method.ident);
-    let (mut generics, parameters, tuple) = borrowing::taken(common, method);
+    let ident = tokens::repeated_ident(&method.ident);
+    let (mut generics, parameters, tuple) = borrowing::caller_side(common, method);
     let arguments = common.arguments_value(method, tuple);
     let ty = called.unwrap_or(&common.ty);
     let marker = match called {
@@ -149,7 +149,7 @@ pub(crate) fn method(
         bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
         if common.instance.is_some() {
             let system = &common.system;
-            let mut own = common.of_codec.clone();
+            let mut own = common.codec_generics.clone();
             own.params.extend(method.lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
             let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
             bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
@@ -176,7 +176,7 @@ pub(crate) fn stand_ins(common: &Common<'_>, generics: &Generics, proxy: &TokenS
     let bound = parse_quote!(for<'__any> #support::ActorRef<#ty>: #support::PutDistributedOnTheMethod<#ty>);
     generics.make_where_clause().predicates.push(bound);
     let (declared, _, bounds) = generics.split_for_impl();
-    let names = actor.undistributed.iter().map(tokens::borrowed);
+    let names = actor.undistributed.iter().map(tokens::repeated_ident);
     quote! {
         #[doc(hidden)]
         impl #declared #proxy #bounds {

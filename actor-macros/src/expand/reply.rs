@@ -4,11 +4,11 @@ use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::{GenericArgument, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
 
-use super::common::{Common, Names};
+use super::common::{Common, MethodNames};
 use crate::{model::Method, tokens};
 
 /// How the macro finds out whether a method returns a `Result`.
-pub(crate) enum Kind<'a> {
+pub(crate) enum ReturnKind<'a> {
     /// rustc decides, and sees through aliases. This works only if the type mentions no generic parameter.
     Probed,
     Value,
@@ -16,18 +16,18 @@ pub(crate) enum Kind<'a> {
     Result(Option<(&'a Type, &'a Type)>),
 }
 
-pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> Kind<'a> {
+pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> ReturnKind<'a> {
     let written = method.result.as_ref().and_then(written_result);
     if method.options.result {
-        Kind::Result(written)
+        ReturnKind::Result(written)
     } else if method.result.is_none() {
-        Kind::Value
+        ReturnKind::Value
     } else if !is_generic(common, declared(common, method)) {
-        Kind::Probed
+        ReturnKind::Probed
     } else if method.result.as_ref().is_some_and(|ty| tokens::is_named(ty, "Result")) {
-        Kind::Result(written)
+        ReturnKind::Result(written)
     } else {
-        Kind::Value
+        ReturnKind::Value
     }
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Returns the type that implements `Reply`.
 pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
     let support = &common.support;
-    let Names { is_result, form, .. } = Names::of(method);
+    let MethodNames { is_result, form, .. } = MethodNames::of(method);
     let declared = declared(common, method);
     if method.options.local {
         return quote!(#support::LocalReply<#declared, { #is_result }>);
@@ -50,7 +50,7 @@ pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Returns the impl whose functions convert the error of what the method has returned.
 pub(crate) fn conversion(common: &Common<'_>, method: &Method) -> TokenStream {
     let support = &common.support;
-    let Names { is_result, form, .. } = Names::of(method);
+    let MethodNames { is_result, form, .. } = MethodNames::of(method);
     let declared = declared(common, method);
     quote!(<#support::As<#declared, { #is_result }> as #support::InForm<{ #form }>>)
 }
@@ -91,7 +91,7 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
         if is_generic(common, &ty) { None } else { Some(ty) }
     };
     // Replaces the arguments that are generic.
-    let instance = |ty: &Type, stand_ins: &[Type]| {
+    let with_stand_ins = |ty: &Type, stand_ins: &[Type]| {
         let Type::Path(mut ty) = tokens::peeled(ty).clone() else { return None };
         let PathArguments::AngleBracketed(list) = &mut ty.path.segments.last_mut()?.arguments else { return None };
         for (argument, stand_in) in list.args.iter_mut().zip(stand_ins) {
@@ -109,7 +109,7 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
             Some(error) => error,
             None if tokens::is_named(error, "CallError") => {
                 let stand_ins = [parse_quote!(::core::primitive::u8), parse_quote!(#support::SystemError)];
-                instance(error, &stand_ins)?
+                with_stand_ins(error, &stand_ins)?
             }
             None => return None,
         };
@@ -119,7 +119,7 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
         return None;
     }
     let any: Type = parse_quote!(#support::AnyValue<'__any>);
-    let result = instance(result, std::slice::from_ref(&any))?;
+    let result = with_stand_ins(result, std::slice::from_ref(&any))?;
     Some(quote!(for<'__any> fn(#any) -> #result))
 }
 

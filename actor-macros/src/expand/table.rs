@@ -5,7 +5,7 @@ use quote::{quote, quote_spanned};
 
 use super::{
     chain,
-    common::{Common, Names},
+    common::{Common, MethodNames},
     hooks, info, on_reply,
 };
 use crate::{model::Method, tokens};
@@ -21,11 +21,11 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let later = later(common, &quote!(1));
     let is_reentrant = chain::is_reentrant_from(support, &quote!(Self), &quote!(#first_part));
     let names = names_are_new(common);
-    let list = list(common);
+    let method_list = method_list(common);
     let hooks = hooks::items(common);
-    let marks = hooks::marks(common);
-    let about = about(common);
-    let replies = on_reply::table(common);
+    let handler_impls = hooks::handler_impls(common);
+    let actor_constants = actor_constants(common);
+    let reply_methods = on_reply::table(common);
     quote! {
         #later
 
@@ -33,20 +33,20 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
         impl #declared #support::DistributedActor for #implementor #bounds {
             const METHODS: &'static [#support::Entry<Self>] = #entries;
             const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = #is_reentrant;
-            #about
+            #actor_constants
             #hooks
-            #replies
+            #reply_methods
         }
         #[automatically_derived]
         impl #marked #support::Mark<#support::OwnImpl> for #implementor #own_bounds {}
-        #list
-        #marks
+        #method_list
+        #handler_impls
         #names
     }
 }
 
 /// Generates the actor's name, its choice for cancellation and, if its type has generic arguments, the search for its generic impls of protocols.
-fn about(common: &Common<'_>) -> TokenStream {
+fn actor_constants(common: &Common<'_>) -> TokenStream {
     let Common { support, actor, .. } = common;
     let name = actor.options.name.as_ref().map_or_else(|| tokens::plain_name(&actor.ident), syn::LitStr::value);
     let completes = actor.options.cancellation.as_ref().map(|choice| {
@@ -111,7 +111,7 @@ pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
 /// Generates the descriptions of the same methods.
 pub(crate) fn called(common: &Common<'_>) -> TokenStream {
     joined(common, &quote!(CALLED), |method| {
-        let info = Names::of(method).info;
+        let info = MethodNames::of(method).info;
         quote!(&#info)
     })
 }
@@ -128,7 +128,7 @@ fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> To
 }
 
 /// Generates the list by which calls are passed on to an actor on another node, without its type.
-pub(crate) fn list(common: &Common<'_>) -> TokenStream {
+pub(crate) fn method_list(common: &Common<'_>) -> TokenStream {
     let Common { support, implementor, bounded, .. } = common;
     let bounded = common.with_state(bounded);
     let (declared, _, bounds) = bounded.split_for_impl();
@@ -136,7 +136,7 @@ pub(crate) fn list(common: &Common<'_>) -> TokenStream {
     if common.is_object {
         // References outlive all lifetimes that a protocol's object could have.
         let protocol = common.protocol();
-        let (declared, ..) = common.of_codec.split_for_impl();
+        let (declared, ..) = common.codec_generics.split_for_impl();
         header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
     }
     let forwards = forwards(common);
@@ -157,16 +157,16 @@ pub(crate) fn names_are_new(common: &Common<'_>) -> TokenStream {
     }
     let hashes = actor.methods.iter().map(|method| {
         let condition = &method.condition;
-        let Names { info, .. } = Names::of(method);
+        let MethodNames { info, .. } = MethodNames::of(method);
         quote!(#condition #info.hash())
     });
     let assertions = actor.methods.iter().skip(1).map(|method| {
         let condition = &method.condition;
-        let Names { mut info, .. } = Names::of(method);
-        let user = method.options.name.as_ref().map_or_else(|| method.ident.span(), syn::LitStr::span);
-        info.set_span(user);
-        let support = tokens::located(support.clone(), user);
-        let assertion = quote_spanned!(user=> #support::assert_new_name(__hashes, #info.position()));
+        let MethodNames { mut info, .. } = MethodNames::of(method);
+        let user_span = method.options.name.as_ref().map_or_else(|| method.ident.span(), syn::LitStr::span);
+        info.set_span(user_span);
+        let support = tokens::located(support.clone(), user_span);
+        let assertion = quote_spanned!(user_span=> #support::assert_new_name(__hashes, #info.position()));
         quote!(#condition const _: () = #assertion;)
     });
     quote! {

@@ -8,7 +8,7 @@ use crate::{
     attr,
     diagnostics::Errors,
     parse,
-    shape::{Role, Shape, Spelling},
+    shape::{BorrowShape, Spelling, UsedAs},
     tokens::text,
 };
 
@@ -49,7 +49,7 @@ fn a_borrowed_parameter_travels_as_its_owned_type_and_a_borrowed_result_is_refus
         ("Vec<(u8, &[&str])>", "Vec<(u8, Vec<String>)>"),
     ] {
         assert!(errors_of(&format!("#[distributed] fn hello(&self, name: {borrowed}) {{}}")).is_empty());
-        let shape = Shape::of(&syn::parse2(tokens(borrowed)).unwrap(), Role::Parameter);
+        let shape = BorrowShape::of(&syn::parse2(tokens(borrowed)).unwrap(), UsedAs::Parameter);
         assert_eq!(text(shape.owned(Spelling::Plain, Span::call_site())), owned);
         let expected = format!("a result is sent to the caller, so it cannot be borrowed: write `{owned}`");
         assert_eq!(error_of(&format!("fn hello(&self) -> {borrowed}")), expected);
