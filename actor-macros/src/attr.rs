@@ -71,6 +71,7 @@ pub(crate) fn actor_options(tokens: TokenStream, errors: &mut Errors) -> ActorOp
 pub(crate) fn method_options(attribute: &Attribute, errors: &mut Errors) -> MethodOptions {
     let local = is(attribute, LOCAL);
     let mut options = MethodOptions { local, ..MethodOptions::default() };
+    // These keep the words as they were written, for the errors of a constructor to point at.
     let mut result = None;
     let mut spawn = None;
     let mut urgent = None;
@@ -136,17 +137,17 @@ pub(crate) fn has_name(path: &Path, name: &str) -> bool {
     path.segments.last().is_some_and(|segment| segment.ident == name)
 }
 
-/// Returns `true` for the attributes that make a method callable through a reference.
+/// Returns `true` for a *mark*: `#[distributed]` or `#[local]`, which make a method callable through a reference.
 pub(crate) fn is_mark(attribute: &Attribute) -> bool {
     is(attribute, DISTRIBUTED) || is(attribute, LOCAL)
 }
 
-/// Removes those attributes, and returns them.
+/// Removes `#[distributed]` and `#[local]`, and returns them.
 pub(crate) fn take_marks(attributes: &mut Vec<Attribute>) -> Vec<Attribute> {
     attributes.extract_if(.., |attribute| is_mark(attribute)).collect()
 }
 
-/// Returns the name of such an attribute.
+/// Returns "distributed" or "local", whichever the mark is.
 pub(crate) fn name_of_mark(mark: &Attribute) -> &'static str {
     if is(mark, LOCAL) { LOCAL } else { DISTRIBUTED }
 }
@@ -183,6 +184,7 @@ pub(crate) fn condition(attributes: &[Attribute]) -> Option<CfgCondition> {
                 && let Meta::List(list) = &inner
             {
                 let inner_predicate = &list.tokens;
+                // `#[cfg_attr(a, cfg(b))]` removes the item only if `a` holds and `b` does not.
                 predicates.push(quote!(any(not(#predicate), #inner_predicate)));
             }
         }
@@ -282,6 +284,7 @@ fn skip_to_next_option(input: ParseStream<'_>) -> syn::Result<()> {
     Ok(())
 }
 
+/// Reads `= value` after an option. `expected` describes the value in the error.
 fn value<T: syn::parse::Parse>(option: &Ident, expected: &str, input: ParseStream<'_>) -> syn::Result<T> {
     value_with(option, expected, input, T::parse)
 }
@@ -305,6 +308,7 @@ fn name(option: &Ident, input: ParseStream<'_>) -> syn::Result<LitStr> {
     Ok(name)
 }
 
+/// Checks that no value follows the option, and returns the option.
 fn flag(option: &Ident, input: ParseStream<'_>) -> syn::Result<Ident> {
     if input.peek(Token![=]) || input.peek(syn::token::Paren) {
         return Err(syn::Error::new(option.span(), format!("`{option}` takes no value: write `{option}` alone")));
@@ -321,6 +325,7 @@ fn set_cancellation(slot: &mut Option<Cancellation>, word: Ident, errors: &mut E
     set_once(slot, &word, choice, errors);
 }
 
+/// Stores the value of an option, and reports the option if it was given before.
 fn set_once<T>(slot: &mut Option<T>, option: &Ident, value: T, errors: &mut Errors) {
     if slot.replace(value).is_some() {
         errors.at(option, format!("`{option}` is given twice: keep one"));

@@ -6,7 +6,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use quote::ToTokens;
 use syn::{Attribute, ImplItemFn};
 
-/// Separated by spaces.
+/// The macros that await only if their input does. Like the lists below, it is separated by spaces.
 const STANDARD_MACROS: &str = "assert assert_eq assert_ne cfg concat dbg debug_assert debug_assert_eq debug_assert_ne eprint \
     eprintln format format_args matches panic print println stringify todo unimplemented unreachable vec write writeln";
 /// The macros of these crates are known by their paths.
@@ -19,6 +19,7 @@ const ATTRIBUTES: &str = "allow cfg cold deny deprecated distributed doc expect 
 /// Returns `false` if the body of `function` is known to have no await. `outer` are the attributes of its impl.
 pub(crate) fn may_await(function: &ImplItemFn, outer: &[Attribute]) -> bool {
     let is_known = |attribute: &Attribute| attribute.path().get_ident().is_some_and(|name| is_in(ATTRIBUTES, name));
+    // An unknown attribute may be a macro that adds an await to the body.
     let has_unknown_attribute = !outer.iter().chain(&function.attrs).all(is_known);
     has_unknown_attribute || has_await(function.block.to_token_stream())
 }
@@ -51,6 +52,7 @@ fn calls_unknown_macro(before: &[TokenTree]) -> bool {
         return false;
     }
     match path {
+        // `tracing::info!` is known, but `own::tracing::info!` may be any macro.
         [outer @ .., Ident(krate), _, _] if is_path(path) => is_path(outer) || !is_in(CRATES, krate),
         _ => !is_in(STANDARD_MACROS, name) && !is_in(KEYWORDS, name),
     }

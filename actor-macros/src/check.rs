@@ -1,4 +1,6 @@
 //! Checks for errors that are visible in the source. Each message says what to write instead.
+//!
+//! A parameter `kind` is the name of a method's attribute, "distributed" or "local", as the messages call the method.
 
 use proc_macro2::Ident;
 use syn::{
@@ -76,6 +78,7 @@ pub(crate) fn header(item: &ItemImpl, errors: &mut Errors) -> Option<Ident> {
         for argument in &arguments.args {
             if let GenericArgument::Lifetime(lifetime) = argument
                 && lifetime.ident != "static"
+                // A lifetime that the impl declares was reported above.
                 && item.generics.lifetimes().all(|declared| declared.lifetime != *lifetime)
             {
                 errors.at(lifetime, "an actor cannot borrow: write `'static`");
@@ -140,6 +143,7 @@ pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut
 pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     let mut kept: Vec<Method> = Vec::new();
     for mut method in methods.drain(..) {
+        // Two methods that both have a `#[cfg]` may never exist in the same build.
         let conditional = method.condition.is_some();
         let others: Vec<_> = kept.iter().filter(|other| !conditional || other.condition.is_none()).collect();
         let wire_name = chosen_wire_name(&method);
@@ -160,6 +164,7 @@ pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     *methods = kept;
 }
 
+/// Returns the value of the option `name = ".."`.
 fn chosen_wire_name(method: &Method) -> Option<String> {
     method.options.name.as_ref().map(syn::LitStr::value)
 }
@@ -312,6 +317,7 @@ fn generics(signature: &Signature, kind: &str, errors: &mut Errors) {
             ),
         }
     }
+    // The bounds of a generic method need no error of their own: its parameters were reported above.
     if let Some(clause) = &signature.generics.where_clause
         && parameter_names(&signature.generics).is_empty()
         && !clause.predicates.iter().all(|predicate| matches!(predicate, WherePredicate::Lifetime(_)))
@@ -364,6 +370,7 @@ fn inputs(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, err
             }
             None => {
                 parameters += 1;
+                // Only the first parameter beyond the limit is reported.
                 if parameters == PARAMETERS_MAX + 1 {
                     let message =
                         format!("a {kind} method takes at most 12 parameters: put some of them into a struct");

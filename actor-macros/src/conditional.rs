@@ -20,6 +20,7 @@ pub(crate) fn split(item: &mut Item, attribute: &TokenStream) -> Option<TokenStr
     Some(quote!(#[cfg(#predicate)] #attribute #with #[cfg(not(#predicate))] #attribute #without))
 }
 
+/// Returns the first predicate on which it depends whether a function is distributed, is a hook, or takes the context.
 fn first_open_predicate(item: &mut Item) -> Option<TokenStream> {
     let has_hooks = matches!(item, Item::Impl(_));
     for (attributes, signature) in functions(item) {
@@ -49,7 +50,7 @@ fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
     functions
 }
 
-/// Returns a predicate that decides what a function is to this macro.
+/// Returns the predicate of the first `#[cfg_attr(..)]` around an attribute of this macro, on a function or its inputs.
 fn predicate_of_own_attribute(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
     let first = |attributes: &[Attribute]| {
         let mut conditional = attributes.iter().filter_map(|attribute| attr::conditional(&attribute.meta));
@@ -65,7 +66,8 @@ fn is_own(meta: &Meta) -> bool {
         || attr::conditional(meta).is_some_and(|(_, inner)| inner.iter().any(is_own))
 }
 
-/// Returns the condition under which a hook exists. Methods keep theirs: the generated code repeats it.
+/// Returns the `#[cfg]` of a hook or of a method under `#[on_reply]`. That of a distributed method need not be decided:
+/// the generated code repeats it.
 fn condition_of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
     let is_hook =
         |attribute| !attr::is_mark(attribute) && attr::OF_METHODS.iter().any(|name| attr::is(attribute, name));
@@ -75,7 +77,7 @@ fn condition_of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
     attr::condition(attributes).map(|condition| condition.0)
 }
 
-/// The value of one predicate.
+/// The value that one predicate is assumed to have. Predicates are compared by their text.
 struct Decision {
     predicate: String,
     is_met: bool,
@@ -89,6 +91,7 @@ impl Decision {
                 _ => true,
             });
         }
+        // The methods of a protocol and of its impls are distributed without a mark.
         let has_marks = matches!(item, Item::Impl(item) if item.trait_.is_none());
         for (attributes, signature) in functions(item) {
             let is_marked = |attributes: &[Attribute]| attributes.iter().any(|attribute| is_own(&attribute.meta));
@@ -122,6 +125,7 @@ impl Decision {
         self.is_met
     }
 
+    /// Replaces each `#[cfg_attr(..)]` with this predicate by the attributes within it, or by nothing.
     fn apply_to_attributes(&self, attributes: &mut Vec<Attribute>) {
         for attribute in std::mem::take(attributes) {
             match attr::conditional(&attribute.meta) {

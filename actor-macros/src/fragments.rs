@@ -1,8 +1,9 @@
 //! Parses an item so that each fragment of a `macro_rules!` keeps its meaning.
 //!
-//! A fragment such as `$v` in `$v * 2` arrives in an invisible group. rustc ignores that group once a macro has taken the
-//! tokens around it apart, and `1 + 2` then makes 5. So the bodies of functions are never taken apart. Elsewhere, a
-//! fragment gets real delimiters where it needs them.
+//! A fragment such as `$v` in `$v * 2` arrives in an invisible group. rustc ignores that group once a macro has taken
+//! the tokens around it apart. If `$v` is `1 + 2`, the result is then 5 instead of 6. So the bodies of functions are
+//! never taken apart: each is *sealed* in a macro call before syn parses the item, and unsealed afterwards. Elsewhere,
+//! a fragment gets real delimiters where it needs them.
 
 use proc_macro2::{Delimiter, Group, TokenStream, TokenTree};
 use quote::quote;
@@ -34,7 +35,8 @@ pub(crate) fn block(brace_token: token::Brace, tokens: TokenStream) -> Block {
     Block { brace_token, stmts: vec![Stmt::Expr(Expr::Verbatim(tokens), None)] }
 }
 
-/// Seals the bodies and the blocks after a `=`. Encloses patterns with alternatives, whose groups syn drops.
+/// Seals the bodies, and the blocks after a `=`. Puts parentheses around a fragment such as `A | B`, because syn drops
+/// the invisible group of a pattern.
 fn prepared(tokens: TokenStream) -> TokenStream {
     let mut done: Vec<TokenTree> = Vec::new();
     for tree in tokens {
@@ -47,6 +49,7 @@ fn prepared(tokens: TokenStream) -> TokenStream {
     done.into_iter().collect()
 }
 
+/// Prepares one group. The tokens `before` it show what kind of group it is.
 fn prepared_group(group: Group, before: &[TokenTree]) -> Group {
     let follows = |sign| before.last().is_some_and(|last| is_sign(last, sign));
     let is_fragment = group.delimiter() == Delimiter::None;
@@ -84,7 +87,8 @@ fn braces(group: &Group) -> Option<Group> {
     }
 }
 
-/// The macro reads such attributes as those of the function, so syn has to see them.
+/// Returns `true` if the body begins with `#![..]`. Such an attribute belongs to the function, so syn has to see it,
+/// and the body cannot be sealed.
 fn has_inner_attributes(body: &Group) -> bool {
     let start: Vec<_> = body.stream().into_iter().take(2).collect();
     matches!(&start[..], [first, second] if is_sign(first, '#') && is_sign(second, '!'))
@@ -118,7 +122,8 @@ impl VisitMut for Unseal {
         }
     }
 
-    /// syn prints an expression with the parentheses that its tree needs, but takes an invisible group for such.
+    /// Removes the invisible groups. syn prints an expression with the parentheses that its tree needs, but would leave
+    /// them out around such a group.
     fn visit_expr_mut(&mut self, expr: &mut Expr) {
         visit_mut::visit_expr_mut(self, expr);
         // To syn, the fragment of a `let` statement is an expression.

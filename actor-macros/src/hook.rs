@@ -64,6 +64,7 @@ pub(crate) enum FoundHook {
     Hook(Hook),
 }
 
+/// Checks the signature of a hook. The result is valid only if no error was added.
 fn read(
     function: &ImplItemFn,
     event: HookEvent,

@@ -1,8 +1,12 @@
 //! The attribute `#[distributed_actor]`, re-exported and documented by `distributed-actor`.
 //!
 //! For each distributed method, it generates one marker type, one method of the actor's proxy and one entry in the
-//! actor's dispatch table. They connect the method to the generic code in `actor-core`. `tests/golden.rs` shows whole
+//! actor's dispatch table. They connect the method to the generic code in `actor-core`. `tests/golden/` shows whole
 //! expansions.
+//!
+//! `parse.rs` reads an item into the types of `model.rs`, `check.rs` reports what is wrong with it, and `expand/`
+//! generates the code. An invalid method is left out and the rest is still generated, so that one mistake causes one
+//! error.
 
 mod attr;
 mod awaits;

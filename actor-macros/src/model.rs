@@ -1,11 +1,13 @@
 //! The model of an actor, built from an impl that was read and checked.
+//!
+//! An actor's *own impl* is the one without `extend` and without a trait. A *further impl* has `extend`.
 
 use proc_macro2::{Span, TokenStream};
 use syn::{Attribute, GenericParam, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
 
 use crate::shape::BorrowShape;
 
-/// An impl under `#[distributed_actor]`, or a protocol: a trait under it.
+/// An own impl, a further impl, or a protocol: a trait under `#[distributed_actor]`.
 pub(crate) struct Actor {
     /// The type of the impl, with its generics.
     pub(crate) ty: Type,
@@ -22,7 +24,7 @@ pub(crate) struct Actor {
     pub(crate) reply_methods: Vec<Method>,
     /// At most one of each kind.
     pub(crate) hooks: Vec<Hook>,
-    /// The names of the methods that are not distributed.
+    /// The names of the methods that are not distributed. A call of one through a reference gets an error that says so.
     pub(crate) undistributed: Vec<Ident>,
     /// `true` for a trait. `ty` is then its trait object.
     pub(crate) is_protocol: bool,
@@ -30,6 +32,8 @@ pub(crate) struct Actor {
 
 impl Actor {
     /// Returns the parameters in which the instances of a protocol differ: all but its lifetime and its actor system.
+    ///
+    /// `Subscriber<u8>` is an instance of `Subscriber<E>`. An impl has no such parameters.
     pub(crate) fn instance_generics(&self) -> Generics {
         if !self.is_protocol {
             return Generics::default();
@@ -108,6 +112,7 @@ impl ActorOptions {
 
 /// The option `complete` or `cancellable`.
 pub(crate) struct Cancellation {
+    /// The option as the user wrote it, for errors to point at.
     pub(crate) word: Ident,
     pub(crate) completes: bool,
 }
@@ -126,7 +131,7 @@ pub(crate) struct Method {
     pub(crate) lifetimes: Vec<Lifetime>,
     /// The type of the reply, in its owned form. `None` if the signature declares no return type.
     pub(crate) result: Option<Type>,
-    /// The shape of the declared return type, if that borrows.
+    /// The shape of the declared return type, if that borrows, as `&'static str` does.
     pub(crate) returned: Option<BorrowShape>,
     /// `true` if the method returns its reply in a `Delegated<..>`.
     pub(crate) delegates: bool,
@@ -145,6 +150,7 @@ pub(crate) struct MethodOptions {
     pub(crate) urgent: bool,
     /// The method that tells whether a call may run.
     pub(crate) when: Option<Ident>,
+    /// `true` if the user says that the return type is a `Result`, whatever its name.
     pub(crate) result: bool,
     /// `true` for a constructor.
     pub(crate) spawn: bool,

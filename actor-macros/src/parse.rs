@@ -65,6 +65,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
             _ => {}
         }
     }
+    // The only method with `&self` may have been left out for an error of its own.
     if errors.count() == before {
         check::reentrant(&options, &methods, errors);
     }
@@ -72,6 +73,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
     check::names(&mut constructors, errors);
     check::constructors_of(&item.generics, &mut constructors, errors);
     let ident = check::header(item, errors);
+    // Under `#[cfg]`, a name may occur both with and without the attribute. The proxy can have it only once.
     undistributed.retain(|name| methods.iter().all(|method: &Method| method.ident != *name));
     match options.extend {
         Some(_) => check::extension(item, &options, &hooks, &reply_methods, errors)?,
@@ -108,6 +110,7 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
     let mut is_valid = true;
     for each in &mut item.items {
         match each {
+            // Reported above, once for the whole trait.
             TraitItem::Fn(function) if check::is_of_async_trait(&function.sig) => {}
             TraitItem::Fn(function) => {
                 let read = method(&mut function.attrs, &item.vis, &mut function.sig, DeclaredIn::Protocol, errors);
@@ -132,6 +135,7 @@ pub(crate) fn protocol(item: &mut ItemTrait, options: ActorOptions, errors: &mut
     let ident = item.ident.clone();
     let (_, arguments, _) = item.generics.split_for_impl();
     let mut generics = item.generics.clone();
+    // The lifetime of the trait object below.
     generics.params.insert(0, parse_quote!('__object));
     if header.is_none() || !is_valid {
         return None;
@@ -227,14 +231,15 @@ fn is_open(generics: &Generics, protocol: &Path, actor: &Type) -> bool {
     })
 }
 
+/// Where a method stands. An impl has to mark its distributed methods, and a protocol does not.
 #[derive(Clone, Copy, PartialEq)]
 enum DeclaredIn {
     Impl,
     Protocol,
 }
 
-/// Reads one method. Returns `None` if it is not distributed, or is invalid. The methods of a protocol are distributed
-/// without an attribute.
+/// Reads one method or constructor, and removes this macro's own attributes from it. Returns `None` if it is not
+/// distributed, or is invalid.
 fn method(
     attributes: &mut Vec<Attribute>,
     visibility: &Visibility,
@@ -253,6 +258,7 @@ fn method(
         return None;
     }
     let before = errors.count();
+    // The checks and the model see one spelling of each signature. The user's function stays as it was written.
     let signature = &as_async(shape::with_impl_traits(signature));
     for second in marks.iter().skip(1) {
         let name = attr::name_of_mark(second);
@@ -376,6 +382,7 @@ fn receiver(receiver: &syn::Receiver) -> SelfParameter {
     }
 }
 
+/// Reads the inputs after `self`. `contexts` has the `#[ctx]` attribute of each input, if it has one.
 fn arguments(signature: &Signature, contexts: &[Option<Attribute>]) -> Vec<Argument> {
     let mut typed = Vec::new();
     for (input, context) in signature.inputs.iter().zip(contexts) {
@@ -409,6 +416,7 @@ fn written_name(pattern: &Pat) -> Option<&Ident> {
     }
 }
 
+/// Returns a name for a parameter that is written as a pattern. It differs from all names that are `taken`.
 fn free_name(index: usize, at: Span, taken: &[Ident]) -> Ident {
     let mut text = format!("arg{index}");
     while taken.iter().any(|name| name == &text) {
@@ -417,6 +425,7 @@ fn free_name(index: usize, at: Span, taken: &[Ident]) -> Ident {
     tokens::ident(&text, at)
 }
 
+/// Reports and removes `#[distributed]` and `#[local]` on an item that is not a function.
 fn not_a_method(attributes: &mut Vec<Attribute>, errors: &mut Errors) {
     for attribute in attr::take_marks(attributes) {
         let name = attr::name_of_mark(&attribute);

@@ -1,4 +1,6 @@
 //! The shape of a type that borrows, such as `Option<&str>`, and the owned type that travels in its place.
+//!
+//! The macro sees only how a type is written, so it recognizes `Vec`, `Cow` and the others by their names.
 
 use proc_macro2::Span;
 use quote::{ToTokens, quote, quote_spanned};
@@ -13,7 +15,7 @@ use crate::tokens::{arguments_of, ends, last_segment, mentions, peeled};
 /// The collections whose items may borrow, each with the number of its type arguments.
 const COLLECTIONS: [(&str, usize); 6] =
     [("Vec", 1), ("VecDeque", 1), ("BTreeSet", 1), ("HashSet", 1), ("BTreeMap", 2), ("HashMap", 2)];
-/// The types without a size that have an owned form, beside slices.
+/// The types without a size that have an owned form, beside slices, each with the name of that form.
 const TEXTS: [(&str, &str); 4] = [("str", "String"), ("Path", "PathBuf"), ("OsStr", "OsString"), ("CStr", "CString")];
 
 /// A type, taken apart as far as it borrows.
@@ -43,7 +45,7 @@ pub(crate) enum BorrowShape {
     Array(Box<BorrowShape>, Expr),
 }
 
-/// Where a type stands.
+/// Where in a signature a type stands, which decides how long it may borrow.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum UsedAs {
     /// It may borrow for the time of the call.
@@ -113,6 +115,7 @@ impl BorrowShape {
                 UsedAs::Result => is_static,
             }
         };
+        // The shapes of these types, if at least one of them borrows.
         let all = |types: Vec<&Type>| {
             let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, used_as)).collect();
             if shapes.iter().all(Self::is_owned) { None } else { Some(shapes) }
@@ -127,6 +130,7 @@ impl BorrowShape {
             Type::Path(it) if it.qself.is_none() => &it.path,
             _ => return None,
         };
+        // The shape keeps the path without its arguments, and `owned` adds the owned ones.
         let mut bare = path.clone();
         let last = bare.segments.last_mut()?;
         let PathArguments::AngleBracketed(written) = std::mem::take(&mut last.arguments) else { return None };
@@ -139,6 +143,7 @@ impl BorrowShape {
                 }
                 Self::behind_reference(inner, used_as).map(|inner| Self::Cow(inner.into()))
             }
+            // Some argument is not a type, but for example a lifetime.
             _ if arguments.len() != written.args.len() => None,
             ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, used_as)?.into())),
             ("Result", [_] | [_, _], _) if used_as == UsedAs::Result => Some(Self::Result(bare, all(arguments)?)),
@@ -180,6 +185,7 @@ impl BorrowShape {
                 },
                 ("IntoIterator", GenericArgument::AssocType(item)) if item.ident == "Item" => {
                     let item = Self::of(&item.ty, UsedAs::Parameter);
+                    // The method consumes the owned items, so nothing would remain for a reference to point to.
                     if item.depth() == 0 { Some(Self::Items(item.into())) } else { None }
                 }
                 _ => None,
@@ -187,7 +193,8 @@ impl BorrowShape {
         })
     }
 
-    /// Returns how many references lie within each other in the value that the method gets.
+    /// Returns how many references lie within each other in the value that the method gets: 1 for `Option<&str>`, and 2
+    /// for `&[&str]`. An `impl Trait` has none, because the method gets the owned value.
     pub(crate) fn depth(&self) -> usize {
         match self {
             Self::Owned(_) | Self::Into(_) | Self::AsRef(..) | Self::Items(_) => 0,
@@ -226,6 +233,7 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
             }
         }
         let name = std::slice::from_ref(&parameter.ident);
+        // The parentheses keep the bounds together behind a `&`.
         let Ok(replacement) = syn::parse2::<Type>(quote!((impl #(#bounds)+*))) else { continue };
         let is_only_in_inputs = mentions(&signature.inputs, name) && !mentions(&signature.output, name);
         if !is_only_in_inputs || BorrowShape::of(&replacement, UsedAs::Parameter).is_owned() {
@@ -247,6 +255,7 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     signature
 }
 
+/// Replaces each use of a generic parameter in a type.
 struct ReplaceParameter<'a> {
     parameter: &'a Ident,
     replacement: &'a Type,

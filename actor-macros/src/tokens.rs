@@ -1,4 +1,7 @@
-//! Helpers for tokens: types as text, and types with `Self` replaced.
+//! Helpers for tokens: their spans, types as text, and types with `Self` replaced.
+//!
+//! A span has a position, at which rustc reports errors, and a hygiene, which says where a name is resolved. [`ident`]
+//! and [`repeated_ident`] take only the position from the user's code. [`located`] takes both.
 
 use proc_macro2::{Delimiter, Group, Ident, Spacing, Span, TokenStream, TokenTree};
 use quote::{ToTokens, quote};
@@ -16,7 +19,7 @@ pub(crate) fn ident(text: &str, at: Span) -> Ident {
     Ident::new(text, Span::call_site().located_at(at))
 }
 
-/// Returns a name from the user's code for use in generated code.
+/// Does what [`ident`] does for a name from the user's code, and keeps its `r#`.
 pub(crate) fn repeated_ident(ident: &Ident) -> Ident {
     let mut repeated = ident.clone();
     repeated.set_span(Span::call_site().located_at(ident.span()));
@@ -92,7 +95,8 @@ pub(crate) fn located(tokens: TokenStream, at: Span) -> TokenStream {
     tokens.into_iter().map(relocate).collect()
 }
 
-/// Returns the first and the last span of `tokens`.
+/// Returns the first and the last span of `tokens`. Stable Rust cannot join spans, so generated code begins with the
+/// one and ends with the other to make rustc underline all of `tokens`.
 pub(crate) fn ends(tokens: impl ToTokens) -> (Span, Span) {
     let mut spans = tokens.into_token_stream().into_iter().map(|tree| tree.span());
     let first = spans.next().unwrap_or_else(Span::call_site);
@@ -107,6 +111,7 @@ pub(crate) fn without_self(tokens: impl ToTokens, actor: &TokenStream) -> TokenS
         match tree {
             TokenTree::Ident(ident) if ident == "Self" => {
                 let actor = located(actor.clone(), ident.span());
+                // `Self::N` becomes `<Cache<T>>::N`, because `Cache<T>::N` is not an expression.
                 let path_goes_on = matches!(
                     trees.peek(),
                     Some(TokenTree::Punct(next)) if next.as_char() == ':' && next.spacing() == Spacing::Joint
@@ -141,6 +146,7 @@ pub(crate) fn text(tokens: impl ToTokens) -> String {
     text.out
 }
 
+/// Writes the tokens of a type. Their own `to_string` may space them differently in each version of the compiler.
 #[derive(Default)]
 struct TypeWriter {
     out: String,
@@ -160,6 +166,7 @@ impl TypeWriter {
                     let next = trees.peek();
                     let closes = next.is_none_or(|next| matches!(next, TokenTree::Punct(p) if p.as_char() == '>'));
                     match punct.as_char() {
+                        // A trailing comma is dropped, except in `(A,)`, where it makes the tuple.
                         ',' if closes && is_tuple && commas == 0 => self.out.push(','),
                         ',' if closes => {}
                         ',' => {
@@ -169,8 +176,10 @@ impl TypeWriter {
                         ';' => self.out.push_str("; "),
                         '\'' if self.out.ends_with(char::is_alphanumeric) => self.out.push_str(" '"),
                         sign @ ('+' | '=') => self.out.extend([' ', sign, ' ']),
+                        // The two halves of `->`.
                         '-' if punct.spacing() == Spacing::Joint => self.out.push_str(" -"),
                         '>' if self.out.ends_with(" -") => self.out.push_str("> "),
+                        // A colon that is no half of `::`.
                         ':' if punct.spacing() == Spacing::Alone && !self.out.ends_with(':') => self.out.push_str(": "),
                         sign => self.out.push(sign),
                     }

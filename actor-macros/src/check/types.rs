@@ -41,7 +41,9 @@ fn remaining_borrows(ty: &Type, used_as: UsedAs, is_local: bool, errors: &mut Er
     Borrows { whole: &owned, used_as, is_local, errors }.visit_type(&owned);
 }
 
+/// Reports each reference, lifetime and `impl Trait` in a type.
 struct Borrows<'a> {
+    /// The type that is visited. The messages suggest its owned form.
     whole: &'a Type,
     used_as: UsedAs,
     /// `true` for a method under `#[local]`, which may pass whatever lives for `'static`.
@@ -50,6 +52,7 @@ struct Borrows<'a> {
 }
 
 impl Borrows<'_> {
+    /// Returns the reason why the type cannot borrow, with which a message begins.
     fn travels(&self) -> &'static str {
         match self.used_as {
             UsedAs::Parameter => "a parameter is sent to the actor, and the macro does not know how to copy this one",
@@ -119,7 +122,7 @@ impl<'ast> Visit<'ast> for Borrows<'_> {
     fn visit_parenthesized_generic_arguments(&mut self, _: &'ast ParenthesizedGenericArguments) {}
 }
 
-/// Replaces each borrowed type by the owned one.
+/// Replaces each reference by an owned type, for the suggestion in a message.
 struct MakeOwned;
 
 impl VisitMut for MakeOwned {
@@ -143,6 +146,7 @@ impl VisitMut for MakeOwned {
     }
 }
 
+/// Returns the `T` of an `impl Future<Output = T>`.
 pub(crate) fn output_of_future(ty: &TypeImplTrait) -> Option<&Type> {
     struct FutureOutput<'ast>(Option<&'ast Type>);
     impl<'ast> Visit<'ast> for FutureOutput<'ast> {

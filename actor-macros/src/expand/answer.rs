@@ -1,4 +1,8 @@
-//! Lets the impl of a protocol write `fn` for an `async fn`: see `answer.rs` of `actor-core`.
+//! Lets the impl of a protocol write `fn` for an `async fn`.
+//!
+//! The macro does not see the trait when it expands the impl. So the protocol declares which of its methods return
+//! futures, each `fn` of the impl gets a return type that depends on that, and the compiler chooses: see
+//! `system/answer.rs` of `actor-core`.
 
 use std::mem;
 
@@ -63,6 +67,7 @@ fn is_impl_future(ty: &Type) -> bool {
 
 /// Lets each `fn` of an impl return a future if its protocol wants one. In doubt, a function stays as it is.
 pub(crate) fn adapt(item: &mut ItemImpl, implementation: &Implementation) {
+    // An impl that mentions this lint names the types of its futures on purpose.
     let names_futures =
         |attributes: &[Attribute]| tokens::mentions(quote!(#(#attributes)*), &[format_ident!("refining_impl_trait")]);
     for each in &mut item.items {
@@ -89,6 +94,7 @@ fn has_plain_attributes(ImplItemFn { attrs, sig, .. }: &ImplItemFn) -> bool {
 fn is_future(signature: &Signature, implementation: &Implementation) -> Option<TokenStream> {
     let Implementation { generics, options, .. } = implementation;
     let ReturnType::Type(_, ty) = &signature.output else { return Some(quote!(false)) };
+    // An `impl Trait` cannot be the argument of a probe, and a macro may hide one. `!` is not a stable type.
     if tokens::mentions(ty, &[Ident::new("impl", Span::call_site())]) || tokens::text(ty).contains('!') {
         return None;
     }
@@ -111,8 +117,10 @@ fn is_future(signature: &Signature, implementation: &Implementation) -> Option<T
     }
 }
 
-/// Moves the body into a closure, so that `return` and `?` keep their meaning. It takes the parameters, which are therefore
-/// dropped in the usual order.
+/// Gives a function the return type that the compiler chooses.
+///
+/// The body moves into a closure, so that `return` and `?` keep their meaning. The closure takes the parameters, which
+/// are therefore dropped in the usual order.
 fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementation: &Implementation) {
     let signature = &mut function.sig;
     let protocol = &implementation.protocol;
@@ -131,6 +139,7 @@ fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementa
         let name = method::argument(names.len());
         let pattern = mem::replace(&mut *input.pat, parse_quote!(#name));
         patterns.push(match pattern {
+            // A parameter `_` lives until the function returns. Within the closure's tuple, it needs a name for that.
             Pat::Wild(_) => quote!(#name),
             Pat::Paren(PatParen { pat, .. }) => quote!(#pat),
             pattern => quote!(#pattern),
@@ -148,7 +157,7 @@ fn adapt_function(function: &mut ImplItemFn, is_future: &TokenStream, implementa
     function.block = fragments::block(body.brace_token, answer);
 }
 
-/// Returns the FNV-1a hash of a method's name.
+/// Returns the FNV-1a hash of a method's name. It stands for the name as a const argument, which cannot be a string.
 fn hash(method: &Ident) -> u64 {
     let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
     for byte in tokens::plain_name(method).bytes() {

@@ -16,8 +16,7 @@ use crate::{
     tokens,
 };
 
-/// Generates the constant, whose value is `true` if the method returns a `Result`, the alias that depends on it, and
-/// the constant with the form of its error.
+/// Generates the items that [`MethodNames`] calls `is_result`, `checked` and `form`.
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let condition = &method.condition;
     let MethodNames { is_result, checked, form, .. } = MethodNames::of(method);
@@ -33,10 +32,12 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
         sent_types_of_method(common, method)
     };
     let sendable = sendable(common, method, sent_types);
-    // An impl of a protocol is checked by itself: its `async fn` has to return a future that is `Send`.
+    // A constant cannot name a generic state, so `method::run` checks that one. The impl of a protocol needs no check:
+    // its `async fn` has to return a future that is `Send`.
     let is_state_known = common.codec.is_none() && !common.actor.is_protocol;
     let state = if is_state_known { shared_state(common, method) } else { TokenStream::new() };
-    // These types must not depend on the check that the state is `Send`: the state may hold the actor's own mailbox.
+    // `__IS_PLACED` has no value in a second own impl, or in a further impl without an own one. The method's types
+    // depend on that check, but not on the one that the state is `Send`: the state may hold the actor's own mailbox.
     let may_be_misplaced = common.may_be_second_impl() || common.actor.options.extend.is_some();
     let is_placed = may_be_misplaced.then(|| quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
     let body = if sendable.is_empty() && state.is_empty() && is_placed.is_none() {
@@ -59,8 +60,10 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     }
 }
 
-/// Checks that the parameters, the result and the error meet the serialization requirement. Those of a local method
-/// need only be `Send`.
+/// Checks that the parameters and the `sent_types` of the result meet the serialization requirement. Those of a local
+/// method need only be `Send`.
+///
+/// Each check names an empty function with that bound. The function has the method's name, so that the error shows it.
 fn sendable(common: &Common<'_>, method: &Method, sent_types: Vec<TokenStream>) -> TokenStream {
     let mut checks = Vec::new();
     let name = &method.ident;
@@ -124,6 +127,7 @@ fn sent_types_of_constructor(common: &Common<'_>, constructor: &Method) -> Vec<T
     ]
 }
 
+/// Returns the spans between which an error about the result is reported: the return type, or else the method's name.
 fn result_ends(method: &Method) -> (Span, Span) {
     method.result.as_ref().map_or_else(|| tokens::ends(&method.ident), tokens::ends)
 }

@@ -1,4 +1,7 @@
 //! Converts between the types that a method declares and the owned ones that travel.
+//!
+//! Borrowed arguments exist only at the two ends of a call. The proxy makes them owned ([`caller_side`]), and the thunk
+//! lends them to the method again ([`lend`]).
 
 use proc_macro2::{Ident, TokenStream};
 use quote::{format_ident, quote, quote_spanned};
@@ -11,8 +14,8 @@ use crate::{
     tokens,
 };
 
-/// Generates the generics and the parameters of a function that takes the arguments of `method`, and the tuple of their
-/// owned forms.
+/// Generates three pieces of a function that takes the arguments of `method` from a caller: its generics, its
+/// parameters, and the tuple of their owned forms.
 pub(crate) fn caller_side(common: &Common<'_>, method: &Method) -> (TokenStream, TokenStream, TokenStream) {
     let lifetimes = &method.lifetimes;
     let generics = (!lifetimes.is_empty()).then(|| quote!(<#(#lifetimes),*>));
@@ -41,13 +44,14 @@ pub(crate) fn lend(common: &Common<'_>, shape: &BorrowShape, variable: &Ident) -
     quote!(#(let #variable = #steps;)*)
 }
 
+/// Whether an expression is a value of its shape, which can be moved, or a reference to one, which has to be cloned.
 #[derive(Clone, Copy, PartialEq)]
 enum Held {
     ByValue,
     ByReference,
 }
 
-/// Generates the owned form of `value`, which has that shape or is a reference to it.
+/// Generates the owned form of `value`.
 fn own(common: &Common<'_>, shape: &BorrowShape, value: &TokenStream, held: Held) -> TokenStream {
     let inner = |shape: &BorrowShape, value: &TokenStream| own(common, shape, value, held);
     let item = quote!(__item);
@@ -64,6 +68,7 @@ fn own(common: &Common<'_>, shape: &BorrowShape, value: &TokenStream, held: Held
             BorrowShape::Owned(ty) => copy(common, "copied_slice", ty, &pointee),
             shape => collect(&vec(), 1, &pointee, &item, &own(common, shape, &item, Held::ByReference)),
         },
+        // `into_owned` would leave the inner references, as in `Cow<[&str]>`.
         BorrowShape::Cow(shape) if shape.depth() > 1 => {
             own(common, shape, &quote!(::core::ops::Deref::deref(&#moved)), Held::ByValue)
         }
@@ -91,7 +96,7 @@ fn own(common: &Common<'_>, shape: &BorrowShape, value: &TokenStream, held: Held
     }
 }
 
-/// Generates one step of [`lend`]: it makes the references that have `level - 1` others within them. `value` is a
+/// Generates one step of [`lend`], which makes the references of one `level`. The innermost have level 1. `value` is a
 /// reference to the result of the step before.
 fn lend_step(common: &Common<'_>, shape: &BorrowShape, level: usize, value: &TokenStream) -> TokenStream {
     let inner = |shape: &BorrowShape, value: &TokenStream| lend_step(common, shape, level, value);
@@ -100,6 +105,7 @@ fn lend_step(common: &Common<'_>, shape: &BorrowShape, level: usize, value: &Tok
     let is_now = shape.depth() == level;
     match shape {
         BorrowShape::Owned(ty) => copy(common, "copied", ty, value),
+        // An earlier step has finished this part.
         _ if shape.depth() < level => quote!(#support::copied(#value)),
         BorrowShape::Reference(_) if is_now => value.clone(),
         BorrowShape::Reference(shape) => inner(shape, value),
@@ -155,6 +161,8 @@ fn map_parts(
     }
 }
 
+/// Generates a collection of type `into`, which has that many type `arguments`. Each of the `items` is bound to
+/// `pattern`, and becomes `item`.
 fn collect(
     into: &Path,
     arguments: usize,

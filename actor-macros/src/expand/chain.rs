@@ -1,4 +1,9 @@
-//! Expands the links of the chain of proxies: see `chain.rs` of `actor-core`.
+//! Expands the chain through which a reference has the methods of further impls, of protocols and of supertraits.
+//!
+//! The macro sees one impl at a time, and cannot add methods to a proxy that another impl has declared. So each further
+//! impl and each impl of a protocol is a numbered *part* of its actor, and has a *view*: a trait object with its
+//! methods. The proxy dereferences to the first view, and each view to the next. The traits are in `system/chain.rs` of
+//! `actor-core`.
 
 use proc_macro2::TokenStream;
 use quote::quote;
@@ -6,7 +11,8 @@ use syn::{Generics, WherePredicate, parse_quote};
 
 use super::common::Common;
 
-/// Generates the impl by which `ty` dereferences to the chain `rest` of `actor`. `target` is the target in `self`.
+/// Generates the impl by which `ty` dereferences to the chain `rest` of `actor`. `target` is the expression that gets
+/// the reference's `Target` from `self`.
 pub(crate) fn deref(
     common: &Common<'_>,
     generics: &Generics,
@@ -18,7 +24,7 @@ pub(crate) fn deref(
     let support = &common.support;
     let mut generics = generics.clone();
     generics.params.push(parse_quote!(__Next: ?::core::marker::Sized));
-    // With the lifetime, a bound that does not hold is no error: the chain ends here.
+    // Where the chain ends, this bound does not hold. rustc would reject such a bound, unless it has a `for<..>`.
     let bound: WherePredicate = parse_quote!(for<'__any> #rest: #support::Chain<#actor, Methods = __Next>);
     generics.make_where_clause().predicates.push(bound);
     let (declared, _, bounds) = generics.split_for_impl();
@@ -91,6 +97,7 @@ pub(crate) fn part(
 ) -> TokenStream {
     let mut generics = generics.clone();
     generics.params.push(parse_quote!(__Viewed: ?::core::marker::Sized));
+    // The view may be a private trait, which a `where` clause can mention, but `type View = ..` cannot.
     let named = parse_quote!(::core::marker::PhantomData<#view>: #support::Names<Type = __Viewed>);
     generics.make_where_clause().predicates.push(named);
     let (declared, _, bounds) = generics.split_for_impl();
@@ -110,7 +117,7 @@ pub(crate) fn is_reentrant_from(support: &TokenStream, actor: &TokenStream, inde
     quote!({ use #support::NoParts as _; <#support::Parts<#actor, #index>>::IS_REENTRANT })
 }
 
-/// Generates a block with the `OwnImplInfo` of `ty`.
+/// Generates a block with the `OwnImplInfo` of `ty`, which is empty if `ty` has no own impl in this crate.
 pub(crate) fn own_impl(support: &TokenStream, ty: &TokenStream) -> TokenStream {
     quote!({ use #support::NoOwnImpl as _; <#ty>::__OWN_IMPL })
 }

@@ -1,4 +1,4 @@
-//! What the expansions of all parts of one actor share.
+//! What all code that is generated for one impl or protocol shares.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote, quote_spanned};
@@ -10,7 +10,10 @@ use crate::{
     tokens,
 };
 
-/// The parts that all expansions of one actor share.
+/// The types, names and generics that the generated code of one impl or protocol repeats.
+///
+/// For a protocol there are three of these: one for its trait object, one for any actor that implements it, and one for
+/// the trait object of any protocol that extends it.
 #[derive(Clone)]
 pub(crate) struct Common<'a> {
     pub(crate) actor: &'a Actor,
@@ -18,13 +21,16 @@ pub(crate) struct Common<'a> {
     pub(crate) support: TokenStream,
     /// The actor's type.
     pub(crate) ty: TokenStream,
-    /// The same type, or an error that rustc has reported if the checks of the actor have failed.
+    /// The same type, as an alias that depends on the actor's checks. If they fail, rustc reports no further errors
+    /// about code that uses the alias: see `assertions.rs`.
     pub(crate) checked: TokenStream,
-    /// The type that the actor's traits are implemented for: see `own_impl.rs`.
+    /// The type that the actor's traits are implemented for. It is the actor, except in a second own impl: see
+    /// `own_impl.rs`.
     pub(crate) implementor: TokenStream,
-    /// The number of an own impl without generic parameters.
+    /// The number of this impl among the own impls for types of its name: see `numbers.rs`. `None` for a generic impl,
+    /// a further impl and a protocol.
     pub(crate) number: Option<usize>,
-    /// The chain of further proxies that the proxy dereferences to.
+    /// The chain of views that the proxy dereferences to: see `chain.rs`.
     pub(crate) chain: TokenStream,
     /// The index at which that chain begins, for an actor.
     pub(crate) first_part: usize,
@@ -33,8 +39,9 @@ pub(crate) struct Common<'a> {
     /// The type of the context that its methods get.
     pub(crate) context: TokenStream,
     pub(crate) system: TokenStream,
-    /// The name of the proxy and, if the actor is generic, of the codec trait.
+    /// The name of the proxy.
     pub(crate) proxy: Ident,
+    /// The name of the codec trait, which only a generic impl or protocol has: see `generic.rs`.
     pub(crate) codec: Option<Ident>,
     /// The generics of the impl, without `Self`.
     pub(crate) generics: Generics,
@@ -49,12 +56,14 @@ pub(crate) struct Common<'a> {
 }
 
 impl<'a> Common<'a> {
-    /// Creates the parts of an actor's own impl, and gives it its number.
+    /// Creates the value for an actor's own impl, and gives the impl its number.
     pub(crate) fn of_own_impl(actor: &'a Actor) -> Self {
         let mut common = Self::new(actor);
         let support = &common.support;
         let label = tokens::text(&actor.ty);
         if tokens::has_arguments(&actor.ty) {
+            // Only the count matters: it shows later impls of protocols that the type has an own impl. All types of
+            // this name share those impls' numbers, so this chain begins after the ones that are used.
             numbers::number(&actor.ident, ImplSeries::OwnImplsOfInstances, &label);
             common.first_part = numbers::count(&actor.ident, ImplSeries::PartsOfInstances);
         }
@@ -74,6 +83,7 @@ impl<'a> Common<'a> {
         let options = &actor.options;
         let support = support(options);
         let ty = actor.ty.to_token_stream();
+        // A further impl has the system of the own impl, which only the compiler knows.
         let is_extension = options.extend.is_some();
         let system = if is_extension {
             quote!(<__Checked as #support::Callable>::System)
@@ -116,12 +126,14 @@ impl<'a> Common<'a> {
         common
     }
 
+    /// Returns `true` if an earlier own impl was for a type of the same name. Only the compiler can tell whether that
+    /// is the same type, which is an error.
     pub(crate) fn may_be_second_impl(&self) -> bool {
         self.number.is_some_and(|number| number > 0)
     }
 
-    /// Returns the generics with the bound that the state is `Send`. If it is not, an impl with this bound is no error of
-    /// its own.
+    /// Returns the generics with the bound that the state is `Send`. If it is not, rustc reports that once for the
+    /// actor, and not for each impl with this bound.
     pub(crate) fn with_state(&self, generics: &Generics) -> Generics {
         let mut generics = generics.clone();
         let Self { support, ty, .. } = self;
@@ -136,7 +148,8 @@ impl<'a> Common<'a> {
         tokens::located(self.checked.clone(), at)
     }
 
-    /// Returns the marker of the variant of `method` that runs on `ty`.
+    /// Returns the marker type of `method`. A protocol's method has two variants, one for actors and one for trait
+    /// objects, and this is the one that runs on `ty`.
     pub(crate) fn marker(&self, method: &Method) -> TokenStream {
         let support = &self.support;
         if self.actor.is_protocol && !self.is_object {
@@ -148,7 +161,7 @@ impl<'a> Common<'a> {
         }
     }
 
-    /// Returns the marker of one variant of a protocol's method.
+    /// Returns the marker of one variant of a protocol's method. `kind` is `OnActor` or `OnObject`, or an alias of one.
     pub(crate) fn marker_of(&self, method: &Method, kind: &TokenStream) -> TokenStream {
         let marker = MethodNames::of(method).marker;
         match &self.instance {
@@ -217,6 +230,7 @@ impl<'a> Common<'a> {
         quote!(#ident #arguments)
     }
 
+    /// Returns the bound that the system of `actor` can encode the types of all methods. `None` if nothing is generic.
     pub(crate) fn bound(&self, actor: &TokenStream) -> Option<WherePredicate> {
         let support = &self.support;
         let codec = self.codec.as_ref()?;
@@ -232,9 +246,11 @@ impl<'a> Common<'a> {
 pub(crate) struct MethodNames {
     /// The marker type of the method. A protocol's trait object has a method with this name.
     pub(crate) marker: Ident,
+    /// The static with the method's `MethodInfo`.
     pub(crate) info: Ident,
+    /// The constant that is `true` if the method returns a `Result`. Its body has the method's checks.
     pub(crate) is_result: Ident,
-    /// The alias for its type argument, or for an error that rustc has reported if the method's checks have failed.
+    /// The alias `Name<T>`, which is `T` if the method's checks pass, and otherwise an error that rustc has reported.
     pub(crate) checked: Ident,
     /// The constant with the form in which the error travels.
     pub(crate) form: Ident,
@@ -254,7 +270,8 @@ impl MethodNames {
     }
 }
 
-/// Declares the marker of a method. It is no unit struct: its name would be a pattern that matches it.
+/// Declares the marker of a method, as an enum that is never created. The name of a unit struct would also be a
+/// pattern, so no variable could have that name.
 pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStream {
     let Method { visibility, condition, .. } = method;
     let MethodNames { marker, .. } = MethodNames::of(method);

@@ -16,6 +16,7 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     let condition = &constructor.condition;
     let declaration = declare_marker(common, constructor);
     let MethodNames { marker, info: info_name, .. } = MethodNames::of(constructor);
+    // A constructor is in no dispatch table, so its position has no meaning.
     let info = info::expand(common, &quote!(0), constructor);
     let is_result_constant = assertions::expand(common, constructor);
     let arguments = common.arguments(constructor);
@@ -44,6 +45,7 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     }
 }
 
+/// Generates the thunk. `constructed` is the impl that splits what the constructor returns into an actor or an error.
 fn construct(common: &Common<'_>, constructor: &Method, constructed: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
     let user_span = constructor.ident.span();

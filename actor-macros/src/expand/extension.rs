@@ -1,4 +1,9 @@
-//! Expands a further impl of an actor, under `extend`: see `extension.rs` of `actor-core`.
+//! Expands a further impl of an actor, under `extend`.
+//!
+//! Such an impl has two indexes: `__INDEX` among the parts of the actor's chain, and `__EXTENSION` among its further
+//! impls. Its tables end with those of the next further impl, and the own impl appends those of the first. That happens
+//! at compile time, so the runtime sees one table: see `system/extension.rs` of `actor-core`. `__START` is the position
+//! of this impl's first method in that table.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
@@ -32,6 +37,7 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let forwards = table::forwards(&common);
     let called = table::called(&common);
     let view = view(&common);
+    // The chain records this only for impls of protocols. The entries of a further impl say it themselves.
     let is_reentrant = false;
     let part_impl = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
     quote! {
@@ -84,6 +90,7 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
     }
 }
 
+/// Generates the check that the actor has an own impl. rustc reports a failure at the actor's name.
 fn has_own_impl(common: &Common<'_>) -> TokenStream {
     let at = common.actor.ident.span();
     let support = tokens::located(common.support.clone(), at);

@@ -26,6 +26,7 @@ pub(crate) fn codec_trait(common: &Common<'_>) -> TokenStream {
         match &method.condition {
             None => add(&mut bounds, of_method(common, method)),
             Some(condition) => {
+                // A supertrait cannot have a `#[cfg]`, so the bounds of this method get a trait of their own.
                 let name = tokens::ident(&format!("__{codec}_{}", method.name()), method.ident.span());
                 let (_, arguments, _) = common.codec_generics.split_for_impl();
                 add(&mut bounds, vec![quote!(#name #arguments)]);
@@ -113,6 +114,7 @@ fn codec_of(common: &Common<'_>, ty: &Type) -> TokenStream {
     quote!(#open #ty #close)
 }
 
+/// Returns the bound for a whole return type, for when only the compiler can split it into a value and an error.
 fn codec_of_reply(common: &Common<'_>, method: &Method, result: &TokenStream, is_result: &TokenStream) -> TokenStream {
     let (first, last) = method.result.as_ref().map_or_else(|| tokens::ends(&method.ident), tokens::ends);
     let support = tokens::located(common.support.clone(), first);
@@ -122,6 +124,7 @@ fn codec_of_reply(common: &Common<'_>, method: &Method, result: &TokenStream, is
     quote!(#open #result, #is_result, { #form } #close)
 }
 
+/// Adds the bounds that are not there yet.
 fn add(bounds: &mut Vec<TokenStream>, more: Vec<TokenStream>) {
     for bound in more {
         if bounds.iter().all(|known| known.to_string() != bound.to_string()) {

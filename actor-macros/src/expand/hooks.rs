@@ -31,6 +31,7 @@ pub(crate) fn handler_impls(common: &Common<'_>) -> TokenStream {
     }
 }
 
+/// Generates the function that calls one hook, and the constants that tell the runtime that it exists.
 fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     let Common { support, .. } = common;
     let user_span = hook.ident.span();
@@ -75,11 +76,12 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
 }
 
 fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
-    // `Self` is another type than the actor only if an error has been reported.
+    // In a second own impl, `Self` is not the actor. With the checked type, rustc does not report that, too.
     let common = &Common { ty: common.checked.clone(), ..common.clone() };
     let ty = &common.ty;
     let ident = &hook.ident;
     let values = hook.arguments.iter().filter(|argument| matches!(argument, HookArgument::Value)).count();
+    // The parameters of the generated function that the hook takes. It may take fewer than there are.
     let names = match (hook.event, values) {
         (HookEvent::Terminated, 2) => vec![quote!(__who), quote!(__how)],
         (HookEvent::Terminated, _) => vec![quote!(__how)],

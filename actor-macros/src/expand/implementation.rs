@@ -1,5 +1,8 @@
-//! Expands the impl of a protocol: the entry through which calls from other nodes find it, its place in the actor's
-//! chain of proxies, and what makes its type an actor if nothing else does. `bare.rs` of `actor-core` explains the latter.
+//! Expands the impl of a protocol: the entry through which calls from other nodes find it, and its part in the actor's
+//! chain.
+//!
+//! A *bare* actor has no own impl, so the first of its impls of protocols makes it an actor: see `system/bare.rs` of
+//! `actor-core`.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote, quote_spanned};
@@ -31,6 +34,7 @@ pub(crate) fn expand(mut item: ItemImpl, implementation: &Implementation) -> Tok
     }
 }
 
+/// Generates the impl of `Implements`. Under `reentrant`, it says how the actor's state is shared.
 fn implements(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, generics, options, .. } = implementation;
     let support = support(options);
@@ -47,6 +51,7 @@ fn implements(implementation: &Implementation) -> TokenStream {
     }
 }
 
+/// Expands an impl without generic parameters.
 fn concrete(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
     let support = support(options);
@@ -64,7 +69,8 @@ fn concrete(implementation: &Implementation) -> TokenStream {
     };
     let number = numbers::number(ident, ImplSeries::Parts, &tokens::text(protocol));
     let earlier = numbers::earlier(&support, &ty, &quote!(IS_PART), number);
-    // The chain of an actor of another crate is complete. Under another name, the type has other numbers.
+    // An impl cannot join the chain of an actor of another crate, which is complete. Nor can it if it calls the type by
+    // another name than the own impl does, because impls are numbered by that name.
     let index_in_instance = index_in_instance(implementation);
     let is_chained = if index_in_instance.is_some() {
         quote!(true)
@@ -78,6 +84,7 @@ fn concrete(implementation: &Implementation) -> TokenStream {
         None => quote!(__EARLIER),
     };
     let choice = numbers::choice(&support, &ty);
+    // Each of these two is the actor if its condition holds. Otherwise the impls for it have no effect.
     let in_chain = numbers::chosen(&support, &quote!(__IS_PART));
     let bare = numbers::chosen(&support, &quote!(!__HAS_OWN_IMPL && __EARLIER == 0));
     let part = chain::part(&support, generics, &in_chain, &ty, &quote!(#protocol), options.reentrant.is_some());

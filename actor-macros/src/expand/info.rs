@@ -1,4 +1,7 @@
 //! Expands the description of a method.
+//!
+//! A method under `#[local]` is an ordinary method, but it is not registered, and its entry in the table has no codec:
+//! see `system/local_method.rs` of `actor-core`.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote};
@@ -42,9 +45,11 @@ pub(crate) fn expand(common: &Common<'_>, position: &TokenStream, method: &Metho
     };
     let signature = format!("({}) -> {result}", types.join(", "));
     let docs = docs(&method.attributes);
-    // The call is not over when a method has returned that delegates its reply. Cancelling the call ends what waits
-    // for the reply, and not the method.
+    // A call goes on after a method that delegates its reply has returned, so it counts as async. Cancelling it ends
+    // the wait for the reply, and not the method.
     let is_async = method.asynchronous.is_some() || method.delegates;
+    // The method's own option comes first, then that of its impl, and then that of the actor's own impl. Constructors
+    // inherit none.
     let of_block = if method.options.spawn { None } else { actor.options.cancellation.as_ref() };
     let chosen = method.options.cancellation.as_ref().or(of_block).map(|choice| choice.completes);
     let delegates = method.delegates;

@@ -1,7 +1,10 @@
-//! Expands what tells the instances of a generic protocol apart: see `instance.rs` of `actor-core`.
+//! Expands what tells the instances of a generic protocol apart, such as `Subscriber<Price>` and `Subscriber<Trade>`.
 //!
-//! The type `__Instance` has the protocol's generic arguments, without its actor system. The markers of the methods carry
-//! it, so one actor can implement several instances.
+//! The type `__Instance` has the protocol's generic arguments, without its actor system. The markers of the methods
+//! carry it, so one actor can implement several instances.
+//!
+//! A `static` cannot be generic, so the methods of an instance get their names when it is first used: see
+//! `system/instance.rs` of `actor-core`.
 
 use proc_macro2::TokenStream;
 use quote::quote;

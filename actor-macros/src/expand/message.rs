@@ -19,8 +19,9 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     let conditions: Vec<_> = methods.iter().map(|method| &method.condition).collect();
     let markers: Vec<_> = methods.iter().map(|method| MethodNames::of(method).marker).collect();
     let arguments: Vec<_> = methods.iter().map(|method| common.arguments(method)).collect();
-    // A message is moved in words just after it was written. A shorter discriminant would stall the processor. An enum
-    // with a `repr` needs a variant in every configuration.
+    // `repr(usize)`: a message is copied in whole words just after it was written, and a shorter discriminant would
+    // stall the processor there.
+    // `__Impossible`: an enum with a `repr` needs a variant even if `#[cfg]` removes all methods.
     quote! {
         #[doc(hidden)]
         #[repr(usize)]
@@ -61,7 +62,7 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
     }
     let Common { support, ty, .. } = common;
     let MethodNames { marker, checked, .. } = MethodNames::of(method);
-    // In a second impl of an actor, the two types of messages differ. Its check has reported that.
+    // In a second own impl, `__Message` is not the actor's type of messages. The checked alias hides that further error.
     quote! {
         #[inline]
         fn pack<__Sent>(
@@ -74,6 +75,8 @@ pub(crate) fn pack(common: &Common<'_>, method: &Method) -> TokenStream {
     }
 }
 
+/// Returns `true` if a message for this method is a variant of the enum. Only an own impl without generic parameters
+/// has the enum.
 fn has_variant(common: &Common<'_>, method: &Method) -> bool {
     let interleaves = common.actor.options.reentrant.is_some() && matches!(method.receiver, SelfParameter::Shared(_));
     common.number.is_some() && !interleaves && !method.delegates

@@ -1,4 +1,7 @@
-//! Expands one method: its marker, and the code that runs it.
+//! Expands one method: its marker, and its *thunk*, the function `invoke` that unpacks the arguments and calls it.
+//!
+//! A method that may interleave also gets `invoke_shared`, which takes the actor by `&`. A method that returns
+//! `Delegated<..>` gets `delegate` and `delegate_shared` instead.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
@@ -41,6 +44,7 @@ pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStrea
                 ::core::option::Option::Some(<#ty>::#ready);
         }
     });
+    // An `async fn` without an await runs like a `fn`: see `awaits.rs`.
     let mut never_waits = TokenStream::new();
     if method.asynchronous.is_some() && !method.may_await && !method.delegates {
         never_waits = quote! { const CAN_WAIT: ::core::primitive::bool = false; };
@@ -138,6 +142,7 @@ fn may_interleave(common: &Common<'_>, method: &Method) -> TokenStream {
 /// the method a candidate; the compiler checks the types themselves.
 fn follow(common: &Common<'_>, method: &Method) -> Option<TokenStream> {
     let Common { support, ty, .. } = common;
+    // Also matches `Option<Cursor>`.
     let is_cursor = |ty: &syn::Type| ty.to_token_stream().to_string().trim_end_matches([' ', '>']).ends_with("Cursor");
     if method.options.local || !matches!(method.receiver, SelfParameter::Shared(_)) {
         return None;
@@ -171,7 +176,8 @@ fn invoke(common: &Common<'_>, method: &Method) -> TokenStream {
     quote!(#signature { #body })
 }
 
-/// Generates the items that say that a method returns its reply in a `Delegated<..>`.
+/// Generates the items that say that a method returns its reply in a `Delegated<..>`. The trait requires `invoke`, but
+/// the runtime calls `delegate` in its place.
 fn never_invoked(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
     let invoke = signature(common, method, &quote!(invoke), &quote!(&'__call mut #ty));
@@ -191,7 +197,7 @@ fn shared_signature(common: &Common<'_>, method: &Method) -> TokenStream {
     }
 }
 
-/// Generates the header of a function whose future returns a `Delegated<..>`.
+/// Generates the signature of a thunk whose future returns a `Delegated<..>`.
 fn delegating_signature(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
     signature_with_output(common, method, name, actor, &quote!(#support::Delegated<#support::DeclaredOf<Self, #ty>>))
@@ -202,6 +208,8 @@ fn signature(common: &Common<'_>, method: &Method, name: &TokenStream, actor: &T
     signature_with_output(common, method, name, actor, &quote!(#support::Returned<Self, #ty>))
 }
 
+/// Generates the signature of the thunk `name`. It takes the actor as the type `actor`, and its future returns
+/// `output`.
 fn signature_with_output(
     common: &Common<'_>,
     method: &Method,
@@ -225,6 +233,7 @@ fn body(common: &Common<'_>, method: &Method) -> TokenStream {
     run(common, method, &split(common, method))
 }
 
+/// Returns the function that splits what the method has returned into a value or an error.
 fn split(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = common;
     if method.delegates {
@@ -239,6 +248,7 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     let wait = wait(method);
     let lent = lent(common, method);
     let result = converted(common, method, split, &quote!(#call #wait));
+    // The method's constant cannot check a generic state, so the check stands here.
     let shared_state = if common.codec.is_some() && !common.actor.is_protocol {
         assertions::shared_state(common, method)
     } else {
@@ -256,6 +266,7 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     }
 }
 
+/// Generates `.await` for an `async fn`, and nothing for a `fn`.
 pub(crate) fn wait(method: &Method) -> TokenStream {
     if method.asynchronous.is_some() { quote!(.await) } else { TokenStream::new() }
 }
@@ -266,8 +277,9 @@ fn unpack(common: &Common<'_>, method: &Method) -> TokenStream {
     quote!(let #pattern = __arguments;)
 }
 
-/// Generates the reply for what the user's function has `returned`.
+/// Generates the reply for what the user's function has `returned`: makes it owned, converts its error, and splits it.
 fn converted(common: &Common<'_>, method: &Method, split: &TokenStream, returned: &TokenStream) -> TokenStream {
+    // The methods of a trait object already return owned values.
     let owned = if common.is_object { returned.clone() } else { borrowing::returned(common, method, returned) };
     if !reply::may_convert(common, method) {
         return quote!(#split(#owned));
@@ -277,7 +289,8 @@ fn converted(common: &Common<'_>, method: &Method, split: &TokenStream, returned
     quote!(#split(#conversion::#convert(#owned)))
 }
 
-/// Generates the statements that turn the owned arguments into those which the user's function takes.
+/// Generates the statements that turn the owned arguments into those which the user's function takes. The methods of a
+/// trait object take them owned.
 pub(crate) fn lent(common: &Common<'_>, method: &Method) -> TokenStream {
     if common.is_object {
         return TokenStream::new();
@@ -319,6 +332,7 @@ pub(crate) fn arguments(common: &Common<'_>, method: &Method) -> Vec<TokenStream
     method.arguments.iter().map(each).collect()
 }
 
+/// Returns the name of the variable that holds an argument in generated code.
 pub(crate) fn argument(index: usize) -> proc_macro2::Ident {
     quote::format_ident!("__argument{index}")
 }

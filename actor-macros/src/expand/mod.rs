@@ -1,4 +1,12 @@
 //! Generates code from the model.
+//!
+//! `actor.rs`, `extension.rs`, `protocol.rs` and `implementation.rs` each expand one kind of item. The other files
+//! generate pieces for them. In generated code, `#support` is the module `__macro` of `actor-core`, which has all that
+//! the code uses.
+//!
+//! A macro sees no types, so the generated code asks the compiler. A *probe* such as `<Probe<T>>::IS_RESULT` has an
+//! inherent constant that exists only if `T` meets a bound. Otherwise the constant of a trait applies, which the code
+//! imports with `use .. as _`. A probe works only on a type without generic parameters.
 
 mod actor;
 mod answer;
@@ -35,6 +43,7 @@ pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> Toke
     let options = attr::actor_options(written.clone(), &mut errors);
     let support = common::support(&options);
     let mut parsed = fragments::parse_item(item.clone());
+    // Errors in the options are dropped here. The expansion of the item that remains reports them.
     if let Ok(item) = &mut parsed
         && let Some(both) = conditional::split(item, &quote!(#[#support::distributed_actor(#written)]))
     {

@@ -1,7 +1,9 @@
 //! Numbers the impls for types of one name, in the order of their expansion.
 //!
-//! The macro cannot tell two types of one name apart. So an impl leaves a mark with its number on its type, and asks the
-//! compiler which of the earlier marks that type has: see `bare.rs` of `actor-core`.
+//! The macro sees one impl at a time, and cannot tell `a::Shop` from `b::Shop`. So an impl leaves a *mark* on its type:
+//! it implements a trait with its number, such as `NumberedPart<2>`. It then asks the compiler which of the earlier
+//! marks that type has. Their count is its index among the impls of that very type. The traits are in `system/bare.rs`
+//! of `actor-core`.
 
 use std::{
     collections::BTreeMap,
@@ -30,6 +32,8 @@ pub(crate) enum ImplSeries {
     PartsOfInstances,
 }
 
+/// The impls that have a number, which is their index here. The compiler loads the macro once, so this outlives each
+/// expansion.
 static IMPLS: Mutex<BTreeMap<(String, ImplSeries), Vec<String>>> = Mutex::new(BTreeMap::new());
 
 /// Returns the number of the impl that is being expanded. `label` tells impls apart that have no position.
@@ -68,7 +72,8 @@ pub(crate) fn earlier(support: &TokenStream, ty: &TokenStream, mark: &TokenStrea
     })
 }
 
-/// Declares what [`chosen`] needs for the type `ty`.
+/// Declares `__Choice`, a function on types that maps `true` to `ty` and `false` to an unused type. [`chosen`] applies
+/// it.
 pub(crate) fn choice(support: &TokenStream, ty: &TokenStream) -> TokenStream {
     quote! {
         enum __Nobody {}
@@ -83,7 +88,8 @@ pub(crate) fn chosen(support: &TokenStream, condition: &TokenStream) -> TokenStr
     quote!(#support::Select<dyn __Choice, #support::Flag<{ #condition }>>)
 }
 
-/// Declares the type `name`, whose `Names::Type` is `ty`. A public impl can use that even if `ty` is private.
+/// Returns the declaration of the type `name`, and a path through it that stands for `ty`. A public impl can use that
+/// path even if `ty` is private.
 pub(crate) fn public_name(support: &TokenStream, name: &TokenStream, ty: &TokenStream) -> (TokenStream, TokenStream) {
     let declaration = quote! {
         pub enum #name {}

@@ -16,6 +16,7 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let attributes = attr::repeated(attributes);
     let MethodNames { marker, info: info_name, .. } = MethodNames::of(method);
     let (declared, _, bounds) = bounded.split_for_impl();
+    // Such a method is in no dispatch table, so its position has no meaning.
     let info = info::expand(common, &quote!(0), method);
     let checks = assertions::expand(common, method);
     let types = common.arguments(method);

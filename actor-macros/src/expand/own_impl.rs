@@ -1,7 +1,11 @@
 //! Expands what makes an impl the actor's own: its checks, and what the actor's other impls need to know of it.
 //!
-//! A second impl without `extend` would conflict with the first in each of its traits. So if an earlier impl was for a
-//! type of the same name, this one implements them only if the compiler finds that it is another type.
+//! A second impl without `extend` is a mistake, and would conflict with the first in each of its traits. To get one
+//! clear error instead, an impl that [may be a second one](Common::may_be_second_impl) implements them only if
+//! `__IS_ONLY` holds, that is, if the compiler finds that the earlier impls were for other types.
+//!
+//! A check is a constant that has no value if it fails. `__IS_PLACED` checks that this is the only own impl.
+//! `__IS_SOUND` checks that, and that the state is `Send`.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};
@@ -88,6 +92,7 @@ fn own_impl_info(common: &Common<'_>) -> TokenStream {
         Some(completes) => quote!(::core::option::Option::Some(#completes)),
         None => quote!(::core::option::Option::None),
     };
+    // Two inherent constants of one name would be a further error, so that of a second impl gets a bound that fails.
     let mut holds = TokenStream::new();
     let mut bound = TokenStream::new();
     if common.may_be_second_impl() {

@@ -1,7 +1,11 @@
 //! Expands a protocol: the trait that actors implement, and the code that calls it on an actor of any type.
 //!
-//! An `async fn` cannot be called on a trait object. So the trait gets a hidden supertrait with a method for each of its
-//! own that can, and every actor that implements the protocol gets that supertrait, too.
+//! An `async fn` cannot be called on a trait object. So the trait gets a hidden supertrait, in which each method has a
+//! twin that takes owned arguments and boxes its future. Every type that implements the protocol gets that supertrait,
+//! too.
+//!
+//! Each method has two thunks. One runs on an actor of a known type, and calls the method. The other runs on a trait
+//! object, and calls the twin.
 
 use proc_macro2::TokenStream;
 use quote::{format_ident, quote, quote_spanned};
@@ -32,6 +36,8 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
     let (of_object, _, object_bounds) = common.codec_generics.split_for_impl();
     item.colon_token.get_or_insert_default();
     item.supertraits.push(parse_quote!(#object));
+    // The model has the valid methods, in the order of the trait. Refused ones are declared all the same, so that their
+    // impls cause no further errors. Their `#[ctx]` is gone, so the name of the type has to tell.
     let mut valid = protocol.methods.iter().peekable();
     for function in functions(&mut item) {
         let uses_context = match valid.next_if(|method| method.ident == function.sig.ident) {
@@ -112,8 +118,8 @@ pub(crate) fn expand(mut item: ItemTrait, protocol: &Actor) -> TokenStream {
 
 /// The supertraits of a protocol, some of which may be protocols, too.
 struct Supertraits {
-    /// The trait object of each, and whether it is a protocol. That is not known if its only argument depends on the actor
-    /// system, or if it has a const parameter.
+    /// The trait object of each, and the constant that says whether it is a protocol. There is no constant if its only
+    /// argument depends on the actor system, or if it has a const parameter. It is then taken for a protocol.
     objects: Vec<(TokenStream, Option<TokenStream>)>,
     /// The constants that ask the compiler.
     probes: TokenStream,
@@ -141,7 +147,7 @@ impl Supertraits {
             });
             objects.push((object, Some(quote!(#name))));
         }
-        // The chain ends at one that is taken for a protocol and is none.
+        // Those without a constant go last, because the chain ends at one that turns out not to be a protocol.
         objects.sort_by_key(|(_, is_protocol)| is_protocol.is_none());
         Self { objects, probes }
     }
@@ -157,7 +163,8 @@ impl Supertraits {
         chain
     }
 
-    /// Returns the generics of an actor whose impls of these protocols can be found by other nodes, too.
+    /// Returns the generics of an implementor, with the bounds that other nodes can also find its impls of these
+    /// protocols.
     fn reachable(&self, implementor: &Common<'_>) -> Generics {
         let Common { support, ty, bounded, .. } = implementor;
         let mut generics = bounded.clone();
@@ -171,9 +178,10 @@ impl Supertraits {
     }
 }
 
-/// Returns the trait by which the compiler can tell whether a supertrait is a protocol, or `None` if it is visibly none.
+/// Returns the trait by which the compiler can tell whether a supertrait is a protocol, or `None` if it visibly is not.
 ///
-/// A constant cannot name generic parameters, so `()` stands in for them. That is not needed for a lone actor system.
+/// A constant cannot name generic parameters, so `()` stands in for them. A lone argument in a protocol without
+/// instances can only depend on the actor system, and stays as it is.
 fn probed(bound: &TraitBound, common: &Common<'_>) -> Option<TraitBound> {
     if tokens::mentions(bound, &[format_ident!("Self")]) {
         return None;
@@ -238,7 +246,8 @@ fn functions(item: &mut ItemTrait) -> impl Iterator<Item = &mut TraitItemFn> {
     })
 }
 
-/// Rewrites the user's declaration: the future of an `async fn` has to be `Send`, and trait objects lack the method.
+/// Rewrites the user's declaration. The future of an `async fn` gets the bound `Send`. The method gets a bound on
+/// `Self` that trait objects do not meet, so that `dyn Protocol` is a valid type.
 fn declare(function: &mut TraitItemFn, uses_context: bool, common: &Common<'_>) {
     let Common { support, system, .. } = common;
     let signature = &mut function.sig;
@@ -294,7 +303,7 @@ impl VisitMut for SendBounds {
     }
 }
 
-/// Returns the parts for any actor that implements the protocol.
+/// Returns the [`Common`] for any actor that implements the protocol.
 fn implementor<'a>(common: &Common<'a>) -> Common<'a> {
     let Common { support, system, .. } = common;
     let ty = quote!(__Actor);
@@ -303,7 +312,7 @@ fn implementor<'a>(common: &Common<'a>) -> Common<'a> {
     Common { is_object: false, context: quote!(#support::Context<#ty>), ..generic_over(common, ty, &bounds) }
 }
 
-/// Returns the parts for the trait object of the protocol, or of any protocol that extends it.
+/// Returns the [`Common`] for the trait object of the protocol, or of any protocol that extends it.
 fn any_object<'a>(common: &Common<'a>) -> Common<'a> {
     let Common { support, system, context, .. } = common;
     let object = common.object_trait();
@@ -311,6 +320,7 @@ fn any_object<'a>(common: &Common<'a>) -> Common<'a> {
     generic_over(common, quote!(__Object), &bounds)
 }
 
+/// Returns a [`Common`] whose type is the new generic parameter `ty`, with these `bounds`.
 fn generic_over<'a>(common: &Common<'a>, ty: TokenStream, bounds: &TokenStream) -> Common<'a> {
     let mut generics = common.codec_generics.clone();
     generics.params.push(parse_quote!(#ty: #bounds));
@@ -366,6 +376,7 @@ fn object_signature(common: &Common<'_>, method: &Method) -> TokenStream {
     }
 }
 
+/// Generates the twin of a method in the hidden supertrait, which lends the arguments and calls the method.
 fn object_method(implementor: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, .. } = implementor;
     let signature = object_signature(implementor, method);

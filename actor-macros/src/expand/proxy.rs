@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{attr, model::Method, tokens};
 
+/// Generates the proxy's type. It stands beside the user's item, so that users can name it.
 pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, proxy, generics, actor, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
@@ -49,12 +50,14 @@ fn module(common: &Common<'_>) -> Option<Ident> {
     Some(tokens::ident(&format!("__{}{number}", common.proxy), common.proxy.span()))
 }
 
+/// Generates the proxy's impls and methods, and the impl of `Callable` that names it.
 pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, checked, proxy, generics, bounded, actor, .. } = common;
     let (declared, arguments, bounds) = generics.split_for_impl();
     let (_, _, codec_bounds) = bounded.split_for_impl();
     let methods = actor.methods.iter().map(|method| self::method(common, method, &quote!(self.0), None));
     let module = module(common);
+    // The proxy's module cannot name the actor's type, so the type of its field is filled in from here.
     let field =
         module.as_ref().map(|module| quote!(impl #module::__Field for () { type Type = #support::Target<#ty>; }));
     let proxy = match &module {
@@ -94,6 +97,7 @@ fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let message = message::name(common);
     let called = table::called(common);
     let instance = instance::of_protocol(common);
+    // rustc takes an impl for the chosen type to be public, and the actor or its system may be private.
     let name_of = |name: TokenStream, ty: &TokenStream| {
         if common.may_be_second_impl() {
             numbers::public_name(support, &name, ty)
@@ -121,7 +125,8 @@ fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     }
 }
 
-/// Generates the function that calls `method` on `target`. That is of `common.ty`, unless `called` names a generic actor.
+/// Generates the function that calls `method` on `target`. In the view of a protocol, `called` is the generic parameter
+/// for the type that is called. Elsewhere that type is `common.ty`.
 ///
 /// In the view of a generic protocol, the function has the protocol's parameters. So a call selects one of the actor's
 /// instances by its arguments.
@@ -166,7 +171,8 @@ pub(crate) fn method(
     }
 }
 
-/// Generates stand-ins for the methods that are not distributed. Their bound never holds, and explains why.
+/// Generates stand-ins for the methods that are not distributed. Their bound never holds, and its error tells the
+/// caller to add `#[distributed]`.
 pub(crate) fn stand_ins(common: &Common<'_>, generics: &Generics, proxy: &TokenStream) -> TokenStream {
     let Common { support, ty, actor, .. } = common;
     if actor.undistributed.is_empty() {

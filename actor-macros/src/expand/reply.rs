@@ -1,4 +1,7 @@
 //! The return type of a method: a value, or a `Result` with a value and the method's own error.
+//!
+//! The error travels in a *form*: as it is if it can be encoded, and otherwise for example as its text. The compiler
+//! chooses the form, and names it by a number: see `system/error_form.rs` of `actor-core`.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
@@ -61,7 +64,7 @@ pub(crate) fn probe(common: &Common<'_>, ty: impl ToTokens) -> TokenStream {
     quote!({ use #support::NotResult as _; <#support::Probe<#ty>>::IS_RESULT })
 }
 
-/// Generates the number of the form in which the method's error travels: see `error_form.rs` of `actor-core`.
+/// Generates the number of the form in which the method's error travels. With 0, it travels as it is, or there is none.
 pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, system, actor, .. } = common;
     let Some(result) = method.result.as_ref().and_then(|result| with_same_error(common, result)) else {
@@ -73,7 +76,8 @@ pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     if !is_generic(common, system) {
         return quote!(#support::error_form!(#support::RequirementIn<#system>, #result, true));
     }
-    // An actor for any system keeps the type of its error, which the system's requirement may be able to encode.
+    // The requirement of a generic system is not known, so postcard stands in for it. An actor keeps the type of its
+    // error, which the real requirement may be able to encode.
     let may_replace = actor.is_protocol;
     quote!(#support::error_form!(#support::Postcard, #result, #may_replace))
 }
@@ -104,6 +108,7 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
     if let Some(result) = concrete(result) {
         return Some(result);
     }
+    // In `Result<T, E>`, only the error matters.
     if let Some((_, error)) = written_result(result) {
         let error = match concrete(error) {
             Some(error) => error,
@@ -115,15 +120,19 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
         };
         return Some(quote!(::core::result::Result<(), #error>));
     }
+    // What remains is an alias such as `io::Result<T>`, whose error only the compiler knows.
     if !tokens::is_named(result, "Result") || may_project(common, result) {
         return None;
     }
+    // With the lifetime, rustc does not check the alias's bounds on the stand-in.
     let any: Type = parse_quote!(#support::AnyValue<'__any>);
     let result = with_stand_ins(result, std::slice::from_ref(&any))?;
     Some(quote!(for<'__any> fn(#any) -> #result))
 }
 
-/// Returns `true` if an alias of `Result` may name an associated type of its argument, which a stand-in does not have.
+/// Returns `true` if an alias of `Result` may name an associated type of its argument, such as `T::Error`, which a
+/// stand-in does not have. That is assumed if the alias is not from a well-known module, and the argument has a bound
+/// that is not well known.
 fn may_project(common: &Common<'_>, alias: &Type) -> bool {
     const PLAIN_MODULES: [&str; 4] = ["anyhow", "color_eyre", "eyre", "io"];
     const PLAIN_TRAITS: [&str; 19] = [

@@ -1,4 +1,8 @@
-//! Expands the dispatch table.
+//! Expands the impl of `DistributedActor`, and the actor's three tables, which list its methods in the same order:
+//!
+//! - `METHODS` is the dispatch table, which runs a call on the actor.
+//! - `FORWARDS` passes a call on to an actor on another node.
+//! - `CALLED` has the descriptions of the methods.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
@@ -85,11 +89,12 @@ pub(crate) fn later(common: &Common<'_>, next: &TokenStream) -> TokenStream {
     }
 }
 
+/// Returns `true` if the actor can have further impls.
 fn is_extensible(common: &Common<'_>) -> bool {
     !common.actor.is_protocol && !tokens::has_arguments(&common.actor.ty)
 }
 
-/// Generates the entries of all methods, followed by those of the [`later`] impls.
+/// Generates the table `METHODS`.
 pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
     joined(common, &quote!(METHODS), |method| {
@@ -98,7 +103,7 @@ pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
     })
 }
 
-/// Generates the same methods for `MethodList`.
+/// Generates the table `FORWARDS`.
 pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
     let actor = if common.is_object { &quote!(Self) } else { checked };
@@ -108,7 +113,7 @@ pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
     })
 }
 
-/// Generates the descriptions of the same methods.
+/// Generates the table `CALLED`.
 pub(crate) fn called(common: &Common<'_>) -> TokenStream {
     joined(common, &quote!(CALLED), |method| {
         let info = MethodNames::of(method).info;
@@ -116,7 +121,7 @@ pub(crate) fn called(common: &Common<'_>) -> TokenStream {
     })
 }
 
-/// Generates a table with one item for each method. `table` is its name.
+/// Generates a table with one `item` for each method, followed by the `table` of that name of the [`later`] impls.
 fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> TokenStream) -> TokenStream {
     let items = common.actor.methods.iter().map(|method| {
         let condition = &method.condition;
@@ -134,7 +139,7 @@ pub(crate) fn method_list(common: &Common<'_>) -> TokenStream {
     let (declared, _, bounds) = bounded.split_for_impl();
     let mut header = quote!(impl #declared #support::MethodList for #implementor #bounds);
     if common.is_object {
-        // References outlive all lifetimes that a protocol's object could have.
+        // References are to `dyn Protocol + 'static`, so the impl needs no parameter for the object's lifetime.
         let protocol = common.protocol();
         let (declared, ..) = common.codec_generics.split_for_impl();
         header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
