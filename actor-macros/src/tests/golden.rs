@@ -1,92 +1,64 @@
 //! Compares whole expansions with the files in `golden/`. `UPDATE_EXPECT=1 cargo test -p actor-macros` rewrites them.
+//!
+//! The three files show what the macro generates, and how a change affects that. The programs in the repository's
+//! `tests/` check that the generated code works.
 
 use expect_test::{ExpectFile, expect_file};
 
 use super::tokens;
 use crate::expand::distributed_actor;
 
-fn check(options: &str, item: &str, expected: ExpectFile) {
-    let expansion = distributed_actor(tokens(options), tokens(item)).to_string();
+/// Expands each item with its options. Impls are numbered by the name of their type, so no two tests may share one.
+fn check(items: &[(&str, &str)], expected: ExpectFile) {
+    let mut expansion = String::new();
+    for (options, item) in items {
+        expansion.push_str(&distributed_actor(tokens(options), tokens(item)).to_string());
+    }
     expected.assert_eq(&prettyplease::unparse(&syn::parse_file(&expansion).unwrap()));
 }
 
 #[test]
-fn greeter() {
-    let item = r#"
-        impl Greeter {
-            /// Runs on whichever node the greeter lives on.
-            #[distributed]
-            fn hello(&mut self, name: String) -> String {
-                format!("{}, {name}!", self.greeting)
-            }
-
-            fn reset(&mut self) {
-                self.served = 0
-            }
-        }
-    "#;
-    check("", item, expect_file!["golden/greeter.rs"]);
-}
-
-#[test]
-fn options_contexts_patterns_and_conditions() {
-    let item = r#"
-        #[allow(clippy::unused_async)]
+fn an_actor_with_a_further_impl_expands_as_recorded() {
+    let own_impl = r#"
         impl shop::Account {
+            /// Opens an empty account.
+            #[cfg(unix)]
+            #[distributed(spawn)]
+            pub fn open(owner: String) -> Self { panic!() }
+
             #[distributed(name = "account/withdraw", complete)]
             #[cfg(feature = "cash")]
-            pub async fn withdraw(&mut self, #[ctx] ctx: &Context<Self>, cents: u64) -> Answer<u64> {
+            pub async fn withdraw(&mut self, #[ctx] ctx: &Context<Self>, cents: u64) -> Payout<u64> {
                 Ok(cents)
             }
 
             #[deprecated = "ask for the balance"]
-            #[doc = " The account,"]
-            #[doc = " as it is."]
             #[distributed]
-            #[inline]
             pub(crate) async fn r#move(&self, (a, _): (ActorRef<Self>, u8), mut arg0: u8, _: [u8; Self::N]) {}
+
+            fn reset(&mut self) {}
         }
     "#;
-    check("name = \"shop\", system = MySystem, crate = actors", item, expect_file!["golden/account.rs"]);
-}
-
-#[test]
-fn an_actor_that_is_reentrant() {
-    let item = "
-        impl Directory {
+    let further_impl = "
+        impl shop::Account {
             #[distributed]
-            async fn resolve(&self, #[ctx] ctx: &Context<Self>, name: String) -> Option<Entry> { None }
-
-            #[distributed]
-            fn insert(&mut self, name: String, entry: Entry) {}
+            async fn find(&self, words: &[&str], by: impl Into<String>) -> Result<u64, &'static str> { panic!() }
         }
     ";
-    check("reentrant", item, expect_file!["golden/directory.rs"]);
+    check(&[("name = \"shop\", reentrant", own_impl), ("extend", further_impl)], expect_file!["golden/account.rs"]);
 }
 
 #[test]
-fn constructors() {
-    let item = "
-        impl Worker {
-            /// Works under this name.
-            #[distributed(spawn)]
-            pub fn create(name: String, peers: Vec<ActorRef<Self>>) -> Self { panic!() }
-
-            #[cfg(feature = \"files\")]
-            #[distributed(spawn, name = \"worker from a file\")]
-            async fn load(#[ctx] ctx: &Context<Self>, file: u64) -> Loaded<Self> { panic!() }
-
+fn a_generic_actor_with_hooks_expands_as_recorded() {
+    let item = r#"
+        impl<S: ActorSystem, T: Clone + Send + 'static, const N: usize> Cache<S, T, N> where Self: Sized {
             #[distributed]
-            fn work(&self) {}
-        }
-    ";
-    check("", item, expect_file!["golden/worker.rs"]);
-}
+            async fn get(&self, key: String) -> Result<T, Missing> { panic!() }
 
-#[test]
-fn hooks() {
-    let item = "
-        impl<T: Send + 'static> Holder<T> {
+            #[cfg(feature = "more")]
+            #[distributed(result)]
+            fn peers(&mut self, of: ActorRef<Self>) -> Found<T> { panic!() }
+
             #[on_start]
             async fn warm_up(&mut self, #[ctx] ctx: &Context<Self>) -> Result<(), WarmUpError> { panic!() }
 
@@ -99,98 +71,47 @@ fn hooks() {
             #[on_reminder]
             fn reminded(&mut self, name: &str) { panic!() }
         }
-    ";
-    check("", item, expect_file!["golden/holder.rs"]);
+    "#;
+    check(&[("system = S, crate = actors", item)], expect_file!["golden/cache.rs"]);
 }
 
 #[test]
-fn an_actor_that_is_generic() {
-    let item = "
-        impl<T: Clone + Send + 'static, const N: usize> Cache<T, N> where Self: Sized, T: Serialize {
-            #[distributed]
-            fn get(&self, key: String) -> Result<T, Missing> { panic!() }
+fn a_protocol_and_impls_of_protocols_expand_as_recorded() {
+    let protocol = "
+        /// Keeps the time.
+        pub trait Clock: Sync {
+            #[cfg(unix)]
+            async fn wake(&mut self, #[ctx] ctx: &Context<Self>, who: ActorRef<dyn Clock>) -> Result<(), Late>;
 
-            #[cfg(feature = \"more\")]
-            #[distributed(result)]
-            fn peers(&self, of: ActorRef<Self>) -> Answer<T> { panic!() }
-
-            #[distributed]
-            async fn size(&self) -> usize { panic!() }
+            async fn ring(&self) {
+                println!();
+            }
         }
     ";
-    check("", item, expect_file!["golden/cache.rs"]);
-}
-
-#[test]
-fn an_actor_that_is_generic_over_its_system() {
-    let item = "
-        impl<S: ActorSystem> Elector<S> {
-            #[distributed]
-            async fn elect(&mut self, candidate: u64) -> bool { true }
-
-            #[distributed]
-            fn meet(&mut self, peers: Vec<ActorRef<Self>>) -> Result<ActorRef<Elector<S>>, String> { panic!() }
+    let implementation = "
+        impl api::Clock for Sundial {
+            fn wake(&mut self, #[ctx] ctx: &Context<Self>, who: ActorRef<dyn Clock>) -> Result<(), Late> {
+                Err(Late)
+            }
         }
     ";
-    check("system = S", item, expect_file!["golden/elector.rs"]);
+    let second_protocol = "impl Light for Sundial {}";
+    check(&[("", protocol), ("", implementation), ("", second_protocol)], expect_file!["golden/clock.rs"]);
 }
 
 #[test]
-fn what_is_sound_is_there_in_spite_of_errors() {
+fn a_valid_method_is_generated_beside_an_invalid_one() {
     let item = "
         impl Faulty {
             #[distributed]
-            fn borrowed(&self, #[ctx] ctx: &Context<Self>, name: &mut str) {}
+            fn borrowed(&self, name: &mut str) {}
 
             #[distributed]
             fn sound(&self) {}
         }
     ";
-    check("nickname = \"greeter\"", item, expect_file!["golden/errors.rs"]);
-}
-
-#[test]
-fn a_protocol() {
-    let item = "
-        /// Keeps the time.
-        pub trait Clock: Sync {
-            /// Returns the time.
-            fn now(&self) -> u64;
-
-            #[cfg(feature = \"alarm\")]
-            #[distributed(complete)]
-            async fn wake(&mut self, #[ctx] ctx: &Context<Self>, at: u64, who: ActorRef<dyn Clock>) -> Result<(), Late>;
-
-            async fn ring(&self) {
-                self.now();
-            }
-        }
-    ";
-    check("", item, expect_file!["golden/clock.rs"]);
-}
-
-#[test]
-fn the_impl_of_a_protocol() {
-    let item = "
-        impl api::Clock for Sundial {
-            async fn wake(&mut self, #[ctx] ctx: &Context<Self>, at: u64, who: ActorRef<dyn Clock>) -> Result<(), Late> {
-                Err(Late)
-            }
-        }
-    ";
-    check("", item, expect_file!["golden/sundial.rs"]);
-    check("", "impl Light for Sundial {}", expect_file!["golden/second_protocol.rs"]);
-}
-
-#[test]
-fn a_further_impl_with_borrowed_arguments() {
-    let item = "
-        impl super::Shop {
-            #[distributed]
-            async fn find(&self, words: &[&str], by: impl Into<String>) -> Result<u64, &'static str> { panic!() }
-
-            fn helper(&self) {}
-        }
-    ";
-    check("extend", item, expect_file!["golden/further_impl.rs"]);
+    let expansion = distributed_actor(tokens("nickname = \"greeter\""), tokens(item)).to_string();
+    assert_eq!(expansion.matches("compile_error").count(), 2);
+    assert!(expansion.contains("enum __sound"));
+    assert!(!expansion.contains("enum __borrowed"));
 }

@@ -1,17 +1,25 @@
-impl<T: Clone + Send + 'static, const N: usize> Cache<T, N>
+impl<S: ActorSystem, T: Clone + Send + 'static, const N: usize> Cache<S, T, N>
 where
     Self: Sized,
-    T: Serialize,
-    ::distributed_actor::__macro::RequirementOf<Self>: CacheCodec<T, N>,
+    actors::__macro::RequirementOf<Self>: CacheCodec<S, T, N>,
 {
-    fn get(&self, key: String) -> Result<T, Missing> {
+    async fn get(&self, key: String) -> Result<T, Missing> {
         panic!()
     }
     #[cfg(feature = "more")]
-    fn peers(&self, of: ActorRef<Self>) -> Answer<T> {
+    fn peers(&mut self, of: ActorRef<Self>) -> Found<T> {
         panic!()
     }
-    async fn size(&self) -> usize {
+    async fn warm_up(&mut self, ctx: &Context<Self>) -> Result<(), WarmUpError> {
+        panic!()
+    }
+    fn flush(&mut self, reason: &ExitReason) {
+        panic!()
+    }
+    async fn peer_gone(&mut self, who: ActorId, ctx: &Context<Self>, how: Terminated) {
+        panic!()
+    }
+    fn reminded(&mut self, name: &str) {
         panic!()
     }
 }
@@ -49,10 +57,9 @@ type __put_all_distributed_methods_of_Cache_into_one_impl = ();
     clippy::nursery
 )]
 #[automatically_derived]
-impl<T: Clone + Send + 'static, const N: usize> Cache<T, N>
+impl<S: ActorSystem, T: Clone + Send + 'static, const N: usize> Cache<S, T, N>
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
+    Cache<S, T, N>: Sized,
 {
     const __put_all_distributed_methods_of_Cache_into_one_impl: () = ();
 }
@@ -73,12 +80,11 @@ where
     clippy::nursery
 )]
 /// The distributed methods of `Cache`, which are called through its references.
-pub struct CacheMethods<T: Clone + Send + 'static, const N: usize>(
-    ::distributed_actor::__macro::Target<Cache<T, N>>,
+pub struct CacheMethods<S: ActorSystem, T: Clone + Send + 'static, const N: usize>(
+    actors::__macro::Target<Cache<S, T, N>>,
 )
 where
-    Cache<T, N>: Sized,
-    T: Serialize;
+    Cache<S, T, N>: Sized;
 /// The codecs that a system must have to run `Cache`.
 #[allow(
     deprecated,
@@ -97,24 +103,25 @@ where
     clippy::nursery
 )]
 pub trait CacheCodec<
+    S: ActorSystem,
     T: Clone + Send + 'static,
     const N: usize,
->: ::distributed_actor::__macro::CodecOf<
-        ::distributed_actor::__macro::ReplyOf<
+>: actors::__macro::Codec<
+        String,
+    > + actors::__macro::CodecOf<
+        actors::__macro::ReplyOf<
             Result<T, Missing>,
             true,
             {
-                ::distributed_actor::__macro::error_form!(
-                    ::distributed_actor::__macro::RequirementIn <
-                    ::distributed_actor::__macro::DefaultSystem >, ::core::result::Result
-                    < (), Missing >, true
+                actors::__macro::error_form!(
+                    actors::__macro::Postcard, ::core::result::Result < (), Missing >,
+                    false
                 )
             },
         >,
-    > + __CacheCodec_peers<T, N>
+    > + __CacheCodec_peers<S, T, N>
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
+    Cache<S, T, N>: Sized,
 {}
 #[allow(
     deprecated,
@@ -133,24 +140,27 @@ where
     clippy::nursery
 )]
 #[automatically_derived]
-impl<T: Clone + Send + 'static, const N: usize, __Requirement> CacheCodec<T, N>
-for __Requirement
+impl<
+    S: ActorSystem,
+    T: Clone + Send + 'static,
+    const N: usize,
+    __Requirement,
+> CacheCodec<S, T, N> for __Requirement
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
-    __Requirement: ::distributed_actor::__macro::CodecOf<
-            ::distributed_actor::__macro::ReplyOf<
+    Cache<S, T, N>: Sized,
+    __Requirement: actors::__macro::Codec<String>
+        + actors::__macro::CodecOf<
+            actors::__macro::ReplyOf<
                 Result<T, Missing>,
                 true,
                 {
-                    ::distributed_actor::__macro::error_form!(
-                        ::distributed_actor::__macro::RequirementIn <
-                        ::distributed_actor::__macro::DefaultSystem >,
-                        ::core::result::Result < (), Missing >, true
+                    actors::__macro::error_form!(
+                        actors::__macro::Postcard, ::core::result::Result < (), Missing
+                        >, false
                     )
                 },
             >,
-        > + __CacheCodec_peers<T, N>,
+        > + __CacheCodec_peers<S, T, N>,
 {}
 #[doc(hidden)]
 #[cfg(feature = "more")]
@@ -171,16 +181,14 @@ where
     clippy::nursery
 )]
 pub trait __CacheCodec_peers<
+    S: ActorSystem,
     T: Clone + Send + 'static,
     const N: usize,
->: ::distributed_actor::__macro::Codec<
-        ActorRef<Cache<T, N>>,
-    > + ::distributed_actor::__macro::CodecOf<
-        ::distributed_actor::__macro::ReplyOf<Answer<T>, true, { 0 }>,
-    >
+>: actors::__macro::Codec<
+        ActorRef<Cache<S, T, N>>,
+    > + actors::__macro::CodecOf<actors::__macro::ReplyOf<Found<T>, true, { 0 }>>
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
+    Cache<S, T, N>: Sized,
 {}
 #[cfg(feature = "more")]
 #[allow(
@@ -200,15 +208,16 @@ where
     clippy::nursery
 )]
 #[automatically_derived]
-impl<T: Clone + Send + 'static, const N: usize, __Requirement> __CacheCodec_peers<T, N>
-for __Requirement
+impl<
+    S: ActorSystem,
+    T: Clone + Send + 'static,
+    const N: usize,
+    __Requirement,
+> __CacheCodec_peers<S, T, N> for __Requirement
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
-    __Requirement: ::distributed_actor::__macro::Codec<ActorRef<Cache<T, N>>>
-        + ::distributed_actor::__macro::CodecOf<
-            ::distributed_actor::__macro::ReplyOf<Answer<T>, true, { 0 }>,
-        >,
+    Cache<S, T, N>: Sized,
+    __Requirement: actors::__macro::Codec<ActorRef<Cache<S, T, N>>>
+        + actors::__macro::CodecOf<actors::__macro::ReplyOf<Found<T>, true, { 0 }>>,
 {}
 #[doc(hidden)]
 #[cfg(not(feature = "more"))]
@@ -228,10 +237,9 @@ where
     clippy::pedantic,
     clippy::nursery
 )]
-pub trait __CacheCodec_peers<T: Clone + Send + 'static, const N: usize>
+pub trait __CacheCodec_peers<S: ActorSystem, T: Clone + Send + 'static, const N: usize>
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
+    Cache<S, T, N>: Sized,
 {}
 #[cfg(not(feature = "more"))]
 #[allow(
@@ -251,11 +259,14 @@ where
     clippy::nursery
 )]
 #[automatically_derived]
-impl<T: Clone + Send + 'static, const N: usize, __Requirement> __CacheCodec_peers<T, N>
-for __Requirement
+impl<
+    S: ActorSystem,
+    T: Clone + Send + 'static,
+    const N: usize,
+    __Requirement,
+> __CacheCodec_peers<S, T, N> for __Requirement
 where
-    Cache<T, N>: Sized,
-    T: Serialize,
+    Cache<S, T, N>: Sized,
 {}
 #[allow(
     deprecated,
@@ -276,88 +287,97 @@ where
 const _: () = {
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::Callable for Cache<T, N>
+    > actors::__macro::Callable for Cache<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
+        Cache<S, T, N>: Sized,
     {
-        type System = ::distributed_actor::__macro::DefaultSystem;
-        type Methods = CacheMethods<T, N>;
-        type Message = ::distributed_actor::__macro::Never;
-        type Context = ::distributed_actor::__macro::Context<Cache<T, N>>;
-        const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
+        type System = S;
+        type Methods = CacheMethods<S, T, N>;
+        type Message = actors::__macro::Never;
+        type Context = actors::__macro::Context<Cache<S, T, N>>;
+        const CALLED: &'static [&'static actors::__macro::MethodInfo] = &[
             &__get_info,
             #[cfg(feature = "more")]
             &__peers_info,
-            &__size_info,
         ];
     }
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::Proxy<Cache<T, N>> for CacheMethods<T, N>
+    > actors::__macro::Proxy<Cache<S, T, N>> for CacheMethods<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
+        Cache<S, T, N>: Sized,
     {
-        fn new(target: ::distributed_actor::__macro::Target<Cache<T, N>>) -> Self {
+        fn new(target: actors::__macro::Target<Cache<S, T, N>>) -> Self {
             Self(target)
         }
-        fn target(&self) -> &::distributed_actor::__macro::Target<Cache<T, N>> {
+        fn target(&self) -> &actors::__macro::Target<Cache<S, T, N>> {
             &self.0
         }
     }
     #[doc(hidden)]
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
         __Next: ?::core::marker::Sized,
-    > ::core::ops::Deref for CacheMethods<T, N>
+    > ::core::ops::Deref for CacheMethods<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        for<'__any> ::distributed_actor::__macro::Slot<
+        Cache<S, T, N>: Sized,
+        for<'__any> actors::__macro::Slot<
             0usize,
-        >: ::distributed_actor::__macro::Chain<Cache<T, N>, Methods = __Next>,
+        >: actors::__macro::Chain<Cache<S, T, N>, Methods = __Next>,
     {
         type Target = __Next;
         #[inline]
         fn deref(&self) -> &__Next {
-            <::distributed_actor::__macro::Slot<
+            <actors::__macro::Slot<
                 0usize,
-            > as ::distributed_actor::__macro::Chain<Cache<T, N>>>::methods(&self.0)
+            > as actors::__macro::Chain<Cache<S, T, N>>>::methods(&self.0)
         }
     }
-    impl<T: Clone + Send + 'static, const N: usize> CacheMethods<T, N>
+    impl<S: ActorSystem, T: Clone + Send + 'static, const N: usize> CacheMethods<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
     {
-        fn get(
-            &self,
-            key: String,
-        ) -> ::distributed_actor::__macro::Call<'_, __get, Cache<T, N>> {
+        fn get(&self, key: String) -> actors::__macro::Call<'_, __get, Cache<S, T, N>> {
             self.0.call::<__get>((key,))
         }
         #[cfg(feature = "more")]
         fn peers(
             &self,
-            of: ActorRef<Cache<T, N>>,
-        ) -> ::distributed_actor::__macro::Call<'_, __peers, Cache<T, N>> {
+            of: ActorRef<Cache<S, T, N>>,
+        ) -> actors::__macro::Call<'_, __peers, Cache<S, T, N>> {
             self.0.call::<__peers>((of,))
-        }
-        fn size(&self) -> ::distributed_actor::__macro::Call<'_, __size, Cache<T, N>> {
-            self.0.call::<__size>(())
         }
     }
     #[doc(hidden)]
+    impl<S: ActorSystem, T: Clone + Send + 'static, const N: usize> CacheMethods<S, T, N>
+    where
+        Cache<S, T, N>: Sized,
+        for<'__any> actors::__macro::ActorRef<
+            Cache<S, T, N>,
+        >: actors::__macro::PutDistributedOnTheMethod<Cache<S, T, N>>,
+    {
+        #[inline]
+        pub fn warm_up(&self) {}
+        #[inline]
+        pub fn flush(&self) {}
+        #[inline]
+        pub fn peer_gone(&self) {}
+        #[inline]
+        pub fn reminded(&self) {}
+    }
+    #[doc(hidden)]
     enum __get {}
-    static __get_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
+    static __get_info: actors::__macro::MethodInfo = actors::__macro::MethodInfo::new(actors::__macro::MethodParts {
         name: ::core::concat!(
             ::core::concat!(::core::module_path!(), "::Cache"), "::get"
         ),
@@ -365,7 +385,7 @@ const _: () = {
         actor: "Cache",
         method: "get",
         parameters: &[
-            ::distributed_actor::__macro::Parameter {
+            actors::__macro::Parameter {
                 name: "key",
                 ty: "String",
             },
@@ -374,7 +394,7 @@ const _: () = {
         error: ::core::option::Option::Some("Missing"),
         docs: "",
         signature: "(String) -> Result<T, Missing>",
-        is_async: false,
+        is_async: true,
         uses_context: false,
         completes: false,
         is_urgent: false,
@@ -383,73 +403,63 @@ const _: () = {
         of_protocol: false,
         position: 0usize,
     });
-    ::distributed_actor::__macro::inventory::submit! {
-        ::distributed_actor::__macro::Registered(& __get_info)
+    actors::__macro::inventory::submit! {
+        actors::__macro::Registered(& __get_info)
     }
-    const __get_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = true;
-        fn get<__T: ::core::marker::Send + 'static>()
-        where
-            ::distributed_actor::__macro::RequirementIn<
-                ::distributed_actor::__macro::DefaultSystem,
-            >: ::distributed_actor::__macro::Codec<__T>,
-        {}
-        let _ = get::<String>;
-        __IS_RESULT
-    };
-    type __Checked_get<__Type> = ::distributed_actor::__macro::Checked<
-        __Type,
-        { __get_is_result },
-    >;
-    const __get_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
-        ::distributed_actor::__macro::RequirementIn <
-        ::distributed_actor::__macro::DefaultSystem >, ::core::result::Result < (),
-        Missing >, true
+    const __get_is_result: ::core::primitive::bool = true;
+    type __Checked_get<__Type> = actors::__macro::Checked<__Type, { __get_is_result }>;
+    const __get_error_form: ::core::primitive::u8 = actors::__macro::error_form!(
+        actors::__macro::Postcard, ::core::result::Result < (), Missing >, false
     );
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::Method<Cache<T, N>> for __get
+    > actors::__macro::Method<Cache<S, T, N>> for __get
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
     {
         type Args = __Checked_get<(String,)>;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
+        type Reply = actors::__macro::ReplyOf<
             Result<T, Missing>,
             { __get_is_result },
             { __get_error_form },
         >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__get_info;
+        const INFO: &'static actors::__macro::MethodInfo = &__get_info;
+        const CAN_WAIT: ::core::primitive::bool = false;
         fn invoke<'__call>(
-            __actor: &'__call mut Cache<T, N>,
-            __context: &'__call ::distributed_actor::__macro::Context<Cache<T, N>>,
+            __actor: &'__call mut Cache<S, T, N>,
+            __context: &'__call actors::__macro::Context<Cache<S, T, N>>,
             __arguments: Self::Args,
         ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, Cache<T, N>>,
+            Output = actors::__macro::Returned<Self, Cache<S, T, N>>,
         > + ::core::marker::Send + '__call {
+            {
+                fn get<__State: actors::__macro::SharedState>() {}
+                let _ = get::<Cache<S, T, N>>;
+            }
             let (__argument0,) = __arguments;
-            ::core::future::ready(
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
+            async move {
+                <Self::Reply as actors::__macro::Reply<
+                    actors::__macro::RequirementOf<Cache<S, T, N>>,
                 >>::split(
-                    <::distributed_actor::__macro::As<
+                    <actors::__macro::As<
                         Result<T, Missing>,
                         { __get_is_result },
-                    > as ::distributed_actor::__macro::InForm<
+                    > as actors::__macro::InForm<
                         { __get_error_form },
-                    >>::returned(<Cache<T, N>>::get(__actor, __argument0)),
-                ),
-            )
+                    >>::returned(<Cache<S, T, N>>::get(__actor, __argument0).await),
+                )
+            }
         }
     }
     #[doc(hidden)]
     #[cfg(feature = "more")]
     enum __peers {}
     #[cfg(feature = "more")]
-    static __peers_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
+    static __peers_info: actors::__macro::MethodInfo = actors::__macro::MethodInfo::new(actors::__macro::MethodParts {
         name: ::core::concat!(
             ::core::concat!(::core::module_path!(), "::Cache"), "::peers"
         ),
@@ -457,32 +467,32 @@ const _: () = {
         actor: "Cache",
         method: "peers",
         parameters: &[
-            ::distributed_actor::__macro::Parameter {
+            actors::__macro::Parameter {
                 name: "of",
                 ty: "ActorRef<Self>",
             },
         ],
-        result: "Answer<T>",
+        result: "Found<T>",
         error: ::core::option::Option::None,
         docs: "",
-        signature: "(ActorRef<Self>) -> Answer<T>",
+        signature: "(ActorRef<Self>) -> Found<T>",
         is_async: false,
         uses_context: false,
         completes: false,
         is_urgent: false,
         constructs: false,
-        is_exclusive: false,
+        is_exclusive: true,
         of_protocol: false,
         position: 1usize,
     });
     #[cfg(feature = "more")]
-    ::distributed_actor::__macro::inventory::submit! {
-        ::distributed_actor::__macro::Registered(& __peers_info)
+    actors::__macro::inventory::submit! {
+        actors::__macro::Registered(& __peers_info)
     }
     #[cfg(feature = "more")]
     const __peers_is_result: ::core::primitive::bool = true;
     #[cfg(feature = "more")]
-    type __Checked_peers<__Type> = ::distributed_actor::__macro::Checked<
+    type __Checked_peers<__Type> = actors::__macro::Checked<
         __Type,
         { __peers_is_result },
     >;
@@ -491,211 +501,178 @@ const _: () = {
     #[automatically_derived]
     #[cfg(feature = "more")]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::Method<Cache<T, N>> for __peers
+    > actors::__macro::Method<Cache<S, T, N>> for __peers
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
     {
-        type Args = __Checked_peers<(ActorRef<Cache<T, N>>,)>;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
-            Answer<T>,
+        type Args = __Checked_peers<(ActorRef<Cache<S, T, N>>,)>;
+        type Reply = actors::__macro::ReplyOf<
+            Found<T>,
             { __peers_is_result },
             { __peers_error_form },
         >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__peers_info;
+        const INFO: &'static actors::__macro::MethodInfo = &__peers_info;
         fn invoke<'__call>(
-            __actor: &'__call mut Cache<T, N>,
-            __context: &'__call ::distributed_actor::__macro::Context<Cache<T, N>>,
+            __actor: &'__call mut Cache<S, T, N>,
+            __context: &'__call actors::__macro::Context<Cache<S, T, N>>,
             __arguments: Self::Args,
         ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, Cache<T, N>>,
+            Output = actors::__macro::Returned<Self, Cache<S, T, N>>,
         > + ::core::marker::Send + '__call {
             let (__argument0,) = __arguments;
             ::core::future::ready(
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
-                >>::split(<Cache<T, N>>::peers(__actor, __argument0)),
+                <Self::Reply as actors::__macro::Reply<
+                    actors::__macro::RequirementOf<Cache<S, T, N>>,
+                >>::split(<Cache<S, T, N>>::peers(__actor, __argument0)),
             )
         }
     }
-    #[doc(hidden)]
-    enum __size {}
-    static __size_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(
-            ::core::concat!(::core::module_path!(), "::Cache"), "::size"
-        ),
-        module: ::core::module_path!(),
-        actor: "Cache",
-        method: "size",
-        parameters: &[],
-        result: "usize",
-        error: ::core::option::Option::None,
-        docs: "",
-        signature: "() -> usize",
-        is_async: true,
-        uses_context: false,
-        completes: false,
-        is_urgent: false,
-        constructs: false,
-        is_exclusive: false,
-        of_protocol: false,
-        position: 1usize + ::core::cfg!(feature = "more") as ::core::primitive::usize,
-    });
-    ::distributed_actor::__macro::inventory::submit! {
-        ::distributed_actor::__macro::Registered(& __size_info)
-    }
-    const __size_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NotResult as _;
-            <::distributed_actor::__macro::Probe<usize>>::IS_RESULT
-        };
-        fn size<__T: ::core::marker::Send + 'static>()
-        where
-            ::distributed_actor::__macro::RequirementIn<
-                ::distributed_actor::__macro::DefaultSystem,
-            >: ::distributed_actor::__macro::Codec<__T>,
-        {}
-        let _ = size::<
-            <::distributed_actor::__macro::ReplyOf<
-                usize,
-                __IS_RESULT,
-                __size_error_form,
-            > as ::distributed_actor::__macro::Carried>::Value,
-        >;
-        let _ = size::<
-            <::distributed_actor::__macro::ReplyOf<
-                usize,
-                __IS_RESULT,
-                __size_error_form,
-            > as ::distributed_actor::__macro::Carried>::Error,
-        >;
-        __IS_RESULT
-    };
-    type __Checked_size<__Type> = ::distributed_actor::__macro::Checked<
-        __Type,
-        { __size_is_result },
-    >;
-    const __size_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
-        ::distributed_actor::__macro::RequirementIn <
-        ::distributed_actor::__macro::DefaultSystem >, usize, true
-    );
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::Method<Cache<T, N>> for __size
+    > actors::__macro::DistributedActor for Cache<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
     {
-        type Args = __Checked_size<()>;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
-            usize,
-            { __size_is_result },
-            { __size_error_form },
-        >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__size_info;
-        const CAN_WAIT: ::core::primitive::bool = false;
-        fn invoke<'__call>(
-            __actor: &'__call mut Cache<T, N>,
-            __context: &'__call ::distributed_actor::__macro::Context<Cache<T, N>>,
-            __arguments: Self::Args,
-        ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, Cache<T, N>>,
-        > + ::core::marker::Send + '__call {
-            {
-                fn size<__State: ::distributed_actor::__macro::SharedState>() {}
-                let _ = size::<Cache<T, N>>;
-            }
-            let () = __arguments;
-            async move {
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<Cache<T, N>>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        usize,
-                        { __size_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __size_error_form },
-                    >>::returned(<Cache<T, N>>::size(__actor).await),
-                )
-            }
-        }
-    }
-    #[automatically_derived]
-    impl<
-        T: Clone + Send + 'static,
-        const N: usize,
-    > ::distributed_actor::__macro::DistributedActor for Cache<T, N>
-    where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
-    {
-        const METHODS: &'static [::distributed_actor::__macro::Entry<Self>] = &[
-            ::distributed_actor::__macro::Entry::<Cache<T, N>>::of::<__get>(),
+        const METHODS: &'static [actors::__macro::Entry<Self>] = &[
+            actors::__macro::Entry::<Cache<S, T, N>>::of::<__get>(),
             #[cfg(feature = "more")]
-            ::distributed_actor::__macro::Entry::<Cache<T, N>>::of::<__peers>(),
-            ::distributed_actor::__macro::Entry::<Cache<T, N>>::of::<__size>(),
+            actors::__macro::Entry::<Cache<S, T, N>>::of::<__peers>(),
         ];
         const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NoParts as _;
-            <::distributed_actor::__macro::Parts<Self, 0usize>>::IS_REENTRANT
+            use actors::__macro::NoParts as _;
+            <actors::__macro::Parts<Self, 0usize>>::IS_REENTRANT
         };
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(
             "Cache",
         );
         const __IS_GENERIC: ::core::primitive::bool = true;
-        const __FIND_PROTOCOLS: ::core::option::Option<
-            ::distributed_actor::__macro::FindProtocols,
-        > = ::core::option::Option::Some(
-            ::distributed_actor::__macro::find_protocols!(Self),
+        const __FIND_PROTOCOLS: ::core::option::Option<actors::__macro::FindProtocols> = ::core::option::Option::Some(
+            actors::__macro::find_protocols!(Self),
         );
+        const HAS_ON_START: ::core::primitive::bool = true;
+        fn __on_start<'__call>(
+            &'__call mut self,
+            __context: &'__call actors::__macro::Context<Self>,
+        ) -> impl ::core::future::Future<
+            Output = ::core::result::Result<(), actors::__macro::ExitReason>,
+        > + ::core::marker::Send + '__call {
+            async move {
+                actors::__macro::StartOutcome::outcome(
+                    <Cache<
+                        S,
+                        T,
+                        N,
+                    >>::warm_up(
+                            self,
+                            <Context<
+                                Cache<S, T, N>,
+                            > as actors::__macro::ContextParameter<
+                                Cache<S, T, N>,
+                            >>::of(__context),
+                        )
+                        .await,
+                )
+            }
+        }
+        const HAS_ON_STOP: ::core::primitive::bool = true;
+        fn __on_stop<'__call>(
+            &'__call mut self,
+            __context: &'__call actors::__macro::Context<Self>,
+            __reason: &'__call actors::__macro::ExitReason,
+        ) -> impl ::core::future::Future<Output = ()> + ::core::marker::Send + '__call {
+            async move { <Cache<S, T, N>>::flush(self, __reason) }
+        }
+        fn __on_terminated<'__call>(
+            &'__call mut self,
+            __context: &'__call actors::__macro::Context<Self>,
+            __who: actors::__macro::IdOf<Self>,
+            __how: actors::__macro::Terminated,
+        ) -> impl ::core::future::Future<Output = ()> + ::core::marker::Send + '__call {
+            async move {
+                <Cache<
+                    S,
+                    T,
+                    N,
+                >>::peer_gone(
+                        self,
+                        __who,
+                        <Context<
+                            Cache<S, T, N>,
+                        > as actors::__macro::ContextParameter<
+                            Cache<S, T, N>,
+                        >>::of(__context),
+                        __how,
+                    )
+                    .await
+            }
+        }
+        const HAS_ON_REMINDER: ::core::primitive::bool = true;
+        fn __on_reminder<'__call>(
+            &'__call mut self,
+            __context: &'__call actors::__macro::Context<Self>,
+            __name: &'__call ::core::primitive::str,
+        ) -> impl ::core::future::Future<Output = ()> + ::core::marker::Send + '__call {
+            async move { <Cache<S, T, N>>::reminded(self, __name) }
+        }
     }
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::Mark<::distributed_actor::__macro::OwnImpl>
-    for Cache<T, N>
+    > actors::__macro::Mark<actors::__macro::OwnImpl> for Cache<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
+        Cache<S, T, N>: Sized,
     {}
     #[automatically_derived]
     impl<
+        S: ActorSystem,
         T: Clone + Send + 'static,
         const N: usize,
-    > ::distributed_actor::__macro::MethodList for Cache<T, N>
+    > actors::__macro::MethodList for Cache<S, T, N>
     where
-        Cache<T, N>: Sized,
-        T: Serialize,
-        ::distributed_actor::__macro::RequirementOf<Cache<T, N>>: CacheCodec<T, N>,
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
     {
-        const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::<Cache<T, N>>::of::<__get>(),
+        const FORWARDS: &'static [actors::__macro::Forward<Self>] = &[
+            actors::__macro::Forward::<Cache<S, T, N>>::of::<__get>(),
             #[cfg(feature = "more")]
-            ::distributed_actor::__macro::Forward::<Cache<T, N>>::of::<__peers>(),
-            ::distributed_actor::__macro::Forward::<Cache<T, N>>::of::<__size>(),
+            actors::__macro::Forward::<Cache<S, T, N>>::of::<__peers>(),
         ];
     }
+    #[automatically_derived]
+    impl<
+        S: ActorSystem,
+        T: Clone + Send + 'static,
+        const N: usize,
+    > actors::__macro::TerminationHandler for Cache<S, T, N>
+    where
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
+    {}
+    #[automatically_derived]
+    impl<
+        S: ActorSystem,
+        T: Clone + Send + 'static,
+        const N: usize,
+    > actors::__macro::ReminderHandler for Cache<S, T, N>
+    where
+        Cache<S, T, N>: Sized,
+        actors::__macro::RequirementOf<Cache<S, T, N>>: CacheCodec<S, T, N>,
+    {}
     const __hashes: &[::core::primitive::u64] = &[
         __get_info.hash(),
         #[cfg(feature = "more")]
         __peers_info.hash(),
-        __size_info.hash(),
     ];
     #[cfg(feature = "more")]
-    const _: () = ::distributed_actor::__macro::assert_new_name(
-        __hashes,
-        __peers_info.position(),
-    );
-    const _: () = ::distributed_actor::__macro::assert_new_name(
-        __hashes,
-        __size_info.position(),
-    );
+    const _: () = actors::__macro::assert_new_name(__hashes, __peers_info.position());
 };

@@ -1,14 +1,9 @@
 /// Keeps the time.
 pub trait Clock: Sync + __ClockObject {
-    /// Returns the time.
-    fn now(&self) -> u64
-    where
-        Self: ::core::marker::Sized;
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     fn wake(
         &mut self,
         ctx: &Context<Self>,
-        at: u64,
         who: ActorRef<dyn Clock>,
     ) -> impl ::core::future::Future<Output = Result<(), Late>> + ::core::marker::Send
     where
@@ -18,7 +13,7 @@ pub trait Clock: Sync + __ClockObject {
         Self: ::core::marker::Sized,
     {
         async move {
-            self.now();
+            println!();
         }
     }
 }
@@ -60,16 +55,11 @@ pub struct ClockMethods<'__object>(
     clippy::nursery
 )]
 pub trait __ClockObject: ::core::marker::Send {
-    fn __now<'__call>(
-        &'__call mut self,
-        __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-    ) -> u64;
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     fn __wake<'__call>(
         &'__call mut self,
         __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-        __argument0: u64,
-        __argument1: ActorRef<dyn Clock>,
+        __argument0: ActorRef<dyn Clock>,
     ) -> ::distributed_actor::__macro::BoxFuture<'__call, Result<(), Late>>;
     fn __ring<'__call>(
         &'__call mut self,
@@ -104,8 +94,7 @@ const _: () = {
         type Message = ::distributed_actor::__macro::Never;
         type Context = ::distributed_actor::__macro::ProtocolContext;
         const CALLED: &'static [&'static ::distributed_actor::__macro::MethodInfo] = &[
-            &__now_info,
-            #[cfg(feature = "alarm")]
+            #[cfg(unix)]
             &__wake_info,
             &__ring_info,
         ];
@@ -151,19 +140,12 @@ const _: () = {
         }
     }
     impl<'__object> ClockMethods<'__object> {
-        #[cfg_attr(not(doctest), doc = " Returns the time.")]
-        pub fn now(
-            &self,
-        ) -> ::distributed_actor::__macro::Call<'_, __now, (dyn Clock + '__object)> {
-            self.0.call::<__now>(())
-        }
-        #[cfg(feature = "alarm")]
+        #[cfg(unix)]
         pub fn wake(
             &self,
-            at: u64,
             who: ActorRef<dyn Clock>,
         ) -> ::distributed_actor::__macro::Call<'_, __wake, (dyn Clock + '__object)> {
-            self.0.call::<__wake>((at, who))
+            self.0.call::<__wake>((who,))
         }
         pub fn ring(
             &self,
@@ -231,26 +213,9 @@ const _: () = {
     where
         <__Called as ::distributed_actor::__macro::Callable>::Context: ::distributed_actor::__macro::ContextKind,
     {
-        #[cfg_attr(not(doctest), doc = " Returns the time.")]
-        pub fn now(
-            &self,
-        ) -> ::distributed_actor::__macro::Call<
-            '_,
-            __now<::distributed_actor::__macro::KindOf<__Called>>,
-            __Called,
-        >
-        where
-            __now<
-                ::distributed_actor::__macro::KindOf<__Called>,
-            >: ::distributed_actor::__macro::Method<__Called, Args = ()>,
-        {
-            ::distributed_actor::__macro::Viewed::__target(self)
-                .call::<__now<::distributed_actor::__macro::KindOf<__Called>>>(())
-        }
-        #[cfg(feature = "alarm")]
+        #[cfg(unix)]
         pub fn wake(
             &self,
-            at: u64,
             who: ActorRef<dyn Clock>,
         ) -> ::distributed_actor::__macro::Call<
             '_,
@@ -262,13 +227,11 @@ const _: () = {
                 ::distributed_actor::__macro::KindOf<__Called>,
             >: ::distributed_actor::__macro::Method<
                 __Called,
-                Args = (u64, ActorRef<dyn Clock>),
+                Args = (ActorRef<dyn Clock>,),
             >,
         {
             ::distributed_actor::__macro::Viewed::__target(self)
-                .call::<
-                    __wake<::distributed_actor::__macro::KindOf<__Called>>,
-                >((at, who))
+                .call::<__wake<::distributed_actor::__macro::KindOf<__Called>>>((who,))
         }
         pub fn ring(
             &self,
@@ -287,74 +250,11 @@ const _: () = {
         }
     }
     #[doc(hidden)]
-    pub enum __now<__Kind = ::distributed_actor::__macro::OnObject> {
-        __Impossible(__Kind),
-    }
-    static __now_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
-        name: ::core::concat!(
-            ::core::concat!(::core::module_path!(), "::Clock"), "::now"
-        ),
-        module: ::core::module_path!(),
-        actor: "Clock",
-        method: "now",
-        parameters: &[],
-        result: "u64",
-        error: ::core::option::Option::None,
-        docs: "Returns the time.",
-        signature: "() -> u64",
-        is_async: false,
-        uses_context: false,
-        completes: false,
-        is_urgent: false,
-        constructs: false,
-        is_exclusive: false,
-        of_protocol: true,
-        position: 0usize,
-    });
-    ::distributed_actor::__macro::inventory::submit! {
-        ::distributed_actor::__macro::Registered(& __now_info)
-    }
-    const __now_is_result: ::core::primitive::bool = {
-        const __IS_RESULT: ::core::primitive::bool = {
-            use ::distributed_actor::__macro::NotResult as _;
-            <::distributed_actor::__macro::Probe<u64>>::IS_RESULT
-        };
-        fn now<__T: ::core::marker::Send + 'static>()
-        where
-            ::distributed_actor::__macro::RequirementIn<
-                ::distributed_actor::__macro::DefaultSystem,
-            >: ::distributed_actor::__macro::Codec<__T>,
-        {}
-        let _ = now::<
-            <::distributed_actor::__macro::ReplyOf<
-                u64,
-                __IS_RESULT,
-                __now_error_form,
-            > as ::distributed_actor::__macro::Carried>::Value,
-        >;
-        let _ = now::<
-            <::distributed_actor::__macro::ReplyOf<
-                u64,
-                __IS_RESULT,
-                __now_error_form,
-            > as ::distributed_actor::__macro::Carried>::Error,
-        >;
-        __IS_RESULT
-    };
-    type __Checked_now<__Type> = ::distributed_actor::__macro::Checked<
-        __Type,
-        { __now_is_result },
-    >;
-    const __now_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
-        ::distributed_actor::__macro::RequirementIn <
-        ::distributed_actor::__macro::DefaultSystem >, u64, true
-    );
-    #[doc(hidden)]
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     pub enum __wake<__Kind = ::distributed_actor::__macro::OnObject> {
         __Impossible(__Kind),
     }
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     static __wake_info: ::distributed_actor::__macro::MethodInfo = ::distributed_actor::__macro::MethodInfo::new(::distributed_actor::__macro::MethodParts {
         name: ::core::concat!(
             ::core::concat!(::core::module_path!(), "::Clock"), "::wake"
@@ -364,10 +264,6 @@ const _: () = {
         method: "wake",
         parameters: &[
             ::distributed_actor::__macro::Parameter {
-                name: "at",
-                ty: "u64",
-            },
-            ::distributed_actor::__macro::Parameter {
                 name: "who",
                 ty: "ActorRef<dyn Clock>",
             },
@@ -375,21 +271,21 @@ const _: () = {
         result: "Result<(), Late>",
         error: ::core::option::Option::Some("Late"),
         docs: "",
-        signature: "(u64, ActorRef<dyn Clock>) -> Result<(), Late>",
+        signature: "(ActorRef<dyn Clock>) -> Result<(), Late>",
         is_async: true,
         uses_context: true,
-        completes: true,
+        completes: false,
         is_urgent: false,
         constructs: false,
         is_exclusive: true,
         of_protocol: true,
-        position: 1usize,
+        position: 0usize,
     });
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __wake_info)
     }
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     const __wake_is_result: ::core::primitive::bool = {
         const __IS_RESULT: ::core::primitive::bool = {
             use ::distributed_actor::__macro::NotResult as _;
@@ -401,7 +297,6 @@ const _: () = {
                 ::distributed_actor::__macro::DefaultSystem,
             >: ::distributed_actor::__macro::Codec<__T>,
         {}
-        let _ = wake::<u64>;
         let _ = wake::<ActorRef<dyn Clock>>;
         let _ = wake::<
             <::distributed_actor::__macro::ReplyOf<
@@ -419,12 +314,12 @@ const _: () = {
         >;
         __IS_RESULT
     };
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     type __Checked_wake<__Type> = ::distributed_actor::__macro::Checked<
         __Type,
         { __wake_is_result },
     >;
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     const __wake_error_form: ::core::primitive::u8 = ::distributed_actor::__macro::error_form!(
         ::distributed_actor::__macro::RequirementIn <
         ::distributed_actor::__macro::DefaultSystem >, Result < (), Late >, true
@@ -452,7 +347,7 @@ const _: () = {
         constructs: false,
         is_exclusive: false,
         of_protocol: true,
-        position: 1usize + ::core::cfg!(feature = "alarm") as ::core::primitive::usize,
+        position: 0usize + ::core::cfg!(unix) as ::core::primitive::usize,
     });
     ::distributed_actor::__macro::inventory::submit! {
         ::distributed_actor::__macro::Registered(& __ring_info)
@@ -487,44 +382,7 @@ const _: () = {
     >;
     const __ring_error_form: ::core::primitive::u8 = 0;
     #[automatically_derived]
-    impl<
-        __Object: ?::core::marker::Sized + __ClockObject
-            + ::distributed_actor::__macro::Callable<
-                System = ::distributed_actor::__macro::DefaultSystem,
-                Context = ::distributed_actor::__macro::ProtocolContext,
-            >,
-    > ::distributed_actor::__macro::Method<__Object> for __now {
-        type Args = __Checked_now<()>;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
-            u64,
-            { __now_is_result },
-            { __now_error_form },
-        >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
-        fn invoke<'__call>(
-            __actor: &'__call mut __Object,
-            __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-            __arguments: Self::Args,
-        ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, __Object>,
-        > + ::core::marker::Send + '__call {
-            let () = __arguments;
-            ::core::future::ready(
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<__Object>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        u64,
-                        { __now_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __now_error_form },
-                    >>::returned(<__Object as __ClockObject>::__now(__actor, __context)),
-                ),
-            )
-        }
-    }
-    #[automatically_derived]
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     impl<
         __Object: ?::core::marker::Sized + __ClockObject
             + ::distributed_actor::__macro::Callable<
@@ -532,7 +390,7 @@ const _: () = {
                 Context = ::distributed_actor::__macro::ProtocolContext,
             >,
     > ::distributed_actor::__macro::Method<__Object> for __wake {
-        type Args = __Checked_wake<(u64, ActorRef<dyn Clock>)>;
+        type Args = __Checked_wake<(ActorRef<dyn Clock>,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<(), Late>,
             { __wake_is_result },
@@ -546,7 +404,7 @@ const _: () = {
         ) -> impl ::core::future::Future<
             Output = ::distributed_actor::__macro::Returned<Self, __Object>,
         > + ::core::marker::Send + '__call {
-            let (__argument0, __argument1) = __arguments;
+            let (__argument0,) = __arguments;
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Object>,
@@ -561,7 +419,6 @@ const _: () = {
                                 __actor,
                                 __context,
                                 __argument0,
-                                __argument1,
                             )
                             .await,
                     ),
@@ -600,74 +457,7 @@ const _: () = {
         }
     }
     #[automatically_derived]
-    impl<
-        __Actor: Clock
-            + ::distributed_actor::__macro::DistributedActor<
-                System = ::distributed_actor::__macro::DefaultSystem,
-            > + ::distributed_actor::__macro::Implements<dyn Clock>,
-    > ::distributed_actor::__macro::Method<__Actor>
-    for __now<::distributed_actor::__macro::OnActor> {
-        type Args = __Checked_now<()>;
-        type Reply = ::distributed_actor::__macro::ReplyOf<
-            u64,
-            { __now_is_result },
-            { __now_error_form },
-        >;
-        const INFO: &'static ::distributed_actor::__macro::MethodInfo = &__now_info;
-        const INTERLEAVES: ::core::primitive::bool = ::distributed_actor::__macro::interleaves::<
-            __Actor,
-            dyn Clock,
-        >();
-        fn lend() -> ::core::option::Option<
-            ::distributed_actor::__macro::LendOf<__Actor>,
-        > {
-            ::distributed_actor::__macro::lend_for::<__Actor, dyn Clock>()
-        }
-        fn invoke<'__call>(
-            __actor: &'__call mut __Actor,
-            __context: &'__call ::distributed_actor::__macro::Context<__Actor>,
-            __arguments: Self::Args,
-        ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, __Actor>,
-        > + ::core::marker::Send + '__call {
-            let () = __arguments;
-            ::core::future::ready(
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<__Actor>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        u64,
-                        { __now_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __now_error_form },
-                    >>::returned(<__Actor as Clock>::now(__actor)),
-                ),
-            )
-        }
-        fn invoke_shared<'__call>(
-            __actor: &'__call __Actor,
-            __context: &'__call ::distributed_actor::__macro::Context<__Actor>,
-            __arguments: Self::Args,
-        ) -> impl ::core::future::Future<
-            Output = ::distributed_actor::__macro::Returned<Self, __Actor>,
-        > + ::core::marker::Send + '__call {
-            let () = __arguments;
-            ::core::future::ready(
-                <Self::Reply as ::distributed_actor::__macro::Reply<
-                    ::distributed_actor::__macro::RequirementOf<__Actor>,
-                >>::split(
-                    <::distributed_actor::__macro::As<
-                        u64,
-                        { __now_is_result },
-                    > as ::distributed_actor::__macro::InForm<
-                        { __now_error_form },
-                    >>::returned(<__Actor as Clock>::now(__actor)),
-                ),
-            )
-        }
-    }
-    #[automatically_derived]
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     impl<
         __Actor: Clock
             + ::distributed_actor::__macro::DistributedActor<
@@ -675,7 +465,7 @@ const _: () = {
             > + ::distributed_actor::__macro::Implements<dyn Clock>,
     > ::distributed_actor::__macro::Method<__Actor>
     for __wake<::distributed_actor::__macro::OnActor> {
-        type Args = __Checked_wake<(u64, ActorRef<dyn Clock>)>;
+        type Args = __Checked_wake<(ActorRef<dyn Clock>,)>;
         type Reply = ::distributed_actor::__macro::ReplyOf<
             Result<(), Late>,
             { __wake_is_result },
@@ -689,7 +479,7 @@ const _: () = {
         ) -> impl ::core::future::Future<
             Output = ::distributed_actor::__macro::Returned<Self, __Actor>,
         > + ::core::marker::Send + '__call {
-            let (__argument0, __argument1) = __arguments;
+            let (__argument0,) = __arguments;
             async move {
                 <Self::Reply as ::distributed_actor::__macro::Reply<
                     ::distributed_actor::__macro::RequirementOf<__Actor>,
@@ -708,7 +498,6 @@ const _: () = {
                                     __Actor,
                                 >>::of(__context),
                                 __argument0,
-                                __argument1,
                             )
                             .await,
                     ),
@@ -778,16 +567,10 @@ const _: () = {
         }
     }
     const __hashes: &[::core::primitive::u64] = &[
-        __now_info.hash(),
-        #[cfg(feature = "alarm")]
+        #[cfg(unix)]
         __wake_info.hash(),
         __ring_info.hash(),
     ];
-    #[cfg(feature = "alarm")]
-    const _: () = ::distributed_actor::__macro::assert_new_name(
-        __hashes,
-        __wake_info.position(),
-    );
     const _: () = ::distributed_actor::__macro::assert_new_name(
         __hashes,
         __ring_info.position(),
@@ -795,8 +578,7 @@ const _: () = {
     #[automatically_derived]
     impl ::distributed_actor::__macro::MethodList for dyn Clock {
         const FORWARDS: &'static [::distributed_actor::__macro::Forward<Self>] = &[
-            ::distributed_actor::__macro::Forward::<Self>::of::<__now>(),
-            #[cfg(feature = "alarm")]
+            #[cfg(unix)]
             ::distributed_actor::__macro::Forward::<Self>::of::<__wake>(),
             ::distributed_actor::__macro::Forward::<Self>::of::<__ring>(),
         ];
@@ -808,19 +590,11 @@ const _: () = {
                 System = ::distributed_actor::__macro::DefaultSystem,
             >,
     > __ClockObject for __Actor {
-        fn __now<'__call>(
-            &'__call mut self,
-            __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-        ) -> u64 {
-            let __actor = self;
-            <__Actor as Clock>::now(__actor)
-        }
-        #[cfg(feature = "alarm")]
+        #[cfg(unix)]
         fn __wake<'__call>(
             &'__call mut self,
             __context: &'__call ::distributed_actor::__macro::ProtocolContext,
-            __argument0: u64,
-            __argument1: ActorRef<dyn Clock>,
+            __argument0: ActorRef<dyn Clock>,
         ) -> ::distributed_actor::__macro::BoxFuture<'__call, Result<(), Late>> {
             let __actor = self;
             let __context = ::distributed_actor::__macro::own_context::<
@@ -835,7 +609,6 @@ const _: () = {
                         __Actor,
                     >>::of(__context),
                     __argument0,
-                    __argument1,
                 ),
             )
         }
@@ -855,11 +628,7 @@ const _: () = {
                 Context = ::distributed_actor::__macro::ProtocolContext,
             >,
     > ::distributed_actor::__macro::SupertraitOf<__Object> for dyn Clock {}
-    #[automatically_derived]
-    impl ::distributed_actor::__macro::Declares<2403467655136583063u64> for dyn Clock {
-        type IsAsync = ::distributed_actor::__macro::Flag<false>;
-    }
-    #[cfg(feature = "alarm")]
+    #[cfg(unix)]
     #[automatically_derived]
     impl ::distributed_actor::__macro::Declares<6811635020561421613u64> for dyn Clock {
         type IsAsync = ::distributed_actor::__macro::Flag<true>;
@@ -885,10 +654,7 @@ const _: () = {
         >: ::distributed_actor::__macro::Reachable<__Actor>,
     {
         const METHODS: &'static [::distributed_actor::__macro::Entry<__Actor>] = &[
-            ::distributed_actor::__macro::Entry::<
-                __Actor,
-            >::of::<__now<::distributed_actor::__macro::OnActor>>(),
-            #[cfg(feature = "alarm")]
+            #[cfg(unix)]
             ::distributed_actor::__macro::Entry::<
                 __Actor,
             >::of::<__wake<::distributed_actor::__macro::OnActor>>(),
@@ -900,4 +666,209 @@ const _: () = {
             __actor
         }
     }
+};
+impl api::Clock for Sundial {
+    fn wake(
+        &mut self,
+        __argument0: &Context<Self>,
+        __argument1: ActorRef<dyn Clock>,
+    ) -> ::distributed_actor::__macro::Answer<
+        dyn api::Clock,
+        6811635020561421613u64,
+        {
+            #[allow(unused_imports)]
+            use ::distributed_actor::__macro::NotFuture as _;
+            <::distributed_actor::__macro::MaybeFuture<Result<(), Late>>>::IS_FUTURE
+        },
+        Result<(), Late>,
+    > {
+        ::distributed_actor::__macro::answer(
+            (__argument0, __argument1),
+            move |(ctx, who)| -> Result<(), Late> { Err(Late) },
+        )
+    }
+}
+#[allow(
+    deprecated,
+    missing_docs,
+    missing_debug_implementations,
+    nonstandard_style,
+    unreachable_pub,
+    unused,
+    unused_qualifications,
+    private_bounds,
+    private_interfaces,
+    unnameable_types,
+    single_use_lifetimes,
+    clippy::all,
+    clippy::pedantic,
+    clippy::nursery
+)]
+const _: () = {
+    const _: [(); ::distributed_actor::__macro::assert_state::<Sundial>()] = [];
+    static __IMPLEMENTATION: ::distributed_actor::__macro::AnyImplementation<
+        <Sundial as ::distributed_actor::__macro::Callable>::System,
+    > = ::distributed_actor::__macro::Implementation::<Sundial>::of::<dyn api::Clock>();
+    ::distributed_actor::__macro::inventory::submit! {
+        ::distributed_actor::__macro::RegisteredImplementation::of:: < Sundial > (&
+        __IMPLEMENTATION)
+    }
+    const __HAS_OWN_IMPL: ::core::primitive::bool = {
+        use ::distributed_actor::__macro::NotMarked as _;
+        <::distributed_actor::__macro::Marked<
+            Sundial,
+            ::distributed_actor::__macro::OwnImpl,
+        >>::IS_SET
+    };
+    const __EARLIER: ::core::primitive::usize = 0;
+    const __IS_PART: ::core::primitive::bool = !__HAS_OWN_IMPL
+        || ({
+            use ::distributed_actor::__macro::NoOwnImpl as _;
+            <Sundial>::__OWN_IMPL
+        })
+            .is_of("Sundial");
+    const __INDEX: ::core::primitive::usize = __EARLIER;
+    enum __Nobody {}
+    trait __Choice: ::core::ops::FnOnce(
+            ::distributed_actor::__macro::Flag<true>,
+        ) -> Sundial + ::core::ops::FnOnce(
+            ::distributed_actor::__macro::Flag<false>,
+        ) -> __Nobody {}
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::NumberedPart<0usize>
+    for ::distributed_actor::__macro::Select<
+        dyn __Choice,
+        ::distributed_actor::__macro::Flag<{ __IS_PART }>,
+    > {}
+    #[automatically_derived]
+    impl<__Viewed: ?::core::marker::Sized> ::distributed_actor::__macro::Part<__INDEX>
+    for ::distributed_actor::__macro::Select<
+        dyn __Choice,
+        ::distributed_actor::__macro::Flag<{ __IS_PART }>,
+    >
+    where
+        ::core::marker::PhantomData<
+            dyn api::Clock,
+        >: ::distributed_actor::__macro::Names<Type = __Viewed>,
+    {
+        type View = __Viewed;
+        type Next = ::distributed_actor::__macro::Slot<{ __INDEX + 1 }>;
+        const IS_REENTRANT: ::core::primitive::bool = false
+            || {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<
+                    Sundial,
+                    { __INDEX + 1 },
+                >>::IS_REENTRANT
+            };
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::BareActor
+    for ::distributed_actor::__macro::Select<
+        dyn __Choice,
+        ::distributed_actor::__macro::Flag<{ !__HAS_OWN_IMPL && __EARLIER == 0 }>,
+    > {
+        type System = ::distributed_actor::__macro::DefaultSystem;
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Sundial, 0>>::IS_REENTRANT
+        };
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::Implements<dyn api::Clock> for Sundial {}
+};
+impl Light for Sundial {}
+#[allow(
+    deprecated,
+    missing_docs,
+    missing_debug_implementations,
+    nonstandard_style,
+    unreachable_pub,
+    unused,
+    unused_qualifications,
+    private_bounds,
+    private_interfaces,
+    unnameable_types,
+    single_use_lifetimes,
+    clippy::all,
+    clippy::pedantic,
+    clippy::nursery
+)]
+const _: () = {
+    const _: [(); ::distributed_actor::__macro::assert_state::<Sundial>()] = [];
+    static __IMPLEMENTATION: ::distributed_actor::__macro::AnyImplementation<
+        <Sundial as ::distributed_actor::__macro::Callable>::System,
+    > = ::distributed_actor::__macro::Implementation::<Sundial>::of::<dyn Light>();
+    ::distributed_actor::__macro::inventory::submit! {
+        ::distributed_actor::__macro::RegisteredImplementation::of:: < Sundial > (&
+        __IMPLEMENTATION)
+    }
+    const __HAS_OWN_IMPL: ::core::primitive::bool = {
+        use ::distributed_actor::__macro::NotMarked as _;
+        <::distributed_actor::__macro::Marked<
+            Sundial,
+            ::distributed_actor::__macro::OwnImpl,
+        >>::IS_SET
+    };
+    const __EARLIER: ::core::primitive::usize = {
+        use ::distributed_actor::__macro::NotMarked as _;
+        0
+            + <::distributed_actor::__macro::Numbered<Sundial, 0usize>>::IS_PART
+                as ::core::primitive::usize
+    };
+    const __IS_PART: ::core::primitive::bool = !__HAS_OWN_IMPL
+        || ({
+            use ::distributed_actor::__macro::NoOwnImpl as _;
+            <Sundial>::__OWN_IMPL
+        })
+            .is_of("Sundial");
+    const __INDEX: ::core::primitive::usize = __EARLIER;
+    enum __Nobody {}
+    trait __Choice: ::core::ops::FnOnce(
+            ::distributed_actor::__macro::Flag<true>,
+        ) -> Sundial + ::core::ops::FnOnce(
+            ::distributed_actor::__macro::Flag<false>,
+        ) -> __Nobody {}
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::NumberedPart<1usize>
+    for ::distributed_actor::__macro::Select<
+        dyn __Choice,
+        ::distributed_actor::__macro::Flag<{ __IS_PART }>,
+    > {}
+    #[automatically_derived]
+    impl<__Viewed: ?::core::marker::Sized> ::distributed_actor::__macro::Part<__INDEX>
+    for ::distributed_actor::__macro::Select<
+        dyn __Choice,
+        ::distributed_actor::__macro::Flag<{ __IS_PART }>,
+    >
+    where
+        ::core::marker::PhantomData<
+            dyn Light,
+        >: ::distributed_actor::__macro::Names<Type = __Viewed>,
+    {
+        type View = __Viewed;
+        type Next = ::distributed_actor::__macro::Slot<{ __INDEX + 1 }>;
+        const IS_REENTRANT: ::core::primitive::bool = false
+            || {
+                use ::distributed_actor::__macro::NoParts as _;
+                <::distributed_actor::__macro::Parts<
+                    Sundial,
+                    { __INDEX + 1 },
+                >>::IS_REENTRANT
+            };
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::BareActor
+    for ::distributed_actor::__macro::Select<
+        dyn __Choice,
+        ::distributed_actor::__macro::Flag<{ !__HAS_OWN_IMPL && __EARLIER == 0 }>,
+    > {
+        type System = ::distributed_actor::__macro::DefaultSystem;
+        const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = {
+            use ::distributed_actor::__macro::NoParts as _;
+            <::distributed_actor::__macro::Parts<Sundial, 0>>::IS_REENTRANT
+        };
+    }
+    #[automatically_derived]
+    impl ::distributed_actor::__macro::Implements<dyn Light> for Sundial {}
 };
