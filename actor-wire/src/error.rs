@@ -97,6 +97,7 @@ impl<E: Display, F: Display> Display for CallError<E, F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Actor(error) => {
+                // With `{:#}`, some errors append their causes. Others only change their layout, which is not wanted.
                 let whole = format!("{error:#}");
                 let has_causes = whole.strip_prefix(&error.to_string()).is_some_and(|rest| rest.starts_with(": "));
                 if has_causes { f.write_str(&whole) } else { Display::fmt(error, f) }
@@ -467,9 +468,7 @@ impl SystemError {
             | Self::UnknownConstructor { .. } => Outcome::NotExecuted,
         }
     }
-}
 
-impl SystemError {
     /// Returns the name of the variant, for statistics.
     #[doc(hidden)]
     #[must_use]
@@ -485,13 +484,13 @@ impl SystemError {
         }
     }
 
-    /// Returns the error for a call of an actor that has ended by this cause. The wire has no field for the cause.
+    /// Returns the error for a call of an ended actor. The wire has no field for the `cause`, so it follows the id.
     #[doc(hidden)]
     pub fn ended_because(actor: &dyn fmt::Display, cause: &dyn fmt::Display) -> Self {
         Self::UnknownActor { actor: format!("{actor} ({cause})").into() }
     }
 
-    /// Returns this error for a call of which a part has run, so that its outcome is not `NotExecuted`.
+    /// Returns this error for a call that has partly run. If it says `NotExecuted`, it becomes `Unknown` or `Opaque`.
     #[doc(hidden)]
     pub fn after_execution(mut self) -> Self {
         if let Self::Deadline { outcome, .. } | Self::ActorStopped { outcome } | Self::Storage { outcome, .. } =
@@ -513,7 +512,8 @@ fn unless_explained(actor: &str) -> &'static str {
      `register` keeps it)"
 }
 
-/// Returns the limits that may have set a deadline. The wire has no field for which one it was, and none is usually that short.
+/// Returns a hint that names all settings that may have set a deadline, because the wire has no field for which one
+/// did. They are rarely below a second, so a shorter deadline gets no hint.
 fn limits_of_deadline(after: Duration) -> &'static str {
     if after < Duration::from_secs(1) {
         return "";
@@ -579,7 +579,7 @@ impl Display for NetworkError {
     }
 }
 
-/// The node of a [`NetworkError`] that concerns none. Nodes draw their ids at random, or count them up.
+/// The node of a [`NetworkError`] without one. Real ids are random or counted up, so none is this close to the top.
 const NO_NODE: NodeId = NodeId::from_bits(u128::MAX - 0x6e6f_6e65);
 
 /// An alias of [`NetworkError`].

@@ -1,4 +1,4 @@
-//! The options that few calls have.
+//! The options that few calls have. A header keeps them behind one pointer, so that it stays small for all other calls.
 
 use std::{fmt, sync::Arc};
 
@@ -9,11 +9,11 @@ use crate::{OnceId, TraceParent};
 pub struct RareFields {
     /// The W3C trace context.
     pub trace: Option<TraceParent>,
-    /// The callee's node removes it before the method runs.
+    /// The caller's secret for the callee's node, which removes it before the method runs.
     pub credential: Option<Credential>,
     /// Set for a call that is to take effect once, however often it is sent.
     pub once: Option<OnceId>,
-    /// `true` if the arguments are the pieces of JSON, and the result has to be, too.
+    /// `true` for a call from a gateway. Its arguments are tokens of JSON, and its result has to be, too.
     pub is_json: bool,
 }
 
@@ -25,7 +25,7 @@ impl RareFields {
     }
 }
 
-/// A secret for the node of a called actor. It never becomes a part of a call's scope, which later calls inherit.
+/// A secret for the node of a called actor. Unlike metadata, it is not passed on to the calls that the method makes.
 #[derive(Clone, PartialEq)]
 pub struct Credential(Arc<String>);
 

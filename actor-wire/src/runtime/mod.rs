@@ -8,5 +8,5 @@ mod of_target;
 
 pub use self::of_target::*;
 
-/// `true` in a web page. Code behind a test of this is left out of the page, which has to be small.
+/// `true` in a web page. A page has to be small, and the compiler leaves out the code under `if !IN_PAGE`.
 pub const IN_PAGE: bool = cfg!(target_family = "wasm");

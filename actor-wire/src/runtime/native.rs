@@ -17,7 +17,9 @@ pub use tokio::{
     time::{Sleep, sleep, sleep_until, timeout, timeout_at},
 };
 
-/// Tells a future that waits for another task that it may wait for ever, as it may after a panic in a web page.
+/// Reports a panic to a future that waits for another task, and would otherwise wait forever.
+///
+/// Only a web page needs that, because it cannot catch panics. Here the type is empty.
 #[derive(Debug, Default)]
 pub struct PanicWatch(());
 
@@ -40,6 +42,7 @@ pub fn now() -> Instant {
 ///
 /// A runtime that ends lets all its timers elapse, and a `Sleep` panics if it is polled after that.
 pub fn sleep_until_or_end(deadline: tokio::time::Instant) -> impl Future<Output = ()> + Send {
+    // Created outside of the future, so that the timer belongs to the caller's runtime, wherever it is polled.
     let sleep = sleep_until(deadline);
     async move {
         let mut sleep = pin!(sleep);
@@ -47,7 +50,7 @@ pub fn sleep_until_or_end(deadline: tokio::time::Instant) -> impl Future<Output 
         sleep.as_mut().reset(deadline);
         poll_fn(|cx| {
             if sleep.is_elapsed() {
-                // A loop of such waits has to yield, too.
+                // Uses up some of the task's budget, as a `Sleep` would. Otherwise a loop of such waits never yields.
                 return coop::poll_proceed(cx).map(|budget| budget.made_progress());
             }
             // Another thread may end the runtime at this very moment.
@@ -82,5 +85,6 @@ pub fn workers() -> usize {
 /// Returns a number that other processes cannot predict.
 #[must_use]
 pub fn random() -> u64 {
+    // Each `RandomState` has other keys, which derive from the operating system's randomness.
     RandomState::new().hash_one(())
 }
