@@ -214,7 +214,7 @@ pub(crate) fn constructors_of(generics: &Generics, constructors: &mut Vec<Method
 pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Errors) -> Option<()> {
     let before = errors.count();
     if let Some(keyword) = item.unsafety {
-        errors.at(keyword, "an actor's impl cannot be `unsafe`: remove the keyword");
+        errors.at(keyword, "a protocol cannot be `unsafe`: remove the keyword");
     }
     for parameter in item.generics.lifetimes() {
         errors.at(parameter, "a protocol cannot borrow: remove the lifetime");

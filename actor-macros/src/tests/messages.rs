@@ -337,7 +337,7 @@ fn a_protocol_has_methods_that_mean_the_same_for_all_its_actors() {
     let actor = "callers do not know the type of the actor: write `dyn Clock` instead of `Self`";
     for (item, said) in [
         ("trait Clock<'a> { fn now(&self); }", "a protocol cannot borrow: remove the lifetime"),
-        ("unsafe trait Clock { fn now(&self); }", "an actor's impl cannot be `unsafe`: remove the keyword"),
+        ("unsafe trait Clock { fn now(&self); }", "a protocol cannot be `unsafe`: remove the keyword"),
         ("trait Clock { fn now(&self); type Time; }", "a protocol can only have methods: move this to another trait"),
         ("trait Clock { fn set(&self, by: Vec<ActorRef<Self>>); }", actor),
         ("trait Clock { fn next(&self) -> Option<Self>; }", actor),
