@@ -98,7 +98,8 @@ async fn discover(host: Host, discovery: Arc<dyn Discovery>, answers: mpsc::Send
         match host.discover(&discovery).await {
             Ok(addresses) => {
                 for address in addresses.into_iter().take(DISCOVERED_MAX) {
-                    let (host, answers) = (host.clone(), answers.clone());
+                    let host = host.clone();
+                    let answers = answers.clone();
                     host.clone().spawn(async move {
                         if let Ok(node) = host.connect(&address).await {
                             let _ = answers.send(node).await;

@@ -25,7 +25,8 @@ impl DnsName {
         let address = address.into_address()?;
         let rest = address.rest();
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-        let (authority, path) = (authority.to_owned(), path.to_owned());
+        let authority = authority.to_owned();
+        let path = path.to_owned();
         if authority.rsplit_once(':').is_none_or(|(host, port)| host.is_empty() || port.parse::<u16>().is_err()) {
             let why = "expected a host and a port, as in `tcp://nodes.example:5301`".into();
             return Err(SystemError::BadAddress { address: address.to_string().into(), why });

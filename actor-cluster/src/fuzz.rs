@@ -20,7 +20,8 @@ use crate::{
 /// name.
 pub fn receive(data: &[u8]) {
     let mut now = Instant::now();
-    let (own, peer) = (NodeId::from_bits(1), NodeId::from_bits(2));
+    let own = NodeId::from_bits(1);
+    let peer = NodeId::from_bits(2);
     let mut swim = Swim::new(identity(1), Times::default(), PACKET_LENGTH, now);
     let registry = Shared::new(own);
     let mut rest = data;

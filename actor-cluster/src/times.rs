@@ -90,7 +90,8 @@ impl Times {
     /// [`SystemError::BadLimits`] for the first value that is not allowed, with its range.
     pub fn validate(&self) -> Result<(), SystemError> {
         let bad = |why: String| Err(SystemError::BadLimits { why: why.into() });
-        let (ms, s) = (Duration::from_millis, Duration::from_secs);
+        let ms = Duration::from_millis;
+        let s = Duration::from_secs;
         for (time, value, least, most) in [
             ("probe_period", self.probe_period, ms(100), s(60)),
             ("probe_time", self.probe_time, ms(10), self.probe_period.saturating_sub(ms(10))),

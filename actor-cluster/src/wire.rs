@@ -38,7 +38,8 @@ impl Message {
             3 => decoded(payload).map(Self::Registry),
             4 => {
                 let (life, incarnation) = payload.get(1..)?.split_at_checked(4)?;
-                let (life, incarnation) = (life.try_into().ok()?, incarnation.try_into().ok()?);
+                let life = life.try_into().ok()?;
+                let incarnation = incarnation.try_into().ok()?;
                 Some(Self::Doubt { life: u32::from_le_bytes(life), incarnation: u16::from_le_bytes(incarnation) })
             }
             5 => {

@@ -20,7 +20,8 @@ mod tests {
 
     #[test]
     fn each_item_is_looked_at_a_few_times_and_outdated_ones_do_not_pile_up() {
-        let (looks, mut list) = (Cell::new(0), Vec::new());
+        let looks = Cell::new(0);
+        let mut list = Vec::new();
         for number in 0..100_000 {
             push_and_tidy(&mut list, (&looks, number % 10 == 0), |(looks, is_needed)| {
                 looks.set(looks.get() + 1);

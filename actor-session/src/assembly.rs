@@ -197,7 +197,8 @@ mod tests {
     fn the_memory_of_a_partial_message_is_counted_until_it_is_released() {
         let buffered = ByteCount::default();
         let begin = || Assembly::begin(Vec::new(), Instant::now(), 1 << 20, &[1; 1024], 1024, &buffered).unwrap();
-        let (mut one, mut other) = (begin(), begin());
+        let mut one = begin();
+        let mut other = begin();
         one.push(Instant::now(), &[2; 1024]).unwrap();
         assert_eq!(buffered.bytes(), 3 * 1024);
         other.discard();

@@ -11,9 +11,11 @@ pub(crate) use self::small::{Hasher, hash};
 #[allow(clippy::indexing_slicing, reason = "each index is a byte")]
 mod small {
     static TABLE: [u32; 256] = {
-        let (mut table, mut step) = ([0; 256], 0);
+        let mut table = [0; 256];
+        let mut step = 0;
         while step < 256 * 8 {
-            let (byte, is_first_bit) = (step / 8, step % 8 == 0);
+            let byte = step / 8;
+            let is_first_bit = step % 8 == 0;
             let rest = if is_first_bit { byte as u32 } else { table[byte] };
             table[byte] = (rest >> 1) ^ if rest & 1 == 1 { 0xedb8_8320 } else { 0 };
             step += 1;

@@ -195,7 +195,8 @@ mod tests {
 
     #[test]
     fn buffers_are_freed_when_they_were_not_needed_for_a_while() {
-        let (spare, begun) = (spare(), Instant::now());
+        let spare = spare();
+        let begun = Instant::now();
         keep(&spare, &[10, 20, 30]);
         spare.free_unused(begun);
         assert_eq!(left(&spare), [10, 20, 30]);

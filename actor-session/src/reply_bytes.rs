@@ -65,7 +65,8 @@ mod tests {
     fn short_replies_share_a_small_copy_and_do_not_keep_the_batch_alive() {
         let batch = batch();
         let mut replies = ReplyBytes::of(&batch);
-        let (first, second) = (replies.take(&batch[10..20]), replies.take(&batch[30..40]));
+        let first = replies.take(&batch[10..20]);
+        let second = replies.take(&batch[30..40]);
         assert_eq!(second.as_ptr().addr() - first.as_ptr().addr(), 20);
         drop((replies, second));
         assert!(batch.is_unique());

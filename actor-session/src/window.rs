@@ -279,7 +279,8 @@ impl WindowOut {
     fn resize(&mut self, now: Instant, delay: Duration) {
         let Some((known, _)) = &mut self.round_trip else { return };
         *known = delay.min(*known);
-        let (round_trip, mut gain) = (*known, SHORT_GAIN);
+        let round_trip = *known;
+        let mut gain = SHORT_GAIN;
         if self.is_long() {
             self.congestion.report(now, delay, round_trip, self.rate.carried_in(round_trip));
             gain = self.congestion.gains(round_trip).window;
@@ -370,7 +371,8 @@ mod tests {
 
     impl Sending {
         fn new(rate: u64, round_trip: Duration) -> Self {
-            let (window, receiver) = (WindowOut::new(CHUNK, MOST), WindowIn::new(CHUNK));
+            let window = WindowOut::new(CHUNK, MOST);
+            let receiver = WindowIn::new(CHUNK);
             let now = Instant::now();
             Self { window, receiver, now, rate, round_trip, free: now, news: VecDeque::new() }
         }
@@ -378,7 +380,8 @@ mod tests {
         /// Runs for this many seconds. Returns the number of bytes that arrive.
         fn run(&mut self, seconds: u64) -> u64 {
             let each = Duration::from_nanos(u64::from(CHUNK) * 1_000_000_000 / self.rate);
-            let (end, mut bytes) = (self.now + Duration::from_secs(seconds), 0);
+            let end = self.now + Duration::from_secs(seconds);
+            let mut bytes = 0;
             while self.now < end {
                 while self.window.is_open() {
                     self.window.send(self.now, CHUNK as usize);
@@ -437,11 +440,13 @@ mod tests {
 
     #[test]
     fn a_report_that_may_have_waited_behind_the_peers_chunks_makes_the_round_trip_no_longer() {
-        let (short, long) = (Duration::from_millis(50), Duration::from_millis(80));
+        let short = Duration::from_millis(50);
+        let long = Duration::from_millis(80);
         let slow = 2 * CROSSED_MAX;
         let cases = [(0, slow, slow), (1, slow, short), (WINDOW_MIN, long, long), (WINDOW_MIN + 1, long, short)];
         for (crossed, measured, expected) in cases {
-            let (mut window, now) = (WindowOut::new(CHUNK, MOST), Instant::now());
+            let mut window = WindowOut::new(CHUNK, MOST);
+            let now = Instant::now();
             window.note_ping(now, short);
             window.send(now + SAMPLE_AGE, CHUNK as usize);
             window.cross(crossed);
@@ -472,7 +477,8 @@ mod tests {
     /// The measurement covers as many bytes as the receiver reports at once, so that its report is about them alone.
     #[test]
     fn a_round_trip_is_measured_from_the_first_chunk_that_the_receiver_tells_of() {
-        let (mut window, now) = (WindowOut::new(CHUNK, MOST), Instant::now());
+        let mut window = WindowOut::new(CHUNK, MOST);
+        let now = Instant::now();
         let sent = |window: &WindowOut| window.measured.map(|(until, _)| until);
         let half = u64::from(CHUNK) / 2;
         for expected in [None, Some(2 * half), Some(2 * half)] {
@@ -500,7 +506,8 @@ mod tests {
 
     #[test]
     fn the_window_shrinks_after_some_small_messages_and_grows_again_later() {
-        let (mut window, now) = (WindowOut::new(CHUNK, MOST), Instant::now());
+        let mut window = WindowOut::new(CHUNK, MOST);
+        let now = Instant::now();
         let fill = |window: &mut WindowOut, now: Instant| {
             let mut sent = 0;
             while window.is_open() {
@@ -548,7 +555,8 @@ mod tests {
     #[test]
     fn the_window_is_never_closed_by_what_the_receiver_does_not_tell_of() {
         for chunk in [1, 1024, 16 * 1024, 1 << 20] {
-            let (mut window, now) = (WindowOut::new(chunk, 0), Instant::now());
+            let mut window = WindowOut::new(chunk, 0);
+            let now = Instant::now();
             (0..SHARE_FROM).for_each(|_| window.share(now));
             window.round_trip = Some((Duration::ZERO, now));
             let untold = window.bounds.news - 1;
@@ -560,7 +568,8 @@ mod tests {
     #[test]
     fn the_window_has_room_for_four_chunks_however_long_they_are() {
         for chunk in [1, 1024, 16 * 1024, 1 << 20] {
-            let (mut window, mut receiver) = (WindowOut::new(chunk, 0), WindowIn::new(chunk));
+            let mut window = WindowOut::new(chunk, 0);
+            let mut receiver = WindowIn::new(chunk);
             let mut sent = 0;
             while window.is_open() {
                 window.send(Instant::now(), chunk as usize);

@@ -81,7 +81,8 @@ mod tests {
 
     fn child(name: &str, state: ChildState, restarts: u64, why: Option<&str>) -> ChildInfo {
         let last_exit = why.map(|why| ExitReason::new(Exit::Failed, why));
-        let (actor, children) = (None, Vec::new());
+        let actor = None;
+        let children = Vec::new();
         ChildInfo { name: name.into(), actor, is_supervisor: false, state, restarts, last_exit, children }
     }
 

@@ -61,7 +61,9 @@ impl Patience {
     pub(crate) async fn wait<T>(&self, mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>) -> Result<T, Stuck> {
         let (own, waker) = OwnWaker::new();
         let mut tick: Option<Pin<Box<Sleep>>> = None;
-        let (mut idle, mut seen, mut is_probed) = (Duration::ZERO, self.progress.load(Ordering::Relaxed), false);
+        let mut idle = Duration::ZERO;
+        let mut seen = self.progress.load(Ordering::Relaxed);
+        let mut is_probed = false;
         poll_fn(|cx| {
             // First, because a step that spins uses up the task's budget.
             let has_ticked = tick.as_mut().is_some_and(|tick| tick.as_mut().poll(cx).is_ready());

@@ -90,7 +90,8 @@ mod tests {
         let polled = Arc::new(AtomicUsize::new(0));
         for polls in 0..6 {
             polled.store(0, Ordering::SeqCst);
-            let (kept, polled_in) = (alive.clone(), polled.clone());
+            let kept = alive.clone();
+            let polled_in = polled.clone();
             let mut steps = Box::pin(async move {
                 let _kept = kept;
                 for _ in 0..4 {

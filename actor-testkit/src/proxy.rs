@@ -90,7 +90,8 @@ impl TcpProxy {
     pub async fn start(target: &Address) -> io::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = format!("{}://{}", target.scheme(), listener.local_addr()?);
-        let (faults, speeds) = (Faults::default(), watch::Sender::default());
+        let faults = Faults::default();
+        let speeds = watch::Sender::default();
         let task =
             tokio::spawn(accept(listener, target.rest().into(), faults.clone(), speeds.subscribe())).abort_handle();
         let address = address.parse().map_err(|error| io::Error::other(format!("{error}")))?;
@@ -175,8 +176,10 @@ async fn forward(client: TcpStream, target: String, handle: Handle, speeds: Spee
     let Ok(server) = TcpStream::connect(target).await else { return };
     // Nagle's algorithm would add delays that the test did not ask for.
     let _ = (client.set_nodelay(true), server.set_nodelay(true));
-    let ((from_client, to_client), (from_server, to_server)) = (client.into_split(), server.into_split());
-    let (there, back) = (mpsc::channel(PIECES_MAX), mpsc::channel(PIECES_MAX));
+    let (from_client, to_client) = client.into_split();
+    let (from_server, to_server) = server.into_split();
+    let there = mpsc::channel(PIECES_MAX);
+    let back = mpsc::channel(PIECES_MAX);
     let both = async {
         tokio::try_join!(
             read(from_client, there.0),

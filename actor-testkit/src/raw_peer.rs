@@ -189,7 +189,9 @@ impl RawPeer {
     /// # Errors
     /// If the connection is broken.
     pub async fn define(&mut self, index: u32, method: &MethodInfo) -> Result<(), TransportError> {
-        let (hash, name, signature) = (method.hash(), method.name(), method.signature());
+        let hash = method.hash();
+        let name = method.name();
+        let signature = method.signature();
         self.send(&Frame::DefineMethod { index, hash, name, signature, structure: 0 }).await
     }
 

@@ -79,11 +79,13 @@ fn pair(build: &mut dyn FnMut(NodeBuilder) -> NodeBuilder) -> BoxFuture<'static,
     let client = build(node("client")).transport(Watched(Mutex::new(Some(listens))));
     Box::pin(async move {
         let started = async {
-            let (server, client) = (server.start().await?, client.start().await?);
+            let server = server.start().await?;
+            let client = client.start().await?;
             client.connect(server.address()).await.map(|_| (server, client))
         };
         let (server, client) = started.await.unwrap_or_else(|error| panic!("the nodes could not start: {error}"));
-        let (kept, known) = (server.clone(), introduce([server.unguarded(), client.unguarded()]));
+        let kept = server.clone();
+        let known = introduce([server.unguarded(), client.unguarded()]);
         tokio::spawn(async move {
             let _ = stopped.await;
             drop(known);
@@ -97,7 +99,8 @@ fn pair(build: &mut dyn FnMut(NodeBuilder) -> NodeBuilder) -> BoxFuture<'static,
 /// pairs are introduced to it until the result is dropped.
 fn introduce(nodes: [Node; 2]) -> Arc<[Node; 2]> {
     static PAIRS: Mutex<Vec<(runtime::Id, Weak<[Node; 2]>)>> = Mutex::new(Vec::new());
-    let (nodes, runtime) = (Arc::new(nodes), runtime::Handle::current().id());
+    let nodes = Arc::new(nodes);
+    let runtime = runtime::Handle::current().id();
     let mut pairs = lock(&PAIRS);
     pairs.retain(|(_, pair)| pair.strong_count() > 0);
     let others = pairs.iter().rev().filter(|(of, _)| *of == runtime).filter_map(|(_, pair)| pair.upgrade());

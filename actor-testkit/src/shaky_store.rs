@@ -142,7 +142,8 @@ impl ShakyStore {
             3..=9 => (400, true),
             luck => (1 + luck % 8, true),
         };
-        let (line, request) = (self.line.clone(), as_part_of_request(request));
+        let line = self.line.clone();
+        let request = as_part_of_request(request);
         let sent = tokio::spawn(async move {
             sleep(Duration::from_millis(delay)).await;
             loop {
@@ -175,7 +176,8 @@ impl StateStore for ShakyStore {
     }
 
     fn save(&self, changes: Vec<Change>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
-        let (me, rows) = (self.clone(), changes.iter().map(|change| (change.id.clone(), change.epoch)).collect());
+        let me = self.clone();
+        let rows = changes.iter().map(|change| (change.id.clone(), change.epoch)).collect();
         self.send(async move { me.store.save(changes).await.inspect(|results| lock(&me.seen).note(rows, results)) })
     }
 
@@ -196,7 +198,8 @@ impl StateStore for ShakyStore {
         after: Option<(u64, EntityId)>,
         limit: usize,
     ) -> BoxFuture<'a, Result<DuePage, StoreError>> {
-        let (store, kind) = (self.store.clone(), kind.to_owned());
+        let store = self.store.clone();
+        let kind = kind.to_owned();
         self.send(async move { store.due_of_kind(&kind, now, after, limit).await })
     }
 
@@ -229,7 +232,8 @@ impl StateStore for ShakyStore {
 
 impl EntryStore for ShakyStore {
     fn save_with(&self, changes: Vec<(Change, Vec<Edit>)>) -> BoxFuture<'_, Result<Vec<Saved>, StoreError>> {
-        let (me, rows) = (self.clone(), changes.iter().map(|(change, _)| (change.id.clone(), change.epoch)).collect());
+        let me = self.clone();
+        let rows = changes.iter().map(|(change, _)| (change.id.clone(), change.epoch)).collect();
         self.send(async move {
             me.inner_entries()?.save_with(changes).await.inspect(|results| lock(&me.seen).note(rows, results))
         })

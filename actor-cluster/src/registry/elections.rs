@@ -76,7 +76,8 @@ impl Places {
 
     fn step(&mut self) {
         for place in 0..self.members.len() {
-            let (from, outgoing) = (self.members[place].0, self.members[place].1.take_outgoing());
+            let from = self.members[place].0;
+            let outgoing = self.members[place].1.take_outgoing();
             for outgoing in outgoing {
                 match outgoing {
                     Outgoing::To(to, packet) => self.send(from, to, packet),
@@ -109,7 +110,8 @@ impl Places {
 
     /// Does what a member does that offers to run the singleton.
     fn act(&mut self, place: usize, size: usize) {
-        let (now, member) = (self.now, &mut self.members[place].1);
+        let now = self.now;
+        let member = &mut self.members[place].1;
         if member.is_holder(now, NAME) {
             member.ask(now, NAME);
         } else if member.has_lost(now, NAME) {

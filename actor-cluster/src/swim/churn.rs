@@ -29,7 +29,8 @@ fn churn(members: usize, minutes: u64, pairs_a_minute: f64) -> Figures {
     }
     let converged = simulation.run_until(seconds(120), Simulation::all_see_all).expect("all see all");
     simulation.run(seconds(20));
-    let (bytes, began) = (simulation.bytes, simulation.elapsed());
+    let bytes = simulation.bytes;
+    let began = simulation.elapsed();
     let mut known = Duration::ZERO;
     while simulation.elapsed() - began < seconds(60 * minutes) {
         let numbers = simulation.numbers();
@@ -67,7 +68,8 @@ fn churn_costs_each_member_little_traffic_and_causes_no_false_deaths() {
 /// Ten times as many deaths and joins cause more messages, but not longer ones.
 #[test]
 fn messages_do_not_grow_with_churn() {
-    let (little, much) = (churn(60, 2, 1.0), churn(60, 2, 10.0));
+    let little = churn(60, 2, 1.0);
+    let much = churn(60, 2, 10.0);
     assert!(much.longest_message <= little.longest_message + 256, "{little:?}, {much:?}");
     assert!(much.rate < little.rate * 10.0 && much.false_deaths == 0, "{little:?}, {much:?}");
 }
@@ -83,7 +85,8 @@ fn the_traffic_per_member_does_not_grow_with_the_cluster() {
     let steady: Vec<_> = sizes.iter().map(|size| churn(*size, minutes, 1.0)).collect();
     assert!(share.iter().chain(&steady).all(|figures| figures.false_deaths == 0));
     // In a small cluster, a single death matters more.
-    let (few, many) = (steady.first().expect("some"), steady.last().expect("some"));
+    let few = steady.first().expect("some");
+    let many = steady.last().expect("some");
     assert!(many.rate < few.rate, "{few:?}, {many:?}");
     if let Some(path) = chart {
         std::fs::write(path, draw(&share, &steady)).expect("the chart can be written");
@@ -138,7 +141,9 @@ fn draw(share: &[Figures], steady: &[Figures]) -> String {
 }
 
 fn panel(svg: &mut String, left: f64, (title, unit): (&str, &str), sizes: &[usize], lines: &[Line<'_>]) {
-    let (top, bottom, width) = (70.0, 230.0, 240.0);
+    let top = 70.0;
+    let bottom = 230.0;
+    let width = 240.0;
     let (left, text) = (left + 36.0, left);
     let most = lines.iter().flat_map(|(_, _, values)| values).fold(1.0_f64, |most, value| most.max(*value));
     let x = |number: usize| left + width * number as f64 / (sizes.len() - 1) as f64;
@@ -147,7 +152,8 @@ fn panel(svg: &mut String, left: f64, (title, unit): (&str, &str), sizes: &[usiz
     put(format_args!("<text x=\"{text}\" y=\"24\" class=\"title\">{title}</text>"));
     put(format_args!("<text x=\"{text}\" y=\"40\" class=\"unit\">{unit}</text>"));
     for value in [0.0, most / 2.0, most] {
-        let (end, at) = (left + width, y(value));
+        let end = left + width;
+        let at = y(value);
         put(format_args!("<line x1=\"{left}\" y1=\"{at:.1}\" x2=\"{end}\" y2=\"{at:.1}\" class=\"axis\"/>"));
         let digits = usize::from(most < 20.0);
         put(format_args!("<text x=\"{}\" y=\"{:.1}\" class=\"y\">{value:.digits$}</text>", left - 5.0, at + 4.0));

@@ -169,7 +169,8 @@ impl Swim {
 
     fn receive_packet(&mut self, now: Instant, from: NodeId, packet: SwimPacket) {
         let own = self.foca.identity();
-        let (own_node, own_about) = (own.node, &own.about);
+        let own_node = own.node;
+        let own_about = &own.about;
         let known = |node: NodeId| -> Option<Arc<About>> {
             if node == own_node {
                 return Some(own_about.clone());
@@ -426,7 +427,8 @@ impl Swim {
         let mut members: Vec<_> =
             self.foca.iter_members().map(|member| (member.id().clone(), member.incarnation())).collect();
         members.push((self.foca.identity().clone(), 0));
-        let (mut piece, mut length) = (Vec::new(), 0);
+        let mut piece = Vec::new();
+        let mut length = 0;
         let mut pieces = Vec::new();
         for member in members.into_iter().filter(|(identity, _)| identity.node != to && chosen(identity)) {
             length += member.0.length();
@@ -472,7 +474,8 @@ impl Swim {
         let known = std::mem::take(&mut self.suspects);
         let mut overdue = Vec::new();
         for member in self.foca.iter_members().filter(|member| member.state() == State::Suspect) {
-            let (identity, incarnation) = (member.id(), member.incarnation());
+            let identity = member.id();
+            let incarnation = member.incarnation();
             let known = known.get(&identity.node).filter(|known| known.incarnation == incarnation).copied();
             let mut suspicion = known.unwrap_or(Suspicion { incarnation, since: now, told: now, is_own: false });
             if now.saturating_duration_since(suspicion.told) >= DOUBT_PERIOD {

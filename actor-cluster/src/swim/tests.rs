@@ -115,7 +115,8 @@ fn suspicion_takes_longer_on_a_member_that_is_slow() {
         simulation.kill(1);
         simulation.run_until(seconds(60), |simulation| simulation.swim(0).size() == 0).expect("dead")
     };
-    let (on_time, slow) = (time_of(false), time_of(true));
+    let on_time = time_of(false);
+    let slow = time_of(true);
     assert!(slow > on_time + seconds(8), "{on_time:?}, {slow:?}");
 }
 

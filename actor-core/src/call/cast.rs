@@ -186,7 +186,8 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
         };
     };
     local.0.note_call(info_of!(M, A));
-    let (mut deadline, mut timeout) = (None, FOR_EVER);
+    let mut deadline = None;
+    let mut timeout = FOR_EVER;
     let job = if options.is_bare() {
         local.send_message::<M>(args, WhenFull::Fail)?
     } else {
@@ -351,9 +352,12 @@ impl<S: ActorSystem> RemoteMessage<S> {
 
     /// Waits until the message is handed over.
     fn cast<'a>(self, system: impl Borrow<S> + Send + 'a, id: &S::ActorId) -> BoxFuture<'a, Result<(), S::Error>> {
-        let (Self { method, encoder, call, span, args }, id) = (self, id.clone());
+        let Self { method, encoder, call, span, args } = self;
+        let id = id.clone();
         let sending = Box::pin(async move {
-            let (_args, system, timeout) = (args, system.borrow(), call.timeout);
+            let _args = args;
+            let system = system.borrow();
+            let timeout = call.timeout;
             limit_message(system, timeout, pin!(system.remote_call_void(&id, method, encoder, call))).await
         });
         if let Some(span) = span { in_span(sending, span, note_failure) } else { sending }
@@ -373,7 +377,8 @@ impl<S: ActorSystem> RemoteMessage<S> {
             }
             return sent;
         }
-        let (sender, id) = (system.unguarded(), id.clone());
+        let sender = system.unguarded();
+        let id = id.clone();
         let waiting = async move {
             if let Err(error) = sending.await {
                 report(&sender, DeadLetter::new(id.to_string(), method.name(), system_error(&error)));

@@ -222,7 +222,8 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
     handler: HandlerOf<A>,
     mut call: IncomingCall,
 ) {
-    let (repeat, mut header) = (call.repeat.take(), call.into_header());
+    let repeat = call.repeat.take();
+    let mut header = call.into_header();
     // The call inherits the metadata, and belongs to the chain of calls that has led here.
     let mut frame = Frame::from(header.parent.take());
     let trace = header.trace();
@@ -280,7 +281,8 @@ impl IncomingCall {
         send: impl FnOnce(Header) -> BoxFuture<'a, Result<T, SystemError>>,
     ) -> Result<BoxFuture<'a, Result<T, SystemError>>, SystemError> {
         let mut header = self.into_header();
-        let (mut frame, mut options) = (Frame::from(header.parent.take()), CallOptions::passed_on(header));
+        let mut frame = Frame::from(header.parent.take());
+        let mut options = CallOptions::passed_on(header);
         let open = || (options.span(system.settings(), method, actor), options.open(system));
         let (span, header) = within(&mut frame, open);
         let sending = send(header?);

@@ -62,7 +62,8 @@ mod tests {
 
     #[test]
     fn own_values_replace_inherited_ones() {
-        let (mut inherited, mut own) = (Metadata::default(), Metadata::default());
+        let mut inherited = Metadata::default();
+        let mut own = Metadata::default();
         inherited.set("tenant", "a");
         inherited.set("request", "1");
         own.set("request", "2");

@@ -236,7 +236,8 @@ impl CallOptions {
     /// to it.
     pub(crate) fn open_one_way(&self, system: &impl ActorSystem) -> Result<Header, SystemError> {
         let trace = self.trace(current_trace(), system);
-        let (own, inherited) = (self.added_metadata(trace, system), current_metadata());
+        let own = self.added_metadata(trace, system);
+        let inherited = current_metadata();
         let parent = if own.is_some() || inherited.is_some() {
             let own = own.unwrap_or_default();
             Some(CallScope::with_metadata(None, own.inherit(inherited.as_deref())?))

@@ -190,7 +190,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let is_remote = self.call.has_arguments();
         if is_remote && self.info.is_of_protocol() && matches!(system_error(&error), SystemError::UnknownMethod { .. })
         {
-            let (actor, expected) = (self.callee.id.to_string().into(), (self.method.actor)().into());
+            let actor = self.callee.id.to_string().into();
+            let expected = (self.method.actor)().into();
             return SystemError::WrongType { actor, expected }.into();
         }
         error

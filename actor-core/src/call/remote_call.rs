@@ -45,7 +45,9 @@ impl RemoteCall {
     #[inline]
     #[must_use]
     pub fn of(header: Header, types: Option<MethodTypes>) -> Self {
-        let (deadline, trace, once) = (header.end(), header.trace(), header.rare.as_ref().and_then(|rare| rare.once));
+        let deadline = header.end();
+        let trace = header.trace();
+        let once = header.rare.as_ref().and_then(|rare| rare.once);
         Self { timeout: header.timeout, deadline, parent: header.parent, trace, types, once, rare: header.rare }
     }
 
@@ -127,7 +129,8 @@ impl IncomingCall {
     #[must_use]
     pub fn of(mut header: Header) -> Self {
         header.arrive();
-        let (trace, Header { timeout, deadline, parent, rare }) = (header.trace(), header);
+        let trace = header.trace();
+        let Header { timeout, deadline, parent, rare } = header;
         Self { timeout, deadline, parent, trace, inline: false, once: None, repeat: None, rare }
     }
 

@@ -19,7 +19,8 @@ impl<A: ?Sized + Callable> Target<A> {
         let Some(presence) = local.0.owner().and_then(|owner| owner.presence()).cloned() else {
             return Self(TargetPlace::Local(local));
         };
-        let (id, system) = (local.0.id.clone(), local.0.system.clone());
+        let id = local.0.id.clone();
+        let system = local.0.system.clone();
         Self::elsewhere(id, system, None, Some((local, presence)), None)
     }
 
@@ -55,15 +56,19 @@ impl<A: ?Sized + Callable> Target<A> {
     /// Returns the target with another credential. One that is always local needs none.
     pub(crate) fn with_credential(self, credential: Option<Credential>) -> Self {
         let (TargetPlace::Remote(remote), Some(_)) = (&self.0, &credential) else { return self };
-        let (id, system, hold, home) =
-            (remote.id.clone(), remote.system.clone(), remote.hold.clone(), remote.home.clone());
+        let id = remote.id.clone();
+        let system = remote.system.clone();
+        let hold = remote.hold.clone();
+        let home = remote.home.clone();
         Self::elsewhere(id, system, hold, home, credential)
     }
 
     /// Returns the target with another handle of a system. One that is always local stays as it is.
     pub(crate) fn with_system(&self, system: A::System) -> Self {
         let TargetPlace::Remote(remote) = &self.0 else { return self.clone() };
-        let (id, home, credential) = (remote.id.clone(), remote.home.clone(), remote.credential.clone());
+        let id = remote.id.clone();
+        let home = remote.home.clone();
+        let credential = remote.credential.clone();
         let hold = system.hold(&id);
         Self::elsewhere(id, system, hold, home, credential)
     }
@@ -123,7 +128,8 @@ impl<A: ?Sized + Callable> Target<A> {
     pub(crate) fn view_and_callee(&self) -> (ViewOf<A>, Callee<'_, A::System>) {
         match &self.0 {
             TargetPlace::Local(local) => {
-                let (system, id) = (&local.0.system, &local.0.id);
+                let system = &local.0.system;
+                let id = &local.0.id;
                 (local.1, Callee { system, id, cell: Some(&local.0), presence: None, credential: None })
             }
             TargetPlace::Remote(remote) => {
@@ -215,7 +221,9 @@ impl<P: ?Sized + Callable> Target<P> {
         hold: Option<Hold>,
         home: Option<(Local<Q>, Arc<Presence>)>,
     ) -> Target<Q> {
-        let (id, system, credential) = (self.id().clone(), self.system().clone(), self.credential().cloned());
+        let id = self.id().clone();
+        let system = self.system().clone();
+        let credential = self.credential().cloned();
         Target::elsewhere(id, system, hold, home, credential)
     }
 }

@@ -474,7 +474,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns the first job that was set aside and `is_ready`. Fails those before it whose callers have given up.
     pub(crate) fn take_wanted(&self, is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
         loop {
-            let (now, mut is_over) = (now(), false);
+            let now = now();
+            let mut is_over = false;
             let job = self.mailbox.take_aside(|job| {
                 is_over = job.is_over(now);
                 is_over || is_ready(job)

@@ -254,7 +254,8 @@ impl<S: ActorSystem> ActorCell<S> {
         method: &MethodInfo,
         entered: &mut Option<Entered<'a>>,
     ) -> Option<(Box<CellState<S>>, RunMode)> {
-        let (dispatcher, estimates) = (self.dispatcher()?, &self.rare.as_ref()?.estimates);
+        let dispatcher = self.dispatcher()?;
+        let estimates = &self.rare.as_ref()?.estimates;
         let mode = estimates.judge(method.place(), self.system.settings().inline_time_max);
         if mode == RunMode::Schedule || !self.may_run_inline() {
             return None;

@@ -88,7 +88,8 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> u64 {
         self.mailbox.begins(false);
         job.waits_with_caller(self);
-        let (cell, caller) = (self.arc(), caller.clone());
+        let cell = self.arc();
+        let caller = caller.clone();
         let slot = self.listeners().caller_slot.get_or_init(|| {
             let state = SlotState { pending: None, number: 0, is_listed: false, replies: BTreeMap::new() };
             Arc::new(CallerSlot(Mutex::new(state)))
@@ -97,7 +98,8 @@ impl<S: ActorSystem> ActorCell<S> {
         // The slot is empty, because this method has the actor's state. Unlike an assignment, this has nothing to drop.
         state.pending.get_or_insert(PolledMethod { cell, info, job, method, caller });
         state.number += 1;
-        let (number, was_listed) = (state.number, mem::replace(&mut state.is_listed, true));
+        let number = state.number;
+        let was_listed = mem::replace(&mut state.is_listed, true);
         drop(state);
         if !was_listed && let Some(pool) = &self.system.settings().pool {
             pool.ticker.list(&self.system, None, slot.clone());
@@ -121,7 +123,8 @@ impl<S: ActorSystem> ActorCell<S> {
             return Polled::NotHere;
         }
 
-        let (returning, began) = (Returning::expect(), now());
+        let returning = Returning::expect();
+        let began = now();
         let poll = &mut || {
             method.future.poll_method(&mut Context::from_waker(waker), &mut |returned| {
                 note_result(returned.thrown(), true);

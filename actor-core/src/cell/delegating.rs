@@ -109,7 +109,9 @@ impl DelegatedCall {
 
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
-        let (frame, this, mut pending) = (Frame::from(self.scope.clone()), &self, reply.as_mut());
+        let frame = Frame::from(self.scope.clone());
+        let this = &self;
+        let mut pending = reply.as_mut();
         let result = poll_fn(move |cx| {
             if this.cancel.as_ref().is_some_and(|cancel| cancel.poll(cx.waker())) {
                 return Poll::Ready(Err(SystemError::Cancelled));

@@ -73,13 +73,17 @@ impl InputCalls {
 #[cold]
 pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: MethodKind) {
     // The activity has one reference, and `Interleaving` another one.
-    let (calls, of_activity) = (cell.input_calls(), 1 + usize::from(kind == MethodKind::Shared));
+    let calls = cell.input_calls();
+    let of_activity = 1 + usize::from(kind == MethodKind::Shared);
     if cell.me.strong_count() != of_activity + calls.pending.load(Relaxed) {
         return;
     }
     lock(&calls.pauses).0 += 1;
-    let (calls, system, is_reentrant) = (calls.clone(), cell.system.clone(), cell.actor_type.is_reentrant);
-    let (passed, actor) = (Arc::<Latch>::default(), cell.weak());
+    let calls = calls.clone();
+    let system = cell.system.clone();
+    let is_reentrant = cell.actor_type.is_reentrant;
+    let passed = Arc::<Latch>::default();
+    let actor = cell.weak();
     if !is_reentrant {
         let passed = passed.clone();
         cell.notify(Job::mark(OnDrop(move || passed.set())));

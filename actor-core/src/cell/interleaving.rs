@@ -86,7 +86,8 @@ impl<S: ActorSystem> PendingSet<S> {
 
     /// Begins the jobs that wait, and polls those that were woken: at most `jobs_max` of each.
     fn poll(&mut self, cell: &ActorCell<S>, jobs_max: usize, waker: &Waker) {
-        let (mut begun, mut polled) = (0, 0);
+        let mut begun = 0;
+        let mut polled = 0;
         while self.end.is_none() {
             // Jobs that are woken from now on, perhaps by themselves, wait until the mailbox has had its turn.
             for _ in 0..self.jobs.stop_listening().min(jobs_max - polled) {

@@ -425,7 +425,8 @@ fn share_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
     context: &'a A::Context,
 ) -> BoxFuture<'a, ()> {
     let Some(args) = invocation.args.take() else { return nothing() };
-    let (method, receiver) = (M::invoke_shared(actor, context, args), invocation.receiver.take());
+    let method = M::invoke_shared(actor, context, args);
+    let receiver = invocation.receiver.take();
     Box::pin(async move {
         let result = method.await;
         receiver.send(&mut ResultSlot::<M::Reply, _>(Some(result)));

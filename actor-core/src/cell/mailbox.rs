@@ -159,7 +159,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     #[cfg(not(loom))]
     #[cold]
     fn take_in_turn(&self) -> Option<S> {
-        let (mut pauses, mut began, mut state) = (PAUSES_MIN, None, None);
+        let mut pauses = PAUSES_MIN;
+        let mut began = None;
+        let mut state = None;
         for _ in 0..ATTEMPTS {
             if state.is_some() || self.busy.load(Ordering::Relaxed) {
                 break;
@@ -330,7 +332,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     pub(crate) fn remove_all(&self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
         let mut inner = self.lock();
         let Some(backlog) = &mut inner.backlog else { return Vec::new() };
-        let (removed, admitted) = (backlog.remove_all(of_kind), std::mem::take(&mut backlog.admitted));
+        let removed = backlog.remove_all(of_kind);
+        let admitted = std::mem::take(&mut backlog.admitted);
         self.update(&mut inner);
         drop(inner);
         // The senders that still have no room will ask again.

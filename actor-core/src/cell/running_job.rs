@@ -234,7 +234,8 @@ impl RunningJob {
         run: impl FnOnce() -> Option<P>,
     ) -> Result<Option<P>, PanicText> {
         if self.record.is_some() {
-            let (mut run, mut pending) = (Some(run), None);
+            let mut run = Some(run);
+            let mut pending = None;
             self.run_recorded(cell, &mut || {
                 pending = run.take().and_then(|run| run());
                 if pending.is_some() { Poll::Pending } else { Poll::Ready(()) }

@@ -87,7 +87,8 @@ impl<A: DistributedActor> Context<A> {
     {
         let actor = self.system.service_ref::<P>(name);
         let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(true))));
-        let (id, system) = (actor.id().clone(), self.system.clone());
+        let id = actor.id().clone();
+        let system = self.system.clone();
         let service = Service { address: PostAddress::service(name), _hold: system.hold(&id) };
         ActorRef::from_target(Target::elsewhere(id, system, Some(Arc::new(service)), home, None))
     }

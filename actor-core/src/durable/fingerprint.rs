@@ -87,7 +87,8 @@ pub fn stable_hash(parts: &[&[u8]]) -> u64 {
 /// of each field without a value.
 fn with_sorted_maps(mut pieces: &[u8], is_kept: &mut dyn FnMut(&[u8]) -> bool) -> Option<Vec<Vec<u8>>> {
     // The finished parts of the open list or map, and those of the ones around it.
-    let (mut parts, mut outer) = (Vec::<Vec<u8>>::new(), Vec::new());
+    let mut parts = Vec::<Vec<u8>>::new();
+    let mut outer = Vec::new();
     while !pieces.is_empty() {
         let before = pieces;
         let piece = Piece::take(&mut pieces)?;

@@ -37,7 +37,9 @@ fn forward<S: ActorSystem>(
     if header.deadline.is_none() {
         header.timeout = FOR_EVER;
     }
-    let (system, id, entry) = (cell.system.clone(), cell.id.clone(), cell.entry(method));
+    let system = cell.system.clone();
+    let id = cell.id.clone();
+    let entry = cell.entry(method);
     let mut forwarding = Box::pin(async move {
         let sent = match entry.and_then(|entry| Some((entry.types, entry.record?))) {
             Some((types, record)) => {

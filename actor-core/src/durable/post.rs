@@ -105,7 +105,8 @@ impl Signature {
         let returns_stream = shapes.any(|shape| matches!(shape, Shape::Follows(_)));
         // Kept for good, so that clones count no references.
         let schema = Bytes::from_static(schema.to_bytes().leak());
-        let (name, results) = (Bytes::from_static(method.name().as_bytes()), types.structure_of_results(context));
+        let name = Bytes::from_static(method.name().as_bytes());
+        let results = types.structure_of_results(context);
         let signature = Self { structure, hash: method.hash(), results, name, schema, returns_stream };
         KNOWN.write().unwrap_or_else(PoisonError::into_inner).insert(structure, signature.clone());
         signature

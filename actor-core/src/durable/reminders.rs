@@ -38,7 +38,8 @@ impl ReminderTime for Duration {
 /// Returns the time on the calendar. In a paused tokio runtime, it advances with the virtual time.
 #[must_use]
 pub fn calendar_time() -> SystemTime {
-    let (measured, real) = (now(), Instant::now());
+    let measured = now();
+    let real = Instant::now();
     let time = actor_wire::runtime::system_time();
     match measured.checked_duration_since(real) {
         Some(ahead) => time + ahead,

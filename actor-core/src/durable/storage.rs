@@ -117,7 +117,8 @@ pub struct HeldReply {
 impl HeldReply {
     pub(crate) fn new(answer: Arc<dyn ReplyReceiver>, presence: &Arc<Presence>) -> Self {
         presence.reply_held();
-        let (presence, change) = (presence.clone(), OpenChange::default());
+        let presence = presence.clone();
+        let change = OpenChange::default();
         Self {
             answer: Some(answer),
             presence,

@@ -280,7 +280,9 @@ fn saves_after<A: DistributedActor>(
     }
     // A stored actor has each message in a job.
     let Envelope::Job(mut job) = mail else { return mail };
-    let (method, kind, call) = (job.head.method, job.head.kind, job.head.call.take());
+    let method = job.head.method;
+    let kind = job.head.kind;
+    let call = job.head.call.take();
     let once = call.as_ref().and_then(|call| call.once.clone());
     let user = user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.header.parent.as_ref()));
     // A message has no caller. If its change cannot be saved, it becomes a dead letter.
@@ -456,7 +458,9 @@ impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
 
     fn begin<'a>(&mut self, access: &'a mut Access<A::System>) -> BoxFuture<'a, ()> {
         let job = self.take();
-        let (answer, once, cell) = (self.answer.clone(), self.once.clone(), self.cell.clone());
+        let answer = self.answer.clone();
+        let once = self.once.clone();
+        let cell = self.cell.clone();
         let saving =
             Self { job: None, answer, once, user: std::mem::take(&mut self.user), cell, purpose: self.purpose };
         Box::pin(async move {

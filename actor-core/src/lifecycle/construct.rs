@@ -143,7 +143,8 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     let mut construction = Construction::of::<M>(args, header);
     construction.call.parts.cancel = Some(cancel.clone());
     construction.call.pace = (mode != RunMode::Inline).then(|| pace.clone());
-    let (making, cancelled) = (construction.spawn(system.clone()), cancel.clone());
+    let making = construction.spawn(system.clone());
+    let cancelled = cancel.clone();
     let panics = PanicPolicy::of(system);
     let mut task: BoxFuture<'static, ()> = Box::pin(async move {
         let made = making.await.and_then(|made| match made {
@@ -219,7 +220,8 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
 
     /// Makes an actor, spawns it, and waits until it has started. Stops it if the caller gives up waiting.
     pub(super) async fn spawn(self, system: A::System) -> Made<ActorRef<A>, E> {
-        let (mut unstarted, mut call) = (UnstartedActor::<A>::new(&system), self.call.rest());
+        let mut unstarted = UnstartedActor::<A>::new(&system);
+        let mut call = self.call.rest();
         let actor = match self.build(&mut unstarted.context).await? {
             Ok(actor) => unstarted.spawn(actor, CellOptions::plain(None)),
             Err(error) => return Ok(Err(error)),
@@ -227,7 +229,8 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
         if !A::HAS_ON_START {
             return Ok(Ok(actor));
         }
-        let (unless_started, mut is_alive) = (OnDrop(|| drop(actor.stop())), false);
+        let unless_started = OnDrop(|| drop(actor.stop()));
+        let mut is_alive = false;
         let started = Box::pin(async { is_alive = actor.when_local(|_| ()).await.is_some() });
         call.run(&system, RunningJob::default(), started).await?;
         mem::forget(unless_started);
@@ -261,12 +264,14 @@ impl ConstructorCall {
 
     /// Returns what is left of the call once the constructor has ended.
     fn rest(&self) -> Self {
-        let (header, cancel) = (self.parts.header.times(), self.parts.cancel.clone());
+        let header = self.parts.header.times();
+        let cancel = self.parts.cancel.clone();
         Self { parts: CallParts { header, cancel, ..CallParts::default() }, pace: None, ..*self }
     }
 
     fn begin<S: ActorSystem>(&self, system: &S, id: &S::ActorId) -> Result<RunningJob, SystemError> {
-        let (header, settings) = (&self.parts.header, system.settings());
+        let header = &self.parts.header;
+        let settings = system.settings();
         let span =
             self.info.and_then(|info| callee_span(settings, info, id, header.parent.as_ref(), || header.trace()));
         if header.end() <= now() {

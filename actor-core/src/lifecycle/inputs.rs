@@ -49,8 +49,10 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let (input, end) = (self.input(true), Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new()))));
-        let (feeding, reached) = (input.clone(), end.clone());
+        let input = self.input(true);
+        let end = Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new())));
+        let feeding = input.clone();
+        let reached = end.clone();
         let token = self.spawn_task(input.contain(Box::pin(async move {
             {
                 let mut stream = pin!(stream);
@@ -76,7 +78,8 @@ impl<A: DistributedActor> Context<A> {
         future: impl IntoFuture<Output = T, IntoFuture: Send + 'static>,
         call: impl FnOnce(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> CancelToken {
-        let (input, future) = (self.input(false), future.into_future());
+        let input = self.input(false);
+        let future = future.into_future();
         self.spawn_task(input.clone().contain(Box::pin(async move {
             let mut future = pin!(future);
             let output = input.take(|cx| future.as_mut().poll(cx)).await?;
@@ -85,7 +88,8 @@ impl<A: DistributedActor> Context<A> {
     }
 
     pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
-        let (core, actor) = (CellCore::new(self.id.clone(), self.system.clone()), WeakAnyLocal(self.me.0.clone()));
+        let core = CellCore::new(self.id.clone(), self.system.clone());
+        let actor = WeakAnyLocal(self.me.0.clone());
         Arc::new(Input { core, actor, state: self.state_mark(), repeats })
     }
 }
@@ -194,7 +198,8 @@ impl<S: ActorSystem> Input<S> {
         method: Option<&'static MethodInfo>,
         job: impl FnOnce(&AnyLocal<S>) -> Option<(Box<Job<S>>, CallOptions)>,
     ) -> Option<Arc<Latch>> {
-        let (actor, has_ended) = (self.living()?, Arc::<Latch>::default());
+        let actor = self.living()?;
+        let has_ended = Arc::<Latch>::default();
         let (job, options) = job(&actor)?;
         Answer { input: self.clone(), has_ended: has_ended.clone(), method }.send(&actor, job, &options);
         Some(has_ended)

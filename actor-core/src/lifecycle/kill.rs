@@ -55,7 +55,8 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Returns a token that is cancelled when the present state is gone.
     fn begin_kill(&self) -> Result<CancelToken, SystemError> {
-        let (cell, gone) = (&*self.0, CancelToken::new());
+        let cell = &*self.0;
+        let gone = CancelToken::new();
         // The lock makes sure that the request does not reach a later state.
         let mut link_state = cell.listeners().link_state();
         if link_state.over.is_some() {

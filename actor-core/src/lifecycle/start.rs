@@ -165,7 +165,8 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
         decoder: DecoderOf<A>,
         call: RemoteCall,
     ) -> BoxFuture<'static, Started<A, E>> {
-        let (recipe, system) = (self.recipe.clone(), system.clone());
+        let recipe = self.recipe.clone();
+        let system = system.clone();
         Box::pin(async move {
             let construction = (recipe.decode)(decoder, call.into_header()).map_err(FailureOf::<A>::from)?;
             for_caller(construction.spawn(system).await)
@@ -177,7 +178,8 @@ impl<A: DistributedActor, E: Send + 'static> Spawn<A, E> {
     where
         A::System: SpawnSystem,
     {
-        let (call, mut encoder) = (self.open(system)?, system.make_invocation_encoder());
+        let call = self.open(system)?;
+        let mut encoder = system.make_invocation_encoder();
         self.record(&mut encoder)?;
         Ok((self.recipe.decode)(system.reread(encoder)?, call.into_header())?)
     }

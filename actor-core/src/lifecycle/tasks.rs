@@ -48,7 +48,9 @@ impl<A: ?Sized + Callable> Context<A> {
         A: Sized + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        let (me, context, state) = (self.me.upgrade(), self.for_call(None), self.state_mark());
+        let me = self.me.upgrade();
+        let context = self.for_call(None);
+        let state = self.state_mark();
         let work = Box::pin(async move {
             let ran = contained(Box::pin(async move { main(context).await })).await;
             // The state may have ended during the last poll. The next one must not end with this work.
@@ -75,7 +77,8 @@ impl<A: ?Sized + Callable> Context<A> {
 impl<S: ActorSystem> SharedContext<S> {
     /// Lets `spawn` run a future as a task that ends with the state. Returns a token that ends it earlier.
     fn own(&self, future: BoxFuture<'static, ()>, spawn: &dyn Fn(BoxFuture<'static, ()>)) -> CancelToken {
-        let (token, mut tokens) = (CancelToken::new(), lock(&self.tokens));
+        let token = CancelToken::new();
+        let mut tokens = lock(&self.tokens);
         let ended = CancelOnDrop(token.clone());
         // The main work has a context of its own, which it may still use while the state ends.
         let Some(kept) = &mut *tokens else { return token };

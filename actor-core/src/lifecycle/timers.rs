@@ -95,7 +95,8 @@ impl<A: DistributedActor> Context<A> {
         period: Option<Duration>,
         mut tick: impl FnMut(&Arc<Input<A::System>>) -> Option<Arc<Latch>> + Send + 'static,
     ) -> Timer {
-        let (input, mut at) = (self.input(period.is_some()), after(delay));
+        let input = self.input(period.is_some());
+        let mut at = after(delay);
         Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
             loop {
                 input.core.system.sleep_until(at).await;

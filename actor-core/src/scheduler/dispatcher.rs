@@ -134,7 +134,8 @@ impl Dispatcher {
         system: &impl ActorSystem,
         future: BoxFuture<'static, T>,
     ) -> Result<T, SystemError> {
-        let ((sender, output), cancel) = (oneshot::channel(), CancelToken::new());
+        let (sender, output) = oneshot::channel();
+        let cancel = CancelToken::new();
         let _given_up = CancelOnDrop(cancel.clone());
         let task = async move {
             if let Some(output) = cancel.or_cancelled(future).await {
@@ -361,7 +362,8 @@ impl Strand {
 
     /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
     fn drive(mut self, runtime: &Handle) {
-        let (_runtime, alarm) = (runtime.enter(), Arc::<Alarm>::default());
+        let _runtime = runtime.enter();
+        let alarm = Arc::<Alarm>::default();
         let waker = Waker::from(alarm.clone());
         while Pin::new(&mut self).poll(&mut TaskContext::from_waker(&waker)).is_pending() {
             alarm.wait();
@@ -391,7 +393,8 @@ impl Strand {
     /// Runs an actor, then the first one that has become ready by that, and so on for a few microseconds. Returns their
     /// estimated nanoseconds.
     fn run_chain(&self, mut ready: Box<dyn Ready>) -> u32 {
-        let (outer, mut spent) = ((TAKES_NEXT.get(), NEXT.take()), 0_u32);
+        let outer = (TAKES_NEXT.get(), NEXT.take());
+        let mut spent = 0_u32;
         loop {
             TAKES_NEXT.replace(if spent < NEWEST_FIRST { self.shared.address() } else { 0 });
             spent = spent.saturating_add(ready.run()).saturating_add(OVERHEAD);
@@ -405,7 +408,9 @@ impl Strand {
 
     /// Polls activities until none has anything to do, or until timers and sockets have to have their turn.
     fn run(&mut self) {
-        let (began, mut spent, mut stretches) = (now(), 0_u32, 0);
+        let began = now();
+        let mut spent = 0_u32;
+        let mut stretches = 0;
         while has_budget_remaining() {
             // Woken methods and ready actors take turns, so that neither can keep the others waiting.
             self.woken_first = !self.woken_first && self.activities.len() > 0;

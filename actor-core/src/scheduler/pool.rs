@@ -268,7 +268,8 @@ mod tests {
 
     #[test]
     fn work_stays_on_one_thread_for_a_while_after_a_round_has_waited() {
-        let (pool, now) = (Pool::default(), Instant::now());
+        let pool = Pool::default();
+        let now = Instant::now();
         assert!(!pool.is_contended(false, now));
         assert!(pool.is_contended(true, now));
         assert!(pool.is_contended(false, now + CONTENDED_TIME / 2));

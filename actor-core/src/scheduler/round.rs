@@ -211,7 +211,8 @@ impl Pool {
     /// Waits while another thread keeps adding work, until there is a batch of it. The two threads then wait less for
     /// each other's memory. Returns about how many nanoseconds it has waited.
     fn gather(&self) -> u32 {
-        let (mut known, mut micros) = (0, 0);
+        let mut known = 0;
+        let mut micros = 0;
         loop {
             // Each look disturbs the other thread, so the pauses grow.
             let pause = 1 + known / 4;
@@ -286,7 +287,8 @@ impl<S: ActorSystem> Future for Round<S> {
             drop(shared);
             self.ready = ready;
         }
-        let (mut ready, mut is_over) = (mem::take(&mut self.ready), false);
+        let mut ready = mem::take(&mut self.ready);
+        let mut is_over = false;
         let held = HeldWakes::begin(self.system.settings());
         with_queue(self.system.settings(), &self.pool, &mut ready, &mut || is_over = self.run());
         drop(held);
@@ -308,7 +310,10 @@ impl<S: ActorSystem> Round<S> {
         let mut waited_before = waited();
         let began = now();
         let mut looked = began;
-        let (mut spent, mut paused, mut turns, mut stretches) = (0_u32, 0, 0_u32, 0);
+        let mut spent = 0_u32;
+        let mut paused = 0;
+        let mut turns = 0_u32;
+        let mut stretches = 0;
         // When it is the turn of the actor that has waited longest, whatever is new.
         let mut in_order_at = 0;
         // `true` if another thread has added several pieces of work one after the other.

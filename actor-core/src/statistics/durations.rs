@@ -70,7 +70,8 @@ impl DurationTotals {
     /// waiting. The others took no time.
     fn move_unmeasured(&mut self, part: &mut Self, sum: &ErrorSum) {
         let measured: u64 = sum.measured.iter().sum();
-        let (mut runs, mut left) = (sum.runs.saturating_sub(measured), sum.calls.saturating_sub(measured));
+        let mut runs = sum.runs.saturating_sub(measured);
+        let mut left = sum.calls.saturating_sub(measured);
         for step in 0..LATENCY_BUCKETS {
             let bucket = if part.error_type == Some("Deadline") { LATENCY_BUCKETS - 1 - step } else { step };
             let moved = self.latencies[bucket].min(runs);

@@ -263,7 +263,8 @@ impl Statistics {
     /// Adds up the calls that have ended, apart for each method and type of error.
     #[must_use]
     pub fn durations(&self) -> Vec<DurationTotals> {
-        let (mut sums, mut errors) = (BTreeMap::new(), BTreeMap::new());
+        let mut sums = BTreeMap::new();
+        let mut errors = BTreeMap::new();
         // In this order, a call that fails meanwhile is not taken for a success.
         self.all_tables().for_each(|table| table.add_to(&mut sums));
         self.all_tables().for_each(|table| table.errors.add_to(&mut errors));
@@ -273,7 +274,8 @@ impl Statistics {
     /// Returns which methods have called which others since a tool began to [watch](Self::watch).
     #[must_use]
     pub fn flows(&self) -> Vec<FlowTotals> {
-        let (recording, mut sums) = (self.recording.load(Ordering::Relaxed), BTreeMap::new());
+        let recording = self.recording.load(Ordering::Relaxed);
+        let mut sums = BTreeMap::new();
         if recording != 0 {
             self.all_tables().for_each(|table| lock(&table.flows).add_to(recording, &mut sums));
         }

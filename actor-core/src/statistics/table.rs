@@ -113,7 +113,8 @@ impl Table {
     /// Returns the entry of a method, and creates it if necessary.
     pub(super) fn entry(&self, method: &'static MethodInfo, side: CallSide) -> &MethodCounters {
         let key = key(method, side);
-        let (mut table, mut place) = (self, key);
+        let mut table = self;
+        let mut place = key;
         loop {
             let entry = table.at(place);
             let mut known = entry.key.load(Relaxed);
@@ -237,7 +238,9 @@ impl Sum {
             like = &short;
         }
         let all: u64 = like.counts.iter().sum();
-        let (mut latencies, mut seen, mut placed) = (always.counts, 0_u64, 0_u64);
+        let mut latencies = always.counts;
+        let mut seen = 0_u64;
+        let mut placed = 0_u64;
         for (latency, count) in latencies.iter_mut().zip(like.counts) {
             seen += count;
             let upto = u64::try_from(u128::from(others) * u128::from(seen) / u128::from(all)).unwrap_or(u64::MAX);

@@ -73,7 +73,8 @@ fn methods_that_share_a_place_are_counted_apart() {
 #[test]
 fn calls_that_were_not_measured_are_spread_like_the_samples() {
     let statistics = Statistics::default();
-    let (short, long) = (Duration::from_nanos(500), Duration::from_secs(3));
+    let short = Duration::from_nanos(500);
+    let long = Duration::from_secs(3);
     (0..101).for_each(|_| statistics.count(&FIRST, CallSide::Callee));
     statistics.took(&FIRST, CallSide::Callee, long, Measured::Always);
     for sample in [short, short, short, Duration::from_micros(3)] {

@@ -28,7 +28,8 @@ impl OwnImplInfo {
     /// Returns `true` if the impl exists, and calls its type by this name. Impls are numbered by that name.
     #[must_use]
     pub const fn is_of(&self, actor: &str) -> bool {
-        let (mut own, mut other) = (self.actor.as_bytes(), actor.as_bytes());
+        let mut own = self.actor.as_bytes();
+        let mut other = actor.as_bytes();
         while let ([first, own_rest @ ..], [second, other_rest @ ..]) = (own, other) {
             if *first != *second {
                 return false;
@@ -108,7 +109,8 @@ impl<T: Copy, const LENGTH: usize> Joined<T, LENGTH> {
     #[must_use]
     pub const fn new(first: &[T], second: &[T]) -> Self {
         let (([filler, ..], _) | (_, [filler, ..])) = (first, second) else { return Self(None) };
-        let (mut all, mut position) = ([*filler; LENGTH], 0);
+        let mut all = [*filler; LENGTH];
+        let mut position = 0;
         while position < LENGTH {
             all[position] = if position < first.len() { first[position] } else { second[position - first.len()] };
             position += 1;
@@ -141,7 +143,8 @@ impl<const LENGTH: usize> Joined<u8, LENGTH> {
 /// At compile time, with a message that says how to fix it.
 #[track_caller]
 pub const fn assert_extends<A: Callable, const LENGTH: usize>(all: &[Entry<A>], start: usize) {
-    let (mut hashes, mut position) = ([0; LENGTH], 0);
+    let mut hashes = [0; LENGTH];
+    let mut position = 0;
     while position < LENGTH {
         hashes[position] = all[position].any.info.hash();
         if position >= start {

@@ -396,7 +396,8 @@ impl CallId {
 
     #[inline]
     fn put(self, out: &mut impl Put) {
-        let ([s0, s1], [g0, g1]) = (self.slot.to_le_bytes(), self.generation.to_le_bytes());
+        let [s0, s1] = self.slot.to_le_bytes();
+        let [g0, g1] = self.generation.to_le_bytes();
         out.put(&[s0, s1, g0, g1]);
     }
 }

@@ -60,7 +60,8 @@ impl Session {
         is_enough: &mut impl FnMut(&[u8]) -> bool,
     ) -> (usize, Option<CloseReason>) {
         let Some(bulk) = self.wire.bulk.get_mut(stream) else { return (0, None) };
-        let (arrived, mut waits) = (self.main_arrived, false);
+        let arrived = self.main_arrived;
+        let mut waits = false;
         let whole = self.framing.whole_until(input, |body| {
             waits = matches!(Frame::parse(body), Ok(Frame::Behind { bytes }) if bytes > arrived);
             waits || is_enough(body)

@@ -268,7 +268,8 @@ impl Session {
             if reads == Reads::Compact
                 && let Err(error) = Postcard::check_compact(&pending.body)
             {
-                let (queued, error) = (pending.queued(), unreadable(&pending.method.name, &error));
+                let queued = pending.queued();
+                let error = unreadable(&pending.method.name, &error);
                 self.finish(key, Err(error), 0);
                 self.forget_waiting(queued);
             }
@@ -283,7 +284,8 @@ impl Session {
         if let Err(error) = self.check_readable(body) {
             return Err(unreadable(call.method.name, &error));
         }
-        let (length, limit) = (body.len(), self.agreed.message_length_max);
+        let length = body.len();
+        let limit = self.agreed.message_length_max;
         if length as u64 > limit {
             return Err(SystemError::MessageTooLarge { length: length as u64, limit });
         }
@@ -308,7 +310,8 @@ impl Session {
         if self.waiting.is_empty() && self.paused.count() == 0 {
             return Ok(());
         }
-        let (count_max, bytes_max) = (self.limits.calls_waiting_max, self.limits.calls_waiting_bytes_max);
+        let count_max = self.limits.calls_waiting_max;
+        let bytes_max = self.limits.calls_waiting_bytes_max;
         let count = self.waiting.len().saturating_sub(self.waiting_stale);
         let (own_count, own_bytes) = self.paused.waiting_for(instance);
         let free_bytes = bytes_max.saturating_sub(self.waiting_bytes);
@@ -348,7 +351,8 @@ impl Session {
         body: EncodeBuffer,
     ) -> Pending {
         let &OutgoingCall { instance, method, trace, chain, .. } = call;
-        let (method, chain) = (self.remembered(method), Bytes::copy_from_slice(chain));
+        let method = self.remembered(method);
+        let chain = Bytes::copy_from_slice(chain);
         Pending { is_cast, instance, behind: instance, place: None, method, deadline, trace, chain, body }
     }
 

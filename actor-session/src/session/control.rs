@@ -57,7 +57,8 @@ impl Session {
     /// for the transport, or the error with which the session was closed.
     pub fn system(&mut self, payload: Bytes) -> Result<(), SystemError> {
         self.check_open()?;
-        let (length, limit) = (payload.len() as u64, u64::from(self.agreed.chunk_length_max));
+        let length = payload.len() as u64;
+        let limit = u64::from(self.agreed.chunk_length_max);
         if length > limit {
             return Err(SystemError::MessageTooLarge { length, limit });
         }

@@ -57,7 +57,8 @@ impl Session {
                 self.events.push_back(Event::Call(InboundKey(id), call));
             }
             Some(total) => {
-                let (chunk, expires) = (self.agreed.chunk_length_max, later(now, remaining));
+                let chunk = self.agreed.chunk_length_max;
+                let expires = later(now, remaining);
                 let head = (inbound_call(request, method, remaining, Bytes::new()), expires);
                 let partial = Partial::begin(head, cost, now, (request.payload, total), chunk, &self.buffered)?;
                 slot.state = InboundState::Receiving(partial);
@@ -98,10 +99,12 @@ impl Session {
         if u32::from(slot) >= self.agreed.casts_in_flight_max {
             return Err(CloseReason::CreditExceeded { of: "casts" });
         }
-        let (call, chunk) = (inbound_call(request, method, remaining, Bytes::new()), self.agreed.chunk_length_max);
+        let call = inbound_call(request, method, remaining, Bytes::new());
+        let chunk = self.agreed.chunk_length_max;
         let partial = Partial::begin(call, cost, now, (request.payload, total), chunk, &self.buffered)?;
         self.note_expiry(later(now, self.limits.message_stall_max));
-        let (position, casts) = (usize::from(slot), &mut self.wire.get_mut(on).partial_casts);
+        let position = usize::from(slot);
+        let casts = &mut self.wire.get_mut(on).partial_casts;
         casts.resize_with(casts.len().max(position.saturating_add(1)), || None);
         *casts.get_mut(position).filter(|place| place.is_none()).ok_or(CloseReason::CallIdReused)? = Some(partial);
         Ok(())
@@ -162,7 +165,9 @@ impl Session {
         let Some(flight) = self.flights.known(id).filter(|flight| flight.reply.is_none()) else {
             return self.anomaly("an error for an unknown call");
         };
-        let (call, stage, instance) = (flight.call, flight.stage, flight.instance);
+        let call = flight.call;
+        let stage = flight.stage;
+        let instance = flight.instance;
         if stage == FlightStage::Partly {
             // The rest of the call is not needed. The peer waits for a cancellation as its end.
             self.lanes.remove_call(LaneKey::To(instance), id.slot);
@@ -242,7 +247,8 @@ impl Session {
         if let Some(slot) = self.inbound.latest(id)
             && let InboundState::Refused { left } = &mut slot.state
         {
-            let (length, expected) = (payload.len() as u64, chunk.min(*left));
+            let length = payload.len() as u64;
+            let expected = chunk.min(*left);
             if length != expected {
                 return Err(CloseReason::ChunkLength { length, expected });
             }
@@ -313,7 +319,8 @@ impl Session {
         for cast in casts.flatten().filter(|cast| !cast.assembly.is_discarded()) {
             cast.assembly.discard();
             self.requests_in.consume(std::mem::take(&mut cast.cost));
-            let (instance, method) = (cast.head.instance, cast.head.method.clone());
+            let instance = cast.head.instance;
+            let method = cast.head.method.clone();
             self.events.push_back(Event::Refused { instance, method, error: error.clone() });
         }
         let mut failed = Vec::new();
@@ -335,7 +342,8 @@ impl Session {
         let epoch = self.wire.main.output.epoch();
         let Some(slot) = self.inbound.latest(id) else { return };
         let InboundState::Receiving(receiving) = &slot.state else { return };
-        let (left, cost) = (receiving.assembly.left(), slot.cost);
+        let left = receiving.assembly.left();
+        let cost = slot.cost;
         slot.state = InboundState::Refused { left };
         slot.epoch = epoch;
         self.requests_in.consume(cost);
@@ -390,7 +398,8 @@ fn charge(credit: &mut CreditIn, length: u64, of: &'static str) -> Result<u64, C
 /// Checks that a message in one frame is not longer than a chunk.
 #[inline]
 pub(super) fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason> {
-    let (length, expected) = (payload.len() as u64, u64::from(chunk));
+    let length = payload.len() as u64;
+    let expected = u64::from(chunk);
     if length > expected { Err(CloseReason::ChunkLength { length, expected }) } else { Ok(()) }
 }
 

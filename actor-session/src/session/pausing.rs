@@ -67,11 +67,13 @@ impl Session {
     ///
     /// Short calls pass a pause if no cast is before them: the actor may need one to go on.
     pub(super) fn begin_resumed(&mut self, now: Instant) -> bool {
-        let (mut after, mut has_begun) = (None, false);
+        let mut after = None;
+        let mut has_begun = false;
         while let Some(First { instance, key, is_paused }) = self.paused.first_after(after) {
             after = Some(instance);
             let Some(pending) = self.calls.waiting(key) else { continue };
-            let (place, length) = (pending.place, pending.length());
+            let place = pending.place;
+            let length = pending.length();
             let is_held = is_paused && (pending.is_cast || length > u64::from(self.agreed.chunk_length_max));
             if let Some(place) = place
                 && !is_held

@@ -52,7 +52,8 @@ impl Session {
         let Some(&key) = self.waiting.front() else { return false };
         match self.calls.waiting(key) {
             Some(pending) => {
-                let (length, whole_length) = (pending.body.len() as u64, pending.length());
+                let length = pending.body.len() as u64;
+                let whole_length = pending.length();
                 let limit = self.agreed.message_length_max;
                 if length <= limit && pending.is_over_share(&self.flights, &self.paused) {
                     self.paused.hold_back(pending.behind);
@@ -122,7 +123,8 @@ impl Session {
     /// Appends a message to a lane.
     pub(super) fn queue(&mut self, lane: LaneKey, what: What, body: EncodeBuffer) {
         self.needs_receipt |= !matches!(what, What::Call { .. });
-        let (total, payload) = (body.len() as u64, VecDeque::from(body.into_segments()));
+        let total = body.len() as u64;
+        let payload = VecDeque::from(body.into_segments());
         self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: self.unsent.count(total) });
     }
 
@@ -165,7 +167,9 @@ impl Session {
         if let Some(reply) = &mut flight.reply {
             reply.assembly.discard();
         }
-        let (stage, instance, cost) = (flight.stage, flight.instance, flight.cost);
+        let stage = flight.stage;
+        let instance = flight.instance;
+        let cost = flight.cost;
         let id = CallId { slot, generation: flight.generation };
         match stage {
             FlightStage::Free => {}

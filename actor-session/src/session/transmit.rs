@@ -179,7 +179,8 @@ impl Session {
     #[inline]
     pub fn has_enough(&self, expected: usize) -> bool {
         let half = self.half(self.flights.in_flight().saturating_add(expected));
-        let (messages, length) = (self.wire.main.output.messages(), self.wire.main.output.len());
+        let messages = self.wire.main.output.messages();
+        let length = self.wire.main.output.len();
         half.is_some_and(|half| messages >= half)
             || length >= SEND_LENGTH && (messages >= SEND_MESSAGES || length >= SEND_LENGTH_MAX)
     }
@@ -254,7 +255,8 @@ impl Session {
         }
         if self.is_credit_due() {
             let casts = u32::try_from(self.casts_in.take()).unwrap_or(u32::MAX);
-            let (requests, replies) = (self.requests_in.take(), self.replies_in.take());
+            let requests = self.requests_in.take();
+            let replies = self.replies_in.take();
             self.wire.main.output.frame(&Frame::Credit { requests, replies, casts });
         }
         if self.keepalive.as_mut().is_some_and(Keepalive::take_pong) {

@@ -133,7 +133,8 @@ fn an_error_longer_than_a_chunk_travels_in_one_piece_also_behind_a_large_reply()
     let mut pair = Pair::with(small(), small());
     let error = SystemError::UnknownName { name: "n".repeat(8000).into() };
     for replied in [0, 9 * CHUNK as usize] {
-        let (first, second) = (pair.call(1, 1), pair.call(1, 1));
+        let first = pair.call(1, 1);
+        let second = pair.call(1, 1);
         pair.settle();
         let (inbound, _) = pair.received().unwrap();
         pair.reply(inbound, replied);
@@ -165,7 +166,10 @@ fn the_length_of_a_frame_is_checked_at_its_boundaries_before_it_arrives() {
 #[test]
 fn each_part_of_a_frame_is_taken_at_its_longest_and_not_beyond() {
     let text = |length: usize| "t".repeat(length);
-    let (name, signature, chain, error) = (text(1025), text(4097), vec![1; 8193], vec![0; 8193]);
+    let name = text(1025);
+    let signature = text(4097);
+    let chain = vec![1; 8193];
+    let error = vec![0; 8193];
     let address = text(257);
     let cases: [(Frame<'_>, bool); 16] = [
         (

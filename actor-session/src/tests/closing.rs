@@ -145,7 +145,8 @@ fn every_close_reason_has_a_fault_and_a_goodbye_message() {
     ] {
         assert_eq!((reason.fault(), reason.goodbye()), (Fault::Peer, protocol(&reason)));
     }
-    let (theirs, own) = (Goodbye::ShuttingDown, Goodbye::Duplicate);
+    let theirs = Goodbye::ShuttingDown;
+    let own = Goodbye::Duplicate;
     let reason = CloseReason::PeerGoodbye(theirs);
     assert_eq!((reason.fault(), reason.goodbye()), (Fault::Nobody, Goodbye::Done));
     let reason = CloseReason::OwnGoodbye(own.clone());

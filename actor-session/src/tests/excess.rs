@@ -197,7 +197,8 @@ fn empty_chunks_and_those_of_one_byte_end_the_connection_at_the_first() {
             raw.send(&define(0)).unwrap();
             raw.send(&first).unwrap();
             let result = raw.send(&Frame::Chunk { of, payload: &CHUNK[..length] });
-            let (length, expected) = (length as u64, CHUNK.len() as u64);
+            let length = length as u64;
+            let expected = CHUNK.len() as u64;
             assert_eq!(result, Err(CloseReason::ChunkLength { length, expected }));
             raw.end(result);
         }

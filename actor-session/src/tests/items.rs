@@ -341,7 +341,8 @@ fn a_peer_that_opens_too_many_streams_is_disconnected() {
 #[test]
 fn a_peer_that_announces_an_item_beyond_the_limit_is_disconnected() {
     let mut raw = hostile();
-    let (length, limit) = (100_000, 8000 + u64::from(Limits::default().chunk_length_max));
+    let length = 100_000;
+    let limit = 8000 + u64::from(Limits::default().chunk_length_max);
     let long = Frame::Items { stream: 1, count: 1, needs_credit: false, total: Some(length), payload: &[0; 16 * 1024] };
     let broken = raw.send(&long);
     assert_eq!(broken, Err(CloseReason::MessageLength { length, limit }));
@@ -354,7 +355,8 @@ fn a_peer_that_raises_the_credit_of_a_stream_too_far_is_disconnected() {
         let mut raw = hostile();
         raw.session.open_items(raw.now).unwrap();
         raw.send(&Frame::ItemsCredit { stream: 1, count: 8, bytes: 1024 }).unwrap();
-        let (count, bytes) = (count.saturating_sub(8), bytes.saturating_sub(1024));
+        let count = count.saturating_sub(8);
+        let bytes = bytes.saturating_sub(1024);
         let broken = raw.send(&Frame::ItemsCredit { stream: 1, count, bytes });
         assert_eq!(broken, Err(CloseReason::CreditOverflow { of: "items of a stream" }));
         raw.end(broken);

@@ -145,7 +145,8 @@ fn the_window_grows_if_no_small_message_was_sent_for_a_while() {
                 pair.server_sends(usize::MAX);
             }
             let mut sent = 0;
-            let (mut out, mut bulk) = (VecDeque::new(), vec![VecDeque::new(); streams]);
+            let mut out = VecDeque::new();
+            let mut bulk = vec![VecDeque::new(); streams];
             while pair.client.session.transmit_all(pair.now, usize::MAX, &mut out, &mut bulk) {
                 sent +=
                     std::iter::once(&mut out).chain(&mut bulk).flat_map(std::mem::take).map(|b| b.len()).sum::<usize>();

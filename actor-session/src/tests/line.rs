@@ -146,7 +146,8 @@ impl Run {
     }
 
     fn receive(&mut self, index: usize) {
-        let (now, side) = (self.now, &mut self.sides[index]);
+        let now = self.now;
+        let side = &mut self.sides[index];
         while side.coming.front().is_some_and(|(at, _)| *at <= now) {
             side.input.extend_from_slice(&side.coming.pop_front().unwrap().1);
         }
@@ -172,7 +173,9 @@ impl Run {
     }
 
     fn load(&mut self, index: usize) {
-        let (now, side, load) = (self.now, &mut self.sides[index], self.loads[index]);
+        let now = self.now;
+        let side = &mut self.sides[index];
+        let load = self.loads[index];
         for key in std::mem::take(&mut side.calls) {
             if side.is_answered(key) {
                 side.done += LARGE as u64;

@@ -37,7 +37,8 @@ fn calls_in_both_directions_do_not_slow_each_other() {
 /// Seven of the calls have credit, which allows 33 MB/s with this jitter.
 #[test]
 fn without_a_reserve_calls_use_all_of_their_credit_and_small_ones_pass_the_rest() {
-    let (default, old) = (Limits::default(), feature::ALL & !feature::RESERVE);
+    let default = Limits::default();
+    let old = feature::ALL & !feature::RESERVE;
     for run in [
         Run::new(&Limits { inbound_bytes_max: 15 << 20, ..default.clone() }, FAST, CALLS),
         Run::with_features([old, feature::ALL], &default, FAST, CALLS),

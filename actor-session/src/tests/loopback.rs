@@ -19,7 +19,9 @@ fn checksums(dialer: Option<LoopbackPorts>, acceptor: Option<LoopbackPorts>) -> 
     let answer = dialer.receive(&mut input(&acceptor.transmit().unwrap()));
     let Ok(Some(Progress::Accepted(ours))) = answer else { panic!("{answer:?}") };
     [ours, theirs].map(|agreed| {
-        let (mut session, now, mut out) = (Session::new(Limits::default()), Instant::now(), VecDeque::new());
+        let mut session = Session::new(Limits::default());
+        let now = Instant::now();
+        let mut out = VecDeque::new();
         session.attach(now, agreed, true);
         session.goodbye(Goodbye::Protocol("a test".into()));
         session.transmit(now, usize::MAX, &mut out);
@@ -41,7 +43,8 @@ fn the_two_ends_of_a_loopback_connection_leave_out_the_checksum() {
 
 #[test]
 fn all_other_connections_keep_the_checksum_in_both_directions() {
-    let (dialer, acceptor) = (ports("127.0.0.1:50000", "127.0.0.1:7000"), ports("127.0.0.1:7000", "127.0.0.1:50000"));
+    let dialer = ports("127.0.0.1:50000", "127.0.0.1:7000");
+    let acceptor = ports("127.0.0.1:7000", "127.0.0.1:50000");
     for (case, dialer, acceptor) in [
         ("two machines", ports("192.0.2.1:50000", "192.0.2.2:7000"), ports("192.0.2.2:7000", "192.0.2.1:50000")),
         ("a tunnel to the same port", dialer, ports("127.0.0.1:7000", "127.0.0.1:50001")),

@@ -9,7 +9,8 @@ use crate::limits::Limits;
 
 /// Returns a message that has such a value inside a byte string, as the message of a process does.
 fn named(before: usize) -> EncodeBuffer {
-    let (mut value, mut message) = (EncodeBuffer::new(), EncodeBuffer::new());
+    let mut value = EncodeBuffer::new();
+    let mut message = EncodeBuffer::new();
     value.put_slice(&vec![0; before]);
     Postcard::encode_named(&7_u32, &mut value).unwrap();
     message.put_bytes(value.into_bytes());
@@ -23,7 +24,8 @@ fn is_refusal(error: &SystemError) -> bool {
 #[test]
 fn values_with_names_are_refused_at_once_if_the_peer_is_known() {
     let mut pair = Pair::new();
-    let (now, session) = (pair.now, &mut pair.client.session);
+    let now = pair.now;
+    let session = &mut pair.client.session;
     for before in (0..130).chain([5000]) {
         assert!(is_refusal(&session.call(now, &outgoing(now, 1), named(before)).unwrap_err()));
         assert!(is_refusal(&session.cast(now, &outgoing(now, 1), named(before)).unwrap_err()));
@@ -34,7 +36,8 @@ fn values_with_names_are_refused_at_once_if_the_peer_is_known() {
 fn values_with_names_that_wait_for_the_hello_are_refused_and_the_others_are_sent() {
     let limits = Limits::default();
     let mut pair = Pair::unattached(limits.clone(), limits.clone());
-    let (now, session) = (pair.now, &mut pair.client.session);
+    let now = pair.now;
+    let session = &mut pair.client.session;
     let call = session.call(now, &outgoing(now, 1), named(0)).unwrap();
     let cast = session.cast(now, &outgoing(now, 1), named(3)).unwrap();
     session.call(now, &outgoing(now, 1), body(5)).unwrap();

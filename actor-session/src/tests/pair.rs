@@ -35,7 +35,8 @@ pub(super) fn agree(dialer: &Limits, acceptor: &Limits) -> (Agreed, Agreed) {
 pub(super) fn agree_with([dialer, acceptor]: [(&Limits, u64); 2]) -> (Agreed, Agreed) {
     let hello =
         |id, (limits, features): (&Limits, _)| HelloConfig { features, ..HelloConfig::new(node(id), limits.clone()) };
-    let (mut a, mut b) = (Handshake::dial(hello(1, dialer)), Handshake::listen(hello(2, acceptor)));
+    let mut a = Handshake::dial(hello(1, dialer));
+    let mut b = Handshake::listen(hello(2, acceptor));
     let mut wire = BytesMut::from(&a.transmit().unwrap()[..]);
     assert!(matches!(b.receive(&mut wire), Ok(Some(Progress::Offered(_)))));
     let theirs = b.accept().unwrap();
@@ -239,7 +240,8 @@ fn move_bytes(
     to: &mut Role,
     is_prompt: bool,
 ) -> Result<bool, CloseReason> {
-    let (mut out, mut bulk) = (VecDeque::new(), vec![VecDeque::new(); from.bulk_input.len()]);
+    let mut out = VecDeque::new();
+    let mut bulk = vec![VecDeque::new(); from.bulk_input.len()];
     let moved = from.session.transmit_all(now, budget, &mut out, &mut bulk);
     assert_eq!(moved, !(out.is_empty() && bulk.iter().all(VecDeque::is_empty)));
     for (stream, out) in std::iter::once(out).chain(bulk).enumerate() {

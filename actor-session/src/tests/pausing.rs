@@ -46,9 +46,11 @@ fn pause(instance: u8, is_paused: u8) -> BytesMut {
 
 #[test]
 fn a_stuck_actor_holds_up_others_only_without_the_feature_or_without_memory() {
-    let (old, new) = (feature::ALL & !feature::PAUSE, feature::ALL);
+    let old = feature::ALL & !feature::PAUSE;
+    let new = feature::ALL;
     for (features, has_memory) in [([new, new], true), ([old, new], true), ([new, old], true), ([new, new], false)] {
-        let (mut pair, mut mailboxes) = (pair(features), Mailboxes::default());
+        let mut pair = pair(features);
+        let mut mailboxes = Mailboxes::default();
         for instance in [[1; 100].as_slice(), &[2]].concat() {
             pair.cast(instance, 1);
         }
@@ -60,7 +62,8 @@ fn a_stuck_actor_holds_up_others_only_without_the_feature_or_without_memory() {
 
 #[test]
 fn a_peer_that_ignores_pauses_runs_out_of_credit() {
-    let (mut pair, mut mailboxes) = (pair([feature::ALL; 2]), Mailboxes::default());
+    let mut pair = pair([feature::ALL; 2]);
+    let mut mailboxes = Mailboxes::default();
     for _ in 0..1000 {
         pair.cast(1, 1);
     }
@@ -88,7 +91,8 @@ fn a_pause_that_is_malformed_or_was_not_agreed_ends_the_session() {
 fn a_silent_peer_is_given_up_after_the_time_in_which_this_node_has_run() {
     for absence in [0, 8, 3600].map(Duration::from_secs) {
         let mut pair = Pair::new();
-        let (session, mut now) = (&mut pair.client.session, pair.now);
+        let session = &mut pair.client.session;
+        let mut now = pair.now;
         let mut is_first = true;
         let why = loop {
             now = session.plan_turn(None).unwrap().max(now);
@@ -110,8 +114,10 @@ proptest! {
     fn casts_arrive_once_and_in_order_however_actors_are_paused(
         steps in proptest::collection::vec((0..10_u8, 0..4_usize, 0..4000_usize), 0..300),
     ) {
-        let (mut pair, mut mailboxes) = (pair([feature::ALL; 2]), Mailboxes::default());
-        let (mut sent, mut taken) = (<[Vec<usize>; 4]>::default(), <[Vec<usize>; 4]>::default());
+        let mut pair = pair([feature::ALL; 2]);
+        let mut mailboxes = Mailboxes::default();
+        let mut sent = <[Vec<usize>; 4]>::default();
+        let mut taken = <[Vec<usize>; 4]>::default();
         let mut keys = Vec::new();
         let mut take = |pair: &mut Pair, mailboxes: &mut Mailboxes, actor: usize| {
             let Some((key, length)) = mailboxes[actor].pop_front() else { return false };

@@ -264,7 +264,8 @@ fn callers_outside_the_session_receive_short_replies_directly_and_a_notice_other
 #[test]
 fn a_caller_outside_the_session_receives_the_reply_of_a_call_that_had_to_wait() {
     let mut pair = Pair::new();
-    let (caller, call) = (Arc::new(Outside::default()), outgoing(pair.now, 1));
+    let caller = Arc::new(Outside::default());
+    let call = outgoing(pair.now, 1);
     pair.client.session.call_for(Some(caller.clone()), call.timeout, &call, &mut body(100_000)).unwrap();
     pair.settle();
     let (inbound, arrived) = pair.received().unwrap();

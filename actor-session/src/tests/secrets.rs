@@ -57,7 +57,8 @@ fn nodes_with_the_same_secret_prove_it_to_one_another() {
 
 #[test]
 fn another_secret_is_refused_and_both_sides_say_so() {
-    let (mut dialer, mut acceptor) = (dialer(secret(1)), acceptor(other_secret(2)));
+    let mut dialer = dialer(secret(1));
+    let mut acceptor = acceptor(other_secret(2));
     assert!(matches!(hear(&mut acceptor, dialer.transmit()), Ok(None)));
     assert_eq!(hear(&mut dialer, acceptor.transmit()).unwrap_err(), HandshakeError::SecretDiffers);
     let heard = hear(&mut acceptor, dialer.transmit());
@@ -67,7 +68,8 @@ fn another_secret_is_refused_and_both_sides_say_so() {
 
 #[test]
 fn a_dialer_without_a_secret_is_refused_and_both_sides_say_so() {
-    let (mut dialer, mut acceptor) = (dialer(None), acceptor(secret(2)));
+    let mut dialer = dialer(None);
+    let mut acceptor = acceptor(secret(2));
     assert_eq!(hear(&mut acceptor, dialer.transmit()).unwrap_err(), HandshakeError::SecretRequired);
     let heard = hear(&mut dialer, acceptor.transmit());
     assert!(matches!(heard, Ok(Some(Progress::Rejected(Reject::SecretRequired)))), "{heard:?}");
@@ -75,7 +77,8 @@ fn a_dialer_without_a_secret_is_refused_and_both_sides_say_so() {
 
 #[test]
 fn a_dialer_with_a_secret_is_refused_by_a_node_without_one_and_both_report_it() {
-    let (mut dialer, mut acceptor) = (dialer(secret(1)), acceptor(None));
+    let mut dialer = dialer(secret(1));
+    let mut acceptor = acceptor(None);
     assert_eq!(hear(&mut acceptor, dialer.transmit()).unwrap_err(), HandshakeError::NoSecret);
     let heard = hear(&mut dialer, acceptor.transmit());
     assert!(matches!(heard, Ok(Some(Progress::Rejected(Reject::NoSecret)))), "{heard:?}");
@@ -83,7 +86,8 @@ fn a_dialer_with_a_secret_is_refused_by_a_node_without_one_and_both_report_it() 
 
 #[test]
 fn a_recorded_handshake_is_refused() {
-    let (mut honest, mut first) = (dialer(secret(1)), acceptor(secret(2)));
+    let mut honest = dialer(secret(1));
+    let mut first = acceptor(secret(2));
     let hello = honest.transmit();
     assert!(matches!(hear(&mut first, hello.clone()), Ok(None)));
     assert!(matches!(hear(&mut honest, first.transmit()), Ok(None)));
@@ -104,7 +108,8 @@ fn a_proof_is_good_for_one_connection_alone() {
     agree(dialer(bound(1, 5)), acceptor(bound(2, 5)));
     // An attacker in between has a separate connection to each node.
     for (here, there) in [(bound(1, 5), bound(2, 6)), (bound(1, 0), secret(2)), (secret(1), bound(2, 0))] {
-        let (mut dialer, mut acceptor) = (dialer(here), acceptor(there));
+        let mut dialer = dialer(here);
+        let mut acceptor = acceptor(there);
         assert!(matches!(hear(&mut acceptor, dialer.transmit()), Ok(None)));
         assert_eq!(hear(&mut dialer, acceptor.transmit()).unwrap_err(), HandshakeError::SecretDiffers);
     }
@@ -112,7 +117,8 @@ fn a_proof_is_good_for_one_connection_alone() {
 
 #[test]
 fn a_proof_that_is_sent_back_proves_nothing() {
-    let (mut dialer, mut acceptor) = (dialer(secret(1)), acceptor(secret(2)));
+    let mut dialer = dialer(secret(1));
+    let mut acceptor = acceptor(secret(2));
     assert!(matches!(hear(&mut acceptor, dialer.transmit()), Ok(None)));
     let challenge = acceptor.transmit().unwrap();
     // The challenge consists of magic, length, checksum, kind, nonce and the acceptor's own proof.
@@ -153,7 +159,8 @@ fn nothing_of_a_hello_counts_before_the_proof() {
 
 #[test]
 fn frames_before_the_proof_are_refused() {
-    let (mut dialer, mut acceptor) = (dialer(secret(1)), acceptor(secret(2)));
+    let mut dialer = dialer(secret(1));
+    let mut acceptor = acceptor(secret(2));
     let mut bytes = BytesMut::from(&dialer.transmit().unwrap()[..]);
     bytes.extend_from_slice(b"frames");
     assert_eq!(acceptor.receive(&mut bytes).unwrap_err(), HandshakeError::Early);
@@ -161,7 +168,8 @@ fn frames_before_the_proof_are_refused() {
 
 #[test]
 fn the_secret_is_never_sent() {
-    let (mut dialer, mut acceptor) = (dialer(secret(1)), acceptor(secret(2)));
+    let mut dialer = dialer(secret(1));
+    let mut acceptor = acceptor(secret(2));
     let mut sent = Vec::new();
     sent.extend(dialer.transmit().inspect(|bytes| drop(hear(&mut acceptor, Some(bytes.clone())))));
     sent.extend(acceptor.transmit().inspect(|bytes| drop(hear(&mut dialer, Some(bytes.clone())))));

@@ -39,7 +39,8 @@ struct Office {
 
 impl Office {
     async fn open(ground: &Ground, number: usize) -> Self {
-        let (server, client) = (format!("server{number}"), format!("client{number}"));
+        let server = format!("server{number}");
+        let client = format!("client{number}");
         let (server, at_server) = ground.plan(&server).impatient().start().await;
         let (client, at_client) = ground.plan(&client).impatient().start().await;
         let (local, remote) = place(&server, &client, Worker::new(ground.ledger()));
@@ -128,7 +129,8 @@ async fn at_every_stage(
     let at_once = if matches!(fault, Fault::Lose | Fault::Stall) { STAGES.len() } else { 4 };
     for stages in stages.chunks(at_once) {
         together(stages.iter().map(|&(number, (way, stage))| {
-            let (side, meanwhile) = (&side, &meanwhile);
+            let side = &side;
+            let meanwhile = &meanwhile;
             async move {
                 let office = Office::open(ground, number).await;
                 side(&office).set(way, stage, fault);

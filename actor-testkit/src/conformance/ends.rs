@@ -77,7 +77,8 @@ pub(super) struct Dialer {
 
 impl Place {
     pub(super) async fn new(ground: &Ground) -> Self {
-        let (transport, address) = (ground.transport("server"), ground.address("server"));
+        let transport = ground.transport("server");
+        let address = ground.address("server");
         let must = format!(
             "It must listen at {address}. If it needs another kind of address, pass `at = \"..\"` to `conformance!`."
         );
@@ -86,7 +87,8 @@ impl Place {
     }
 
     pub(super) fn of(ground: &Ground, listener: Box<dyn Listener>) -> Self {
-        let (transport, patience) = (ground.transport("client"), ground.patience().clone());
+        let transport = ground.transport("client");
+        let patience = ground.patience().clone();
         Self { dialer: Dialer { transport, address: listener.address(), patience }, listener }
     }
 
@@ -145,8 +147,10 @@ impl ConnectionEnd {
     }
 
     pub(super) fn new(connection: Box<dyn Connection>, patience: &Patience) -> Self {
-        let (remote, keeps_integrity) = (connection.remote(), connection.keeps_integrity());
-        let (channel_binding, bulk_streams) = (connection.channel_binding(), connection.bulk_streams());
+        let remote = connection.remote();
+        let keeps_integrity = connection.keeps_integrity();
+        let channel_binding = connection.channel_binding();
+        let bulk_streams = connection.bulk_streams();
         let (receiver, sender) = connection.split();
         let incoming = Incoming { receiver, arrived: BytesMut::new(), patience: patience.second() };
         let outgoing = Outgoing { sender, patience: patience.clone() };
@@ -162,7 +166,8 @@ pub(super) struct Outgoing {
 impl Outgoing {
     /// Sends pieces to a peer that reads, or has room for them.
     pub(super) async fn send(&mut self, pieces: impl IntoIterator<Item = Bytes>) {
-        let (mut batch, patience): (VecDeque<_>, _) = (pieces.into_iter().collect(), self.patience.clone());
+        let mut batch: VecDeque<_> = pieces.into_iter().collect();
+        let patience = self.patience.clone();
         let must = "While both ends are open, it must send and remove everything in the batch, skip empty pieces, \
                     flush, and then return `Ready`. It must take 64 KiB even before the peer reads.";
         match step(&patience, "Sender::poll_send", |cx| self.poll_send(cx, &mut batch)).await {
@@ -264,7 +269,8 @@ impl Incoming {
     }
 
     async fn receive_more(&mut self, length: usize) {
-        let (patience, arrived) = (self.patience.clone(), self.arrived.len());
+        let patience = self.patience.clone();
+        let arrived = self.arrived.len();
         match step(&patience, "Receiver::poll_receive", |cx| self.poll_receive(cx)).await {
             Some(Ok(1..)) => {}
             Some(Ok(0)) => fail(

@@ -224,7 +224,8 @@ pub(super) fn run_case(subject: Box<dyn TransportUnderTest>, test: Test, is_faul
         // Measure on two tasks: the test can be delayed by its own work, and its calls by the work of others.
         let watching = tokio::spawn(watch_timers(late.clone()));
         {
-            let (mut test, mut here) = (pin!(timeout(hung_after, test(&ground))), pin!(watch_timers(late.clone())));
+            let mut test = pin!(timeout(hung_after, test(&ground)));
+            let mut here = pin!(watch_timers(late.clone()));
             let tested = poll_fn(|cx| {
                 let polled = test.as_mut().poll(cx);
                 let _ = here.as_mut().poll(cx);

@@ -50,7 +50,8 @@ pub async fn messages_of_all_lengths_are_interleaved_and_none_is_torn(ground: &G
     for (seed, length) in [(2 << 20) + 3, 1 << 20, 300_001, CHUNK, CHUNK + 1, 70_000, 9].into_iter().enumerate() {
         let (local, remote) = ground.worker(&server, &client);
         for round in 0..3 {
-            let (local, remote) = (local.clone(), remote.clone());
+            let local = local.clone();
+            let remote = remote.clone();
             calls.spawn(async move {
                 let load = pattern(length + round, seed * 10 + round);
                 assert!(remote.echo(load.clone()).timeout(TIME).await.unwrap() == load, "{length} bytes");

@@ -118,10 +118,12 @@ pub async fn a_slow_reader_delays_only_its_own_callers(ground: &Ground) {
     let (_kept, remote) = ground.worker(&server, &client);
     remote.nothing().await.unwrap();
     faults.set(Way::In, 0, Fault::Stall);
-    let (mut casts, load) = (JoinSet::new(), pattern(1 << 20, 1));
+    let mut casts = JoinSet::new();
+    let load = pattern(1 << 20, 1);
     // This is within the limit of data queued for one peer.
     for number in 0..48 {
-        let (remote, load) = (remote.clone(), load.clone());
+        let remote = remote.clone();
+        let load = load.clone();
         // A cast completes when the peer has room for it.
         casts.spawn(async move { remote.mark(number, load).timeout(TIME).cast().await });
     }

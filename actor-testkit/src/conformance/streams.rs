@@ -67,7 +67,8 @@ pub async fn bytes_arrive_in_order_both_ways_at_once(ground: &Ground) {
     let flow = async |outgoing: &mut Outgoing, incoming: &mut Incoming, seed: usize| {
         let all = pattern(1 << 20, seed);
         let sending = async {
-            let (mut rest, mut length) = (all.clone(), seed);
+            let mut rest = all.clone();
+            let mut length = seed;
             while !rest.is_empty() {
                 // Use pieces of various lengths, in batches of various lengths.
                 let batch = (0..1 + length % 5).map(|_| {
@@ -136,7 +137,8 @@ async fn fill(outgoing: &mut Outgoing, piece: &Bytes, time: Duration) -> usize {
 pub async fn data_added_while_a_send_is_blocked_is_sent_after_it(ground: &Ground) {
     let (mut one, mut other) = Place::new(ground).await.ends().await;
     let piece = |number: usize| pattern(256 << 10, number * 17);
-    let (mut batch, mut added) = (VecDeque::new(), 0);
+    let mut batch = VecDeque::new();
+    let mut added = 0;
     while added < 1000 {
         batch.push_back(piece(added));
         added += 1;
@@ -238,7 +240,8 @@ pub async fn an_address_can_be_reused_after_its_listener_was_dropped(ground: &Gr
     let ends = place.ends().await;
     let address = place.dialer.address.clone();
     drop((place, ends));
-    let (transport, mut why) = (ground.transport("server"), String::from("it did not return"));
+    let transport = ground.transport("server");
+    let mut why = String::from("it did not return");
     let listening = async {
         loop {
             match transport.listen(&address).await {
@@ -289,13 +292,15 @@ pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
 /// Clients connect faster than the listener accepts.
 pub async fn many_connect_at_once(ground: &Ground) {
     const CONNECTIONS: u8 = 40;
-    let (mut place, mut tasks) = (Place::new(ground).await, JoinSet::new());
+    let mut place = Place::new(ground).await;
+    let mut tasks = JoinSet::new();
     for number in 0..CONNECTIONS {
         let dialer = place.dialer.clone();
         tasks.spawn(async move { dialer.dial(&[number; 100]).await.incoming.expect_only(&[number; 100]).await });
     }
     for _ in 0..CONNECTIONS {
-        let (connection, patience) = (place.accept().await, ground.patience().clone());
+        let connection = place.accept().await;
+        let patience = ground.patience().clone();
         tasks.spawn(async move {
             let mut end = ConnectionEnd::established(connection, &patience).await;
             let said = end.incoming.take(100).await;

@@ -104,7 +104,8 @@ pub async fn a_queued_call_keeps_its_actor_alive<T: SystemUnderTest>(subject: T)
     let (near, far) = subject.pair().await;
     let (actor, mut control) = probe::<T>(&near);
     let (other, _control) = probe::<T>(&near);
-    let (first, second) = (seen_from::<T>(&far, &actor), seen_from::<T>(&far, &actor));
+    let first = seen_from::<T>(&far, &actor);
+    let second = seen_from::<T>(&far, &actor);
     let running = tokio::spawn(async move { first.wait().await });
     control.entered().await;
     let mut queued = Box::pin(second.add(10).into_future());

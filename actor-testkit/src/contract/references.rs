@@ -24,7 +24,8 @@ pub async fn a_reference_that_comes_home_is_local<T: SystemUnderTest>(subject: T
     let (near, far) = subject.pair().await;
     let (worker, _control) = probe::<T>(&near);
     let (colleague, _control) = probe::<T>(&near);
-    let (worker, sent) = (seen_from::<T>(&far, &worker), seen_from::<T>(&far, &colleague));
+    let worker = seen_from::<T>(&far, &worker);
+    let sent = seen_from::<T>(&far, &colleague);
     assert_eq!(worker.introduce(sent.into()).await.unwrap(), T::RESOLVES_LOCALLY);
     assert_eq!(worker.introduce(worker.clone().into()).await.unwrap(), T::RESOLVES_LOCALLY);
     let returned = worker.held().await.unwrap();

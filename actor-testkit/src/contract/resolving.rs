@@ -103,7 +103,8 @@ pub async fn references_are_equal_when_their_ids_are<T: SystemUnderTest>(subject
     }
 
     let (near, far) = subject.pair().await;
-    let (one, other) = (spawn(&near, ProbeActor::plain()), spawn(&near, ProbeActor::plain()));
+    let one = spawn(&near, ProbeActor::plain());
+    let other = spawn(&near, ProbeActor::plain());
     let proxy = seen_from::<T>(&far, &one);
     assert_eq!(one, proxy);
     assert_eq!(hash(&one), hash(&proxy));

@@ -103,7 +103,8 @@ pub(super) struct FaultySender {
 
 impl FaultySender {
     pub(super) fn new(sender: Box<dyn Sender>, streams: usize, handle: Arc<Handle>) -> Self {
-        let (held, held_length) = (vec![VecDeque::new(); streams], vec![0; streams]);
+        let held = vec![VecDeque::new(); streams];
+        let held_length = vec![0; streams];
         Self { sender: Some(sender), held, held_length, has_ended: false, handle }
     }
 
@@ -123,7 +124,8 @@ impl FaultySender {
             let step = self.handle.step(Way::Out, cx);
             let sender = self.sender.as_mut().ok_or_else(reset)?;
             let stream = bulk.map_or(0, |bulk| bulk + 1);
-            let (held, held_length) = (&mut self.held[stream], &mut self.held_length[stream]);
+            let held = &mut self.held[stream];
+            let held_length = &mut self.held_length[stream];
             let send = |sender: &mut dyn Sender, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>| match bulk {
                 Some(bulk) => sender.poll_send_bulk(cx, bulk, batch),
                 None => sender.poll_send(cx, batch),
@@ -191,7 +193,8 @@ impl Sender for FaultySender {
 
 /// Takes up to `length_max` bytes from the front of the batch.
 fn take(batch: &mut VecDeque<Bytes>, length_max: usize) -> VecDeque<Bytes> {
-    let (mut taken, mut room) = (VecDeque::new(), length_max);
+    let mut taken = VecDeque::new();
+    let mut room = length_max;
     while room > 0
         && let Some(first) = batch.front_mut()
     {

@@ -91,7 +91,8 @@ impl Baseline {
 
 impl fmt::Display for NotAtRest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (before, now) = (&self.before, &self.now);
+        let before = &self.before;
+        let now = &self.now;
         write!(
             f,
             "{} tasks where there were {}, {} sockets where there were {}",
@@ -119,7 +120,8 @@ fn sockets() -> usize {
 /// Lets other tasks run until `done` returns `true`. Returns `false` if that takes too long.
 pub(super) async fn settled(mut done: impl FnMut() -> bool) -> bool {
     // Real sockets need real time. Virtual time passes during the sleeps.
-    let (end, mut naps) = (std::time::Instant::now() + PATIENCE, 0);
+    let end = std::time::Instant::now() + PATIENCE;
+    let mut naps = 0;
     while !done() {
         if std::time::Instant::now() > end || naps > 100_000 {
             return false;

@@ -91,7 +91,8 @@ impl Invariants {
     /// Outside a tokio runtime.
     #[must_use]
     pub fn begin() -> Self {
-        let (panics, log) = (Panics::watch(), LogLines::watch());
+        let panics = Panics::watch();
+        let log = LogLines::watch();
         Self { ledger: Ledger::new(), baseline: Baseline::take(), panics, log, panics_in_handlers: 0, peers: 1 }
     }
 

@@ -80,7 +80,8 @@ async fn each_broken_invariant_is_found() {
 #[tokio::test(start_paused = true)]
 async fn calls_of_other_pairs_have_no_order() {
     let ledger = Ledger::new();
-    let (one, other) = (ledger.begin("a to b", TIME), ledger.begin("c to b", TIME));
+    let one = ledger.begin("a to b", TIME);
+    let other = ledger.begin("c to b", TIME);
     ledger.executed(other.call());
     ledger.executed(one.call());
     one.end(&ok());

@@ -217,7 +217,8 @@ impl<Q: 'static> ActorSystem for LoopbackSystem<Q> {
 
     /// Creates an encoder that signs the invocation. The system refuses it for another actor or method.
     fn make_invocation_encoder_for(&self, target: &ActorId, method: &'static MethodInfo) -> LoopbackEncoder<Q> {
-        let (secret, target) = (self.inner.secret.clone(), *target);
+        let secret = self.inner.secret.clone();
+        let target = *target;
         let signer = move |body: &[u8]| secret.hash_one((target, method.hash(), body));
         LoopbackEncoder::new(self.inner.observer.clone(), Some(Box::new(signer)))
     }
@@ -257,7 +258,8 @@ impl<Q: 'static> ActorSystem for LoopbackSystem<Q> {
         call: RemoteCall,
     ) -> Result<(), SystemError> {
         let answer = deliver(self, target, method, invocation, &call)?.detach();
-        let (system, actor) = (self.unguarded(), target.to_string());
+        let system = self.unguarded();
+        let actor = target.to_string();
         let watching = Box::pin(async move {
             if let Ok(Answer::Failed(error)) = answer.await {
                 system.dead_letter(DeadLetter::new(actor, method.name(), error));

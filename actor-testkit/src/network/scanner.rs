@@ -120,7 +120,8 @@ mod tests {
             length: 4,
         };
         for length in [1, 2, 3, 7, 50, bytes.len()] {
-            let (mut scanner, mut seen) = (Scanner::default(), Vec::new());
+            let mut scanner = Scanner::default();
+            let mut seen = Vec::new();
             for piece in bytes.chunks(length) {
                 scanner.feed(piece, &mut seen);
             }

@@ -21,8 +21,10 @@ pub(super) async fn calls(world: World, number: u64, mut random: Random) {
 }
 
 async fn act(world: &World, home: usize, random: &mut Random) {
-    let (target, other) = (world.any_clerk(random), world.any_clerk(random));
-    let (step, length) = (random.below(14), random.below(60_000));
+    let target = world.any_clerk(random);
+    let other = world.any_clerk(random);
+    let step = random.below(14);
+    let length = random.below(60_000);
     let time = Duration::from_millis([20, 300, 2000, 6000][random.below(4) as usize]);
     let polls = 1 + random.below(3) as usize;
     let Some(node) = world.node(home) else { return };
@@ -33,7 +35,8 @@ async fn act(world: &World, home: usize, random: &mut Random) {
         target.and_then(|target| node.resolve(&target).ok())
     };
     let Some(clerk) = found else { return };
-    let (ledger, pair) = (world.ledger(), pair(&node, clerk.id()));
+    let ledger = world.ledger();
+    let pair = pair(&node, clerk.id());
     let load = |length: u64| Bytes::from(vec![7; usize::try_from(length).unwrap_or(0)]);
     let small = async |call| clerk.note(call, load(length % 60)).timeout(time).await;
     let large = async |call| clerk.note(call, load(length)).timeout(time).await;

@@ -84,7 +84,8 @@ impl Scenario {
     /// Within a tokio runtime: each run creates its own.
     pub fn run(self) -> Result<ScenarioReport, BrokenScenario> {
         let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
-        let (panics, lines) = (Panics::on_this_thread(), LogLines::on_this_thread());
+        let panics = Panics::on_this_thread();
+        let lines = LogLines::on_this_thread();
         let world = World::new(self.seed);
         let run = AssertUnwindSafe(|| runtime.block_on(run(world.clone(), Random::new(self.seed))));
         let (report, mut violations) = catch_unwind(run).unwrap_or_else(|_| (None, vec!["it panicked".into()]));

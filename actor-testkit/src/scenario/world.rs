@@ -117,7 +117,8 @@ impl World {
 
     pub(super) fn two_nodes(&self, random: &mut Random) -> Option<(Node, Node)> {
         let nodes = self.nodes();
-        let (one, next) = (random.below(nodes.len() as u64), 1 + random.below((nodes.len() as u64 - 1).max(1)));
+        let one = random.below(nodes.len() as u64);
+        let next = 1 + random.below((nodes.len() as u64 - 1).max(1));
         let other = (one + next) % nodes.len() as u64;
         let get = |at: u64| nodes.get(usize::try_from(at).ok()?).cloned();
         get(one).zip(get(other)).filter(|(one, other)| one.id() != other.id())
@@ -126,7 +127,8 @@ impl World {
     pub(super) fn any_clerk(&self, random: &mut Random) -> Option<ActorId> {
         let state = self.lock();
         // Mostly one of the newest clerks.
-        let (recent, all) = (state.nodes.len() as u64 * 2, state.clerks.len() as u64);
+        let recent = state.nodes.len() as u64 * 2;
+        let all = state.clerks.len() as u64;
         let back = if random.below(8) == 0 { random.below(all) } else { random.below(recent.min(all)) };
         state.clerks.get(usize::try_from(all - 1 - back).ok()?).copied()
     }

@@ -31,7 +31,8 @@ async fn read_all(entries: &dyn EntryStore, id: &EntityId, epoch: Epoch) -> Entr
 pub async fn entries_are_written_with_their_change_or_not_at_all(store: Arc<dyn StateStore>) {
     let Some(entries) = store.entries() else { return };
     let [fenced, owned, unknown] = ["1", "2", "3"].map(|key| EntityId::new("room", key));
-    let (former, epoch) = (create(&*store, &fenced, None).await, create(&*store, &owned, None).await);
+    let former = create(&*store, &fenced, None).await;
+    let epoch = create(&*store, &owned, None).await;
     entries.save_with(vec![change(&fenced, former, "old", vec![put("a", "old")])]).await.unwrap();
     let (latest, _) = won(claim(&*store, B, &fenced, Some(former)).await);
     let changes = [(&unknown, epoch), (&owned, epoch), (&fenced, former)]

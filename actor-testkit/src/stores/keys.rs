@@ -74,7 +74,8 @@ pub async fn only_entities_with_a_state_are_listed(store: Arc<dyn StateStore>) {
 
 #[doc(hidden)]
 pub async fn a_former_owner_cannot_write_after_its_row_was_removed(store: Arc<dyn StateStore>) {
-    let (id, deleted) = (EntityId::new("room", "1"), Record::deleted(b"", None));
+    let id = EntityId::new("room", "1");
+    let deleted = Record::deleted(b"", None);
     let mut former = vec![create(&*store, &id, Some(record("first", None))).await];
     for deletes in [true, false, true] {
         let (epoch, _) = won(claim(&*store, B, &id, former.last().copied()).await);
@@ -98,7 +99,8 @@ pub async fn a_former_owner_cannot_write_after_its_row_was_removed(store: Arc<dy
 #[doc(hidden)]
 pub async fn vacant_rows_are_found_until_they_are_released(store: Arc<dyn StateStore>) {
     let find = async || {
-        let (mut rows, mut after) = (Vec::new(), None);
+        let mut rows = Vec::new();
+        let mut after = None;
         loop {
             let page = store.vacant("room".into(), after).await.unwrap();
             rows.extend(page.rows);

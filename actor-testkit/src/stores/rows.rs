@@ -79,7 +79,8 @@ pub async fn one_claimer_wins_each_epoch(store: Arc<dyn StateStore>) {
     let mut last = None;
     for _ in 0..20 {
         let claimers = [A, B, C].map(|owner| {
-            let (store, id) = (store.clone(), id.clone());
+            let store = store.clone();
+            let id = id.clone();
             tokio::spawn(async move { claim(&*store, owner, &id, last).await })
         });
         let mut winners = Vec::new();
@@ -96,7 +97,8 @@ pub async fn one_claimer_wins_each_epoch(store: Arc<dyn StateStore>) {
 
 #[doc(hidden)]
 pub async fn reminders_are_found_in_the_order_of_their_time(store: Arc<dyn StateStore>) {
-    let (early, late) = (EntityId::new("clock", "early"), EntityId::new("clock", "late"));
+    let early = EntityId::new("clock", "early");
+    let late = EntityId::new("clock", "late");
     let (early_epoch, _) = won(claim(&*store, A, &early, None).await);
     let (late_epoch, _) = won(claim(&*store, A, &late, None).await);
     save(&*store, &late, late_epoch, record("", Some(200))).await;
@@ -122,7 +124,8 @@ pub async fn pages_have_each_due_entity_of_a_kind_once(store: Arc<dyn StateStore
             save(&*store, &id, epoch, record("", Some(time_of(number)))).await;
         }
     }
-    let (mut found, mut after) = (Vec::<u64>::new(), None);
+    let mut found = Vec::<u64>::new();
+    let mut after = None;
     for _ in 0..200 {
         let page = store.due_of_kind("page", 99, after, 3).await.unwrap();
         found.extend(page.ids.iter().filter(|id| id.kind() == "page").map(|id| id.key().parse::<u64>().unwrap()));

@@ -54,7 +54,8 @@ impl NodeBuilder {
         let former_kind = self.entity_types.former_kind::<A>();
         let options = store.into().with_former_kind(former_kind);
         // Only members that share the store share the entities.
-        let (is_shared, is_open_to_guests) = (options.is_shared(), options.is_open_to_guests());
+        let is_shared = options.is_shared();
+        let is_open_to_guests = options.is_open_to_guests();
         let store = if is_shared { POOLED } else { PRIVATE };
         if let Some(kind) = former_kind {
             self = self.label(label(kind), store);

@@ -61,7 +61,8 @@ impl NodeBuilder {
         if let Some(name) =
             self.node.connector.cluster_name.as_ref().filter(|name| !CLUSTER_NAME_LENGTHS.contains(&name.len()))
         {
-            let (length, most) = (name.len(), CLUSTER_NAME_LENGTHS.end());
+            let length = name.len();
+            let most = CLUSTER_NAME_LENGTHS.end();
             let why = format!("the cluster's name has {length} bytes, but must have 1 to {most}");
             return Err(SystemError::BadLimits { why: why.into() });
         }
@@ -95,7 +96,8 @@ impl NodeBuilder {
             return Err(SystemError::BadAddress { address: "".into(), why: why.into() });
         }
         transports.warn_of_uncertified_hosts(&addresses);
-        let (mut node, mut runtimes) = (self.node, Runtimes::new(own_runtime));
+        let mut node = self.node;
+        let mut runtimes = Runtimes::new(own_runtime);
         runtimes.wrap_task = self.wrap_task;
         runtimes.timers = self.timers;
         node.settings = within_limits(node.settings.on_one_runtime(), &node.limits);
@@ -146,7 +148,8 @@ fn extensions(cluster: ClusterState) -> Extensions {
     }
     #[cfg(feature = "entities")]
     let entities = Arc::new(crate::extensions::entities::table::Entities::default());
-    let (foreign, services) = (Arc::new(ForeignActors::default()), Arc::new(Services::default()));
+    let foreign = Arc::new(ForeignActors::default());
+    let services = Arc::new(Services::default());
     let routes: Vec<Arc<dyn Route>> = vec![
         #[cfg(feature = "entities")]
         entities.clone(),

@@ -65,7 +65,8 @@ impl OwnRuntime {
         address: &Address,
     ) -> Result<Box<dyn Listener>, TransportError> {
         let Some(own) = own else { return transport.listen(address).await };
-        let (transport, address) = (transport.clone(), address.clone());
+        let transport = transport.clone();
+        let address = address.clone();
         let listening = own.handle().spawn(async move { transport.listen(&address).await });
         listening.await.unwrap_or_else(|error| Err(TransportError::Other(error.to_string())))
     }

@@ -46,7 +46,8 @@ impl Runtimes {
         let actors = Handle::current();
         let io = own.as_ref().map_or(&actors, OwnRuntime::handle).clone();
         let workers = runtime::workers_of(&io);
-        let (allows_takeover, has_workers) = (workers > 0, workers > 1);
+        let allows_takeover = workers > 0;
+        let has_workers = workers > 1;
         Self { actors, io, own, has_workers, allows_takeover, stalls: Arc::default(), wrap_task: None, timers: None }
     }
 

@@ -39,7 +39,8 @@ const UNCOUNTED_POLLS_MAX: u32 = 100;
 impl Inner {
     /// `handle` keeps the node from being closed by the drop of other handles meanwhile.
     pub(crate) async fn shutdown(self: &Arc<Self>, handle: &Node) {
-        let (running, draining) = (NodeStage::Running as u8, NodeStage::Draining as u8);
+        let running = NodeStage::Running as u8;
+        let draining = NodeStage::Draining as u8;
         let _ = self.state.compare_exchange(running, draining, Ordering::AcqRel, Ordering::Acquire);
         self.actors.note_shutdown();
         let node = handle.clone();

@@ -40,7 +40,8 @@ impl Stalls {
 
     /// Completes after the deadline if the node's runtime is stalled, and never otherwise.
     pub(crate) async fn backstop(&self, deadline: Instant) {
-        let (key, mut is_listed) = ((deadline, self.next_number.fetch_add(1, Relaxed)), false);
+        let key = (deadline, self.next_number.fetch_add(1, Relaxed));
+        let mut is_listed = false;
         // Wakers are dropped after the lock.
         let _unlist = OnDrop(|| {
             let _waker = lock(&self.backstops).remove(&key);

@@ -43,7 +43,8 @@ impl Histogram {
     #[must_use]
     pub fn quantile(&self, part: f64) -> Option<f64> {
         let rank = part.clamp(0.0, 1.0) * self.count() as f64;
-        let (mut below, mut lower) = (0.0, 0.0);
+        let mut below = 0.0;
+        let mut lower = 0.0;
         for (index, count) in self.counts.iter().enumerate().filter(|(_, count)| **count > 0) {
             let count = *count as f64;
             let upper = Self::BOUNDS.get(index).copied();

@@ -51,7 +51,9 @@ pub(crate) async fn first_success<T, E, F: Future<Output = Result<T, E>>>(
     attempts: Vec<F>,
     head_start: Duration,
 ) -> Result<T, Vec<E>> {
-    let (mut waiting, mut running, mut errors) = (attempts.into_iter(), Vec::new(), Vec::new());
+    let mut waiting = attempts.into_iter();
+    let mut running = Vec::new();
+    let mut errors = Vec::new();
     loop {
         running.extend(waiting.next().map(Box::pin));
         if running.is_empty() {

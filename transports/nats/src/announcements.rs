@@ -45,11 +45,13 @@ pub(crate) async fn follow(servers: Arc<Servers>, authority: String) {
 }
 
 async fn connect(servers: &Servers, authority: &str) -> Result<Stream, TransportError> {
-    let (access, mut socket) = (servers.access(), Box::new(TcpStream::connect(authority).await?) as Box<dyn Socket>);
+    let access = servers.access();
+    let mut socket = Box::new(TcpStream::connect(authority).await?) as Box<dyn Socket>;
     if access.tls_first {
         socket = encrypted(servers, authority, socket).await?;
     }
-    let (mut stream, mut line) = (BufReader::new(socket), Vec::new());
+    let mut stream = BufReader::new(socket);
+    let mut line = Vec::new();
     read_line(&mut stream, &mut line).await?;
     let info = info_in(&line).ok_or_else(|| io::Error::other("the server does not begin with its greeting"))?;
     if servers.has_tls() && !access.tls_first {
@@ -71,7 +73,8 @@ async fn encrypted(
     authority: &str,
     socket: Box<dyn Socket>,
 ) -> Result<Box<dyn Socket>, TransportError> {
-    let (config, name) = (Arc::new(servers.tls_config(authority)?), transport_security::server_name(authority)?);
+    let config = Arc::new(servers.tls_config(authority)?);
+    let name = transport_security::server_name(authority)?;
     Ok(Box::new(transport_security::connect(config, name, socket).await?))
 }
 

@@ -64,7 +64,8 @@ impl Driver {
     }
 
     async fn serve(&mut self, commands: &mut UnboundedReceiver<Command>) -> Result<(), Lost> {
-        let (mut successor, mut _announcements) = (JoinSet::new(), self.follow_announcements());
+        let mut successor = JoinSet::new();
+        let mut _announcements = self.follow_announcements();
         loop {
             tokio::select! {
                 command = commands.recv() => match command {
@@ -76,7 +77,8 @@ impl Driver {
                     Some(Event::ServerError(ServerError::Other(error))) => self.routes.complain(&error),
                     Some(Event::ServerError(error)) => self.routes.complain(&error.to_string()),
                     Some(Event::LameDuckMode) if successor.is_empty() => {
-                        let (servers, retiring) = (self.servers.clone(), self.server.authority.clone());
+                        let servers = self.servers.clone();
+                        let retiring = self.server.authority.clone();
                         let id = self.server.client.server_info().server_id;
                         successor.spawn(async move { servers.connect_successor(&retiring, &id).await });
                     }

@@ -47,7 +47,8 @@ impl Link {
         let payload_length_max = server.client.max_payload();
         let (commands, received) = unbounded_channel();
         tokio::spawn(Driver::new(server, servers, routes.clone()).run(received));
-        let (budget, room) = (Arc::new(Budget::new()), Arc::new(Semaphore::new(QUEUED_MAX)));
+        let budget = Arc::new(Budget::new());
+        let room = Arc::new(Semaphore::new(QUEUED_MAX));
         let link = Self { prefix, payload_length_max, budget, room, routes, commands };
         link.send(Command::Subscribe(inboxes));
         Ok(link)

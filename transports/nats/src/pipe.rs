@@ -332,10 +332,12 @@ mod tests {
     #[test]
     fn a_peer_that_uses_up_its_limit_gets_a_higher_one_while_there_is_room_for_all() {
         let budget = Arc::new(Budget::new());
-        let (mut pipes, mut windows) = (Vec::new(), 0);
+        let mut pipes = Vec::new();
+        let mut windows = 0;
         for _ in 0..20 {
             let pipe = Pipe::accepting("inbox".into(), "peer".into(), 10, budget.clone());
-            let (mut received, mut granted) = (0, WINDOW_MIN);
+            let mut received = 0;
+            let mut granted = WINDOW_MIN;
             for _ in 0..10 {
                 receive(&pipe, Kind::Data, received, vec![7; (granted - received) as usize].leak());
                 received = granted;

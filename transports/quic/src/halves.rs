@@ -203,7 +203,8 @@ impl Sender for QuicSender {
 impl Drop for QuicSender {
     fn drop(&mut self) {
         self.finish();
-        let (connection, delivered) = (self.connection.clone(), self.stream.stopped());
+        let connection = self.connection.clone();
+        let delivered = self.stream.stopped();
         let bulk: Vec<_> = self.bulk.streams.iter().map(SendStream::stopped).collect();
         let port = self.port.take();
         self.runtime.spawn(async move {

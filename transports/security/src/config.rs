@@ -127,7 +127,8 @@ impl Tls {
         key: impl AsRef<Path>,
         authorities: impl AsRef<Path>,
     ) -> Result<Self, CertificateError> {
-        let (identity, authorities) = (Some((chain.as_ref().into(), key.as_ref().into())), authorities.as_ref().into());
+        let identity = Some((chain.as_ref().into(), key.as_ref().into()));
+        let authorities = authorities.as_ref().into();
         Self::from_files(&TlsFiles { identity, authorities, revocations: None, spiffe_ids: None }).map_err(unusable)
     }
 
@@ -238,7 +239,8 @@ impl Tls {
 
     fn changed_client_config(&self, alpn: Alpn, change: impl FnOnce(&mut Verifier)) -> ClientConfig {
         let current = self.current();
-        let (mut config, mut verifier) = (ClientConfig::clone(&current.client.get(alpn)), current.verifier.clone());
+        let mut config = ClientConfig::clone(&current.client.get(alpn));
+        let mut verifier = current.verifier.clone();
         change(&mut verifier);
         config.dangerous().set_certificate_verifier(Arc::new(verifier));
         config

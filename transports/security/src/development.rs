@@ -70,7 +70,8 @@ impl DevelopmentCa {
     /// ```
     pub fn load(directory: impl AsRef<Path>) -> Result<Self, CertificateError> {
         let text = |file: &str| Ok(String::from_utf8_lossy(&read(&directory.as_ref().join(file))?).into_owned());
-        let (certificate, key) = (text(CERTIFICATE_FILE)?, text(KEY_FILE)?);
+        let certificate = text(CERTIFICATE_FILE)?;
+        let key = text(KEY_FILE)?;
         let key = KeyPair::from_pem(&key)
             .map_err(|error| CertificateError::Pem { what: "private key", why: error.to_string() })?;
         let public = key.public_key_raw();

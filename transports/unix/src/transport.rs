@@ -61,7 +61,8 @@ impl Transport for UnixTransport {
 
     fn listen_on(&self, address: &Address, socket: BoundSocket) -> Result<Box<dyn Listener>, TransportError> {
         let BoundSocket::Unix(listener) = socket else { return Err(socket.refused(address)) };
-        let (listener, path) = (UnixListener::from_std(listener)?, absolute(address)?);
+        let listener = UnixListener::from_std(listener)?;
+        let path = absolute(address)?;
         let peers = Peers::of_given(&path, self.mode)?;
         Ok(Box::new(Accepting { listener, path, address: address.clone(), peers, file: None }))
     }

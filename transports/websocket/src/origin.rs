@@ -36,7 +36,8 @@ impl Origins {
     /// Another site can give its own name the server's address. Its pages lack only the cookies, for which a hook may ask.
     #[cfg(feature = "pages")]
     pub(crate) fn or_own(&self, host: &str, has_hook: bool) -> Self {
-        let (mut origins, name) = (self.clone(), host.rsplit_once(':').map_or(host, |(name, _)| name));
+        let mut origins = self.clone();
+        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
         let is_domain =
             name.contains('.') && !name.ends_with(".localhost") && name.parse::<std::net::Ipv4Addr>().is_err();
         if self.0.is_empty() && (has_hook || !is_domain) {

@@ -131,7 +131,8 @@ impl Listener for Accepting {
 
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
         let (stream, remote) = self.listener.accept().await?;
-        let (security, origins) = (self.security.clone(), self.origins.clone());
+        let security = self.security.clone();
+        let origins = self.origins.clone();
         let handshake = Box::pin(async move {
             stream.set_nodelay(true)?;
             let (stream, proven) = security.accept(stream).await?;

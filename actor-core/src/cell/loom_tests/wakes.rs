@@ -45,7 +45,8 @@ fn loom_a_member_that_is_woken_is_polled_again() {
 fn loom_a_poll_sees_what_came_before_a_wake_that_found_the_member_queued() {
     use loom::sync::atomic::AtomicBool;
     loom::model(|| {
-        let (mut futures, is_ready) = (FutureSet::new(), Arc::new(AtomicBool::new(false)));
+        let mut futures = FutureSet::new();
+        let is_ready = Arc::new(AtomicBool::new(false));
         let (place, member) = futures.reserve();
         futures.settle(place, Some(is_ready.clone()));
         member.wake_by_ref();

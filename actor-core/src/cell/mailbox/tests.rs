@@ -43,7 +43,8 @@ fn an_idle_actor_hands_its_state_to_the_first_and_queues_the_rest_in_order() {
 
 #[test]
 fn messages_that_are_put_back_stay_behind_urgent_jobs() {
-    let (mailbox, mut taken) = (mailbox(8), None);
+    let mailbox = mailbox(8);
+    let mut taken = None;
     for job in 0..=5 {
         push(&mailbox, job);
     }

@@ -45,7 +45,8 @@ impl<S: ActorSystem> Roster<S> {
 
     /// Takes the first job of the queue. Returns `false` if there is none, or it has to wait.
     pub(super) fn take_job(&mut self, front: &ActorCell<S>) -> bool {
-        let (mut chosen, mut needs_whole) = (None, false);
+        let mut chosen = None;
+        let mut needs_whole = false;
         let job = front.mailbox.displace_if(|job| {
             if job.purpose() == Purpose::Mark {
                 return true;

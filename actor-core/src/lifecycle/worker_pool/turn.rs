@@ -91,7 +91,8 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
 
     fn begin<'a>(&mut self, access: &'a mut Access<S>) -> BoxFuture<'a, ()> {
         let Some(mut turn) = self.turn.take() else { return nothing() };
-        let (mut access, mut method) = (Some(access), None);
+        let mut access = Some(access);
+        let mut method = None;
         let mut begin = || method = access.take().map(|access| self.job.work.begin(access));
         if turn.is_shared {
             // A `fn` of a reentrant actor runs at once.

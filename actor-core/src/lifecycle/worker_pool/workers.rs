@@ -79,7 +79,8 @@ impl<S: ActorSystem> Workers<S> {
         let has_conditions = factory.worker_type().has_conditions;
         let this = Arc::new_cyclic(|workers| {
             let cell = |worker| {
-                let (core, options) = (factory.core(&front.system), CellOptions::plain(dispatcher.cloned()));
+                let core = factory.core(&front.system);
+                let options = CellOptions::plain(dispatcher.cloned());
                 let owner = Arc::new(WorkerOwner { workers: workers.clone(), worker, has_conditions });
                 ActorCell::spawn(core, factory.worker_type(), options, Some(owner), &mut |_| None)
             };
@@ -93,7 +94,8 @@ impl<S: ActorSystem> Workers<S> {
 
     /// Gives a vacant worker a state, on a task of its own.
     pub(super) fn replace(self: &Arc<Self>, worker: usize, pause: Option<Duration>) {
-        let (this, cell) = (Arc::downgrade(self), &self.cells[worker]);
+        let this = Arc::downgrade(self);
+        let cell = &self.cells[worker];
         let pause = pause.map(|pause| cell.system.sleep_until(after(pause)));
         cell.run_task(Box::pin(async move {
             if let Some(pause) = pause {
@@ -109,14 +111,16 @@ impl<S: ActorSystem> Workers<S> {
 
     /// Returns the work of the new state, if there is one.
     fn occupy(self: &Arc<Self>, worker: usize) -> Option<BoxFuture<'static, ()>> {
-        let (cell, mut state) = (&self.cells[worker], self.state());
+        let cell = &self.cells[worker];
+        let mut state = self.state();
         if state.stop != Stop::No {
             return None;
         }
         // From here on, the end of the pool waits for the new state.
         state.roster.loads.update(worker, |load| (load.life, load.has_served) = (Life::Starting, false));
         drop(state);
-        let (turn, mut made) = (Turn::new(self, None), Err(None));
+        let turn = Turn::new(self, None);
+        let mut made = Err(None);
         turn.compute(&mut || made = as_method(|| catch_panic(|| self.factory.state(cell))));
         let made = match made {
             Ok(made) => made,
@@ -237,8 +241,10 @@ impl<S: ActorSystem> Workers<S> {
         }
         roster.freed = None;
         let served = serving.as_ref().filter(|_| roster.is_idle() && front.mailbox.is_empty()).cloned();
-        let (handovers, passed) = (mem::take(&mut roster.handovers), roster.passed_marks());
-        let (seems_idle, goes_on) = (serving.is_none() && !roster.is_idle(), *stop == Stop::No);
+        let handovers = mem::take(&mut roster.handovers);
+        let passed = roster.passed_marks();
+        let seems_idle = serving.is_none() && !roster.is_idle();
+        let goes_on = *stop == Stop::No;
         drop(state);
         // A worker has begun a call that was waiting. The front has to be busy, so that an end waits for that call.
         if seems_idle && goes_on && !handovers.is_empty() {
@@ -250,7 +256,8 @@ impl<S: ActorSystem> Workers<S> {
     }
 
     fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, place: Place, job: Option<Box<Job<S>>>) {
-        let (cell, turn) = (&*self.cells[place.worker], Turn::new(self, Some(place)));
+        let cell = &*self.cells[place.worker];
+        let turn = Turn::new(self, Some(place));
         // A worker checks the conditions after each job. The turn ends with a mark behind that, and so includes what is ready.
         match job {
             Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),

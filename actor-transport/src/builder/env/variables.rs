@@ -181,7 +181,8 @@ impl Variables {
 /// other.
 fn is_within(one: &[u8], other: &[u8], edits: usize) -> bool {
     let same = one.iter().zip(other).take_while(|(one, other)| one == other).count();
-    let (one, other) = (one.split_at(same).1, other.split_at(same).1);
+    let one = one.split_at(same).1;
+    let other = other.split_at(same).1;
     let Some(edits) = edits.checked_sub(1) else { return one == other };
     let skipping = |here, there| one.get(here..).zip(other.get(there..)).is_some_and(|(a, b)| is_within(a, b, edits));
     let is_swap = matches!((one, other), ([a, b, ..], [c, d, ..]) if a == d && b == c);

@@ -81,7 +81,9 @@ impl Attempts {
         others.dedup();
 
         let is_alone = view.others().next().is_none();
-        let (mut refusals, mut failed, mut pending) = (Vec::new(), Vec::new(), Vec::new());
+        let mut refusals = Vec::new();
+        let mut failed = Vec::new();
+        let mut pending = Vec::new();
         for address in others {
             match results.connections.get(address) {
                 Some(Err(SystemError::Unauthorized { why })) => {
@@ -104,7 +106,8 @@ impl Attempts {
         let errors = results.discoveries.values().flatten().filter_map(|found| found.as_ref().err());
         failed.extend(errors.map(|error| format!("the discovery has failed: {error}")));
 
-        let (is_first, is_waiting) = (!own.is_empty(), !pending.is_empty());
+        let is_first = !own.is_empty();
+        let is_waiting = !pending.is_empty();
         let blocks = !is_first || is_waiting && age < JOIN_TIME;
         let is_due = age >= if is_first || is_waiting { PATIENCE } else { JOIN_TIME };
         let causes: Vec<_> = failed.into_iter().chain(pending).take(CAUSES_MAX).collect();

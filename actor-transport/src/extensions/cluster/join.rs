@@ -74,7 +74,9 @@ impl Joining {
             transports.serving(contact)?;
             refuse_unspecified(contact, "no node can be reached at this address; use one on which a member listens")?;
         }
-        let (labels, discoveries, shares_threads) = (self.labels, self.discoveries, self.shares_threads);
+        let labels = self.labels;
+        let discoveries = self.discoveries;
+        let shares_threads = self.shares_threads;
         Ok(Some(Joined { contacts, labels, discoveries, membership, shares_threads }))
     }
 

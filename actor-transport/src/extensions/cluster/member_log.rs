@@ -77,7 +77,8 @@ impl MemberLog {
     }
 
     fn log_what_is_due(&mut self) {
-        let (now, view) = (now(), board(&self.inner).view());
+        let now = now();
+        let view = board(&self.inner).view();
         let due: Vec<_> = self.doubtful.extract_if(|_, (_, at)| *at <= now).collect();
         for (id, (member, _)) in due {
             let is_gone = matches!(member.state(), MemberState::Dead | MemberState::Replaced);
@@ -94,7 +95,8 @@ impl MemberLog {
     }
 
     fn log(&self, member: &Member) {
-        let (node, members) = (board(&self.inner).own().short_name(), board(&self.inner).view().members().len());
+        let node = board(&self.inner).own().short_name();
+        let members = board(&self.inner).view().members().len();
         let title = member.title();
         let (news, skipped) = match member.state() {
             MemberState::Alive => ("has joined", None),

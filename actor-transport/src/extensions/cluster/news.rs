@@ -180,7 +180,8 @@ mod tests {
         let mut limits = Limits::default();
         (limits.system_messages_per_peer_max, limits.system_messages_max) = (2, 3);
         let membership_queue = MembershipQueue::default();
-        let (one, other) = (NodeId::from_bits(1), NodeId::from_bits(2));
+        let one = NodeId::from_bits(1);
+        let other = NodeId::from_bits(2);
         membership_queue.message(one, Bytes::from_static(b"unread"), &limits);
         membership_queue.open();
         for _ in 0..3 {

@@ -147,7 +147,8 @@ mod tests {
 
     #[test]
     fn a_random_member_is_each_as_often_as_the_others() {
-        let (members, random) = (members(5), RandomMember::seeded(1));
+        let members = members(5);
+        let random = RandomMember::seeded(1);
         let counts = counts((0..5000).filter_map(|_| random.choose(&members)));
         assert!(counts.len() == 5 && counts.values().all(|count| (850..1150).contains(count)), "{counts:?}");
         assert_eq!(random.choose(&[]), None);

@@ -28,7 +28,8 @@ pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
 pub(crate) fn find_entities(inner: &Inner, text: &str, limit: usize) -> Vec<EntitySnapshot> {
     let mut found = Vec::new();
     for hosted in Entities::of(inner).hosts().iter().filter(|_| limit > 0) {
-        let (id, loaded) = (EntityId::new(hosted.host.kind(), text), hosted.host.search(text, limit));
+        let id = EntityId::new(hosted.host.kind(), text);
+        let loaded = hosted.host.search(text, limit);
         let is_loaded = loaded.first().is_some_and(|entity| entity.id == id);
         if !is_loaded && !text.is_empty() && owner_of(inner, &id).is_none_or(|owner| owner == inner.id) {
             found.push(EntitySnapshot { entity_type: id.kind().into(), key: text.into(), ..Default::default() });

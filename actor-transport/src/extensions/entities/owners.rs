@@ -56,7 +56,8 @@ impl Placement for Owners {
     }
 
     fn lets_go(&self, id: &EntityId, owner: NodeId) -> BoxFuture<'static, bool> {
-        let (inner, id) = (self.0.clone(), id.clone());
+        let inner = self.0.clone();
+        let id = id.clone();
         Box::pin(async move { lets_go(&inner, &id, owner).await })
     }
 

@@ -51,7 +51,8 @@ fn owner_among<'a>(members: impl Iterator<Item = &'a Member>, id: &EntityId) -> 
     // A node that belongs to no cluster has no labels.
     let mut members = members.filter(|member| !member.labels().is_empty()).peekable();
     members.peek()?;
-    let (label, entity) = (label(id.kind()), id.actor_id().node().to_bits() as u64);
+    let label = label(id.kind());
+    let entity = id.actor_id().node().to_bits() as u64;
     let hosts = members.filter(|member| member.labels().contains_key(&label)).map(Member::id);
     hosts.max_by_key(|host| (actor_wire::split_mix(host.to_bits() as u64 ^ entity), *host))
 }
@@ -116,7 +117,8 @@ pub(crate) async fn lets_go(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) ->
     if board(inner).view().get(owner).is_none() && inner.peers.attached(owner).is_none() {
         return true;
     }
-    let (patience_ends, mut pauses) = (now() + FINISH_TIME_MAX, PAUSES);
+    let patience_ends = now() + FINISH_TIME_MAX;
+    let mut pauses = PAUSES;
     // An owner without its store cannot save anything.
     while now() < patience_ends && !Entities::of(inner).moves.lacks_store(owner, id.kind()) {
         if owner_of(inner, id).is_some_and(|next| next != inner.id) {
@@ -172,7 +174,8 @@ mod tests {
 
     #[test]
     fn entities_are_spread_evenly_and_few_move_when_a_member_leaves() {
-        let (four, three) = (view([1, 2, 3, 4]), view([1, 2, 4]));
+        let four = view([1, 2, 3, 4]);
+        let three = view([1, 2, 4]);
         let mut counts = [0; 5];
         for key in 0..10_000 {
             let id = EntityId::new("Account", &key.to_string());

@@ -99,7 +99,8 @@ pub(crate) fn deliver(
             let ask = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
                 let link =
                     there.ok_or_else(|| not_hosted(&entity)).and_then(|actor| node.inner.link_by_id(actor.node()));
-                let (to, delivery) = (to.clone(), delivery.clone());
+                let to = to.clone();
+                let delivery = delivery.clone();
                 Box::pin(async move { send(link?, to, delivery).await })
             };
             ask_at_entity(&inner, id, SEARCH_TIME_MAX, ask).await
@@ -163,7 +164,8 @@ fn run(
     link: Option<&Link>,
     attempt: Attempt<'_>,
 ) -> Result<Signature, SystemError> {
-    let (signature, bytes) = (&attempt.call().signature, &attempt.call().bytes);
+    let signature = &attempt.call().signature;
+    let bytes = &attempt.call().bytes;
     // The method's type may have moved to another module since the post was saved.
     let is_moved = |(method, _): &(&MethodInfo, _)| last_segments(method.name()).eq(last_segments(&signature.name()));
     let found = actor.method_and_types(signature.hash).or_else(|| {
@@ -172,9 +174,11 @@ fn run(
     });
     let (method, types) = found.ok_or_else(|| SystemError::UnknownMethod { method: signature.name().into() })?;
     link.map_or(Ok(()), |link| link.may_use(method))?;
-    let (context, names) = (inner.decode_context(), NameTable::at_end_of(bytes));
+    let context = inner.decode_context();
+    let names = NameTable::at_end_of(bytes);
     // A post that was stored by another version is read like a call of a peer with that version.
-    let (written, own) = (signature.written_for(types, &context)?, Signature::of(method, types, &context));
+    let written = signature.written_for(types, &context)?;
+    let own = Signature::of(method, types, &context);
     let mut decoder = NodeDecoder::new(bytes.clone(), Vec::new(), context);
     // With a structure, even an empty one, the decoder accepts the names behind the arguments.
     decoder.set_written(written.or_else(|| names.is_some().then(Arc::default)));

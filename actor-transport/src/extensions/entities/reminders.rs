@@ -39,7 +39,8 @@ pub(crate) fn reads_reminders(inner: &Inner, kind: &str) -> bool {
 
 /// Returns a request for each other member that hosts the kind, with those of `ids` that it runs.
 pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -> Vec<BoxFuture<'static, ()>> {
-    let (view, label) = (board(inner).view(), label(kind));
+    let view = board(inner).view();
+    let label = label(kind);
     let hosts = view.others().filter(|member| member.labels().contains_key(&label));
     let mut keys: BTreeMap<_, _> = hosts.map(|member| (member.id(), Vec::new())).collect();
     if keys.is_empty() {
@@ -51,7 +52,8 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
         }
     }
     let requests = keys.into_iter().filter_map(|(member, keys)| {
-        let (link, due) = (inner.link_by_id(member).ok()?, (kind.to_owned(), keys));
+        let link = inner.link_by_id(member).ok()?;
+        let due = (kind.to_owned(), keys);
         // A member that gets nothing reads the store itself.
         link.features().filter(|features| features & REMINDERS != 0)?;
         Some(Box::pin(async move {

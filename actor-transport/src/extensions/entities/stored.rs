@@ -91,7 +91,8 @@ impl StoredEntities {
         let pages = stream::try_unfold((self.clone(), Some(first)), |(entities, request)| async move {
             let Some(request) = request else { return Ok::<_, SystemError>(None) };
             let KeyPage { keys, has_more } = KEYS.send(&entities.inner, &entities.kind, "", request.clone()).await?;
-            let (after, limit) = (keys.last().filter(|_| has_more).cloned(), request.limit.saturating_mul(4));
+            let after = keys.last().filter(|_| has_more).cloned();
+            let limit = request.limit.saturating_mul(4);
             let next = after.is_some().then_some(Keys { after, limit, ..request });
             Ok(Some((stream::iter(keys.into_iter().map(Ok::<_, SystemError>)), (entities, next))))
         });

@@ -51,10 +51,13 @@ pub(crate) async fn ask<R: Payload>(
     request: &impl Payload,
 ) -> Result<R, SystemError> {
     static NUMBERS: AtomicU64 = AtomicU64::new(0);
-    let (number, request, mut offset) = (NUMBERS.fetch_add(1, Ordering::Relaxed), encode(operation, request)?, 0);
+    let number = NUMBERS.fetch_add(1, Ordering::Relaxed);
+    let request = encode(operation, request)?;
+    let mut offset = 0;
     let mut answer = loop {
         let part = Part::of(link, &request, offset);
-        let (length, is_last) = (part.bytes.len(), part.is_last);
+        let length = part.bytes.len();
+        let is_last = part.is_last;
         let answer = operation.ask(link, &(number, Step::Send(offset as u64, part))).await?;
         offset += length;
         if is_last {
@@ -82,7 +85,8 @@ pub(crate) async fn serve<A: Payload, R: Payload, F: Future<Output = Result<R, S
     run: impl FnOnce(A) -> F,
 ) -> Result<Part, SystemError> {
     // With the name, a peer cannot go on with a transfer through the permission of another operation.
-    let (transfers, name) = (link.state::<Transfers>(), operation.name());
+    let transfers = link.state::<Transfers>();
+    let name = operation.name();
     let unknown = || operation.bad_arguments(&"its earlier parts are missing");
     let (answer, offset) = match step {
         Step::Send(offset, Part { bytes, is_last }) => {

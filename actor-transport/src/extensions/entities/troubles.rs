@@ -23,7 +23,8 @@ const SETTLING_TIME: Duration = Duration::from_secs(10);
 pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
     let mut problems = unclaimed_states(inner);
     for hosted in &*Entities::of(inner).hosts() {
-        let (kind, report) = (hosted.host.kind(), hosted.host.store_report());
+        let kind = hosted.host.kind();
+        let report = hosted.host.store_report();
         if let Some(error) = report.outage {
             let message = format!("the store of {kind} does not work: {error}");
             problems.push(Problem::new(ProblemKind::StoreDown, true, message));
@@ -63,10 +64,12 @@ pub(crate) async fn log_unclaimed_states(inner: Arc<Inner>) {
 
 /// Returns a problem for each kind in this node's stores that neither it nor another member hosts.
 fn unclaimed_states(inner: &Inner) -> Vec<Problem> {
-    let (hosts, view) = (Entities::of(inner).hosts(), board(inner).view());
+    let hosts = Entities::of(inner).hosts();
+    let view = board(inner).view();
     let mut kinds: BTreeSet<_> = hosts.iter().flat_map(|hosted| hosted.host.store_report().kinds).collect();
     kinds.retain(|kind| {
-        let (is_hosted, label) = (hosts.iter().any(|hosted| hosted.host.reads_kind(kind)), label(kind));
+        let is_hosted = hosts.iter().any(|hosted| hosted.host.reads_kind(kind));
+        let label = label(kind);
         !is_hosted && !view.members().iter().any(|member| member.labels().contains_key(&label))
     });
     let problem = |kind: &String| {

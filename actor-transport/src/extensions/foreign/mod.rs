@@ -32,7 +32,8 @@ impl Node {
     /// reference.
     pub fn foreign<A: MethodList<System = Self> + ?Sized>(&self, service: Arc<dyn Foreign>) -> ActorRef<A> {
         let any = |node: &Self, id| AnyRef::new(ActorRef::<A>::remote(node, id));
-        let (inner, protocol) = (self.inner.clone(), TypeId::of::<A>());
+        let inner = self.inner.clone();
+        let protocol = TypeId::of::<A>();
         let id = ActorId::new(inner.id, inner.actors.mint());
         let _actor =
             ForeignActors::of(&self.inner).0.get_or_add(id, || ForeignActor { id, inner, service, protocol, any });
@@ -50,7 +51,8 @@ impl Extension for ForeignActors {
         };
         let begin: BeginCall = Box::new(move |link, decoder, mut reply, incoming| {
             reply.found(info);
-            let (running, token) = (actor.call(info, decoder, reply.into(), incoming), CancelToken::new());
+            let running = actor.call(info, decoder, reply.into(), incoming);
+            let token = CancelToken::new();
             let cancel = token.clone();
             link.inner.runtimes.run(Box::pin(async move { cancel.unless_cancelled(running).await }));
             Some(token)
@@ -77,9 +79,11 @@ impl Route for ForeignActors {
 
     /// A message that fails is a dead letter.
     fn send(&self, _: &Arc<Inner>, request: Request) -> Replying {
-        let (actor, method) = (self.find(&request.target), request.method);
+        let actor = self.find(&request.target);
+        let method = request.method;
         Box::pin(async move {
-            let (actor, begun) = (actor?, now());
+            let actor = actor?;
+            let begun = now();
             if request.is_one_way {
                 actor.inner.clone().runtimes.run(Box::pin(async move {
                     if let Err(error) = run(&actor, request).await {
@@ -89,7 +93,8 @@ impl Route for ForeignActors {
                 return Ok(Reply::None);
             }
             let reply = run(&actor, request).await;
-            let (statistics, elapsed) = (&actor.inner.statistics, now().saturating_duration_since(begun));
+            let statistics = &actor.inner.statistics;
+            let elapsed = now().saturating_duration_since(begun);
             statistics.count_and_time(method, CallSide::Caller, elapsed);
             reply.inspect_err(|error| statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed))
         })
@@ -100,7 +105,8 @@ impl Route for ForeignActors {
 async fn run(actor: &ForeignActor, request: Request) -> Result<Reply<'static>, SystemError> {
     let Request { method, types, header, arguments, .. } = request;
     arguments.check(method.name())?;
-    let (times, arguments) = (header.times(), Encoded::departing(arguments.body, arguments.references));
+    let times = header.times();
+    let arguments = Encoded::departing(arguments.body, arguments.references);
     let mut running = actor.service.call(ForeignCall { method, arguments, options: RemoteCall::of(header, types) });
     let running = poll_fn(|cx| {
         // The caller may run outside of the node's runtime.

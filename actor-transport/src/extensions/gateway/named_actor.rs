@@ -58,7 +58,8 @@ impl Node {
     /// Returns the actor of a reference, which may live on another node.
     #[must_use]
     pub fn referenced(&self, actor: &AnyRef<Self>) -> NamedActor {
-        let (id, way) = (*actor.id(), Way::Reference(actor.clone()));
+        let id = *actor.id();
+        let way = Way::Reference(actor.clone());
         NamedActor { inner: self.inner.clone(), wants_names: None, id, way }
     }
 

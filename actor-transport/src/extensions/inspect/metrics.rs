@@ -70,13 +70,15 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             counter!(names(totals.side).1, labels(totals.method, None)).absolute(totals.failures);
         }
         for totals in inner.statistics.durations() {
-            let (name, labels) = (names(totals.side).0, labels(totals.method, totals.error_type));
+            let name = names(totals.side).0;
+            let labels = labels(totals.method, totals.error_type);
             let before = published.entry((name, totals.method.name().to_owned(), totals.error_type)).or_default();
             record(&histogram!(name, labels), &totals.latencies, before);
         }
         #[cfg(feature = "entities")]
         for hosted in &*Entities::of(&inner).hosts() {
-            let (name, report) = (Metric::STORE_TIME.0, hosted.host.store_report());
+            let name = Metric::STORE_TIME.0;
+            let report = hosted.host.store_report();
             let labels = vec![Label::new("entity.type", hosted.host.kind().to_owned())];
             gauge!(Metric::LOADED.0, labels.clone()).set(hosted.host.loaded() as f64);
             counter!(Metric::STORE_ERRORS.0, labels.clone()).absolute(report.errors);

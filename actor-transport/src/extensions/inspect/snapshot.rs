@@ -133,7 +133,8 @@ fn describe(inner: &Inner, mut census: Census<'_>) -> NodeSnapshot {
 
 pub(crate) fn details(inner: &Inner, id: &ActorId) -> Result<ActorDetails, SystemError> {
     let actor = inner.local(id)?;
-    let (clock, names) = (Clock::new(), inner.kept.names());
+    let clock = Clock::new();
+    let names = inner.kept.names();
     let state = actor.look(WAITING_MAX);
     let text = id.to_string();
     Ok(ActorDetails {
@@ -195,7 +196,8 @@ fn failures(inner: &Inner, clock: &Clock, is_wanted: impl Fn(&str) -> bool) -> V
     inner.statistics.failures(|failure| {
         let actor = failure.actor.to_string();
         if is_wanted(&actor) {
-            let (method, error) = (failure.method.clone(), failure.error.clone());
+            let method = failure.method.clone();
+            let error = failure.error.clone();
             failures.push(FailureRecord {
                 at: clock.unix_at(failure.at),
                 actor,
@@ -296,7 +298,8 @@ impl<'a> Census<'a> {
 
     fn look(&mut self, instance: u64, actor: &WeakAnyLocal<Node>) {
         let Some(actor) = actor.upgrade() else { return };
-        let (id, name) = (ActorId::new(self.node, instance), actor.type_name());
+        let id = ActorId::new(self.node, instance);
+        let name = actor.type_name();
         if !std::ptr::eq(self.latest.0, name) {
             self.add_latest();
             self.latest = (name, 0);

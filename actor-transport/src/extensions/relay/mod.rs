@@ -32,7 +32,8 @@ impl Extension for Tunnels {
     }
 
     fn dial(&self, inner: &Arc<Inner>, address: &Address, node: NodeId) -> Option<Dialing> {
-        let (inner, relay) = (inner.clone(), address.through()?);
+        let inner = inner.clone();
+        let relay = address.through()?;
         Some(Box::pin(async move { forward::connect(&inner, relay, node).await }))
     }
 

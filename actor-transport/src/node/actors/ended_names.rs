@@ -40,7 +40,8 @@ impl EndedNames {
 impl Inner {
     /// Notes and logs why a registered actor ends, as soon as that is known.
     pub(crate) fn report_end(self: &Arc<Self>, id: ActorId, actor: &AnyLocal<Node>, names: Vec<String>) {
-        let (inner, ended) = (self.clone(), actor.terminated());
+        let inner = self.clone();
+        let ended = actor.terminated();
         self.runtimes.run(Box::pin(async move {
             let (reason, how) = match ended.await {
                 Terminated::Panicked => ("it has panicked".into(), "has ended with a panic"),
@@ -51,7 +52,8 @@ impl Inner {
                 if let Some(known) = lock(&inner.kept.ended.0).get_mut(&name).filter(|(actor, _)| *actor == id) {
                     known.1 = how;
                 }
-                let (name, reason) = (OneLine(name), OneLine(&reason));
+                let name = OneLine(name);
+                let reason = OneLine(&reason);
                 tracing::warn!(%name, actor = %id, %reason, "a registered actor has ended, so calls to its name fail");
             }
         }));

@@ -49,7 +49,9 @@ pub(crate) fn lookup<'a>(
     name: &'a str,
     methods: &'static [&'static MethodInfo],
 ) -> BoxFuture<'a, Result<LookedUp, SystemError>> {
-    let (node, address, name) = (inner.clone(), address.clone(), name.to_owned());
+    let node = inner.clone();
+    let address = address.clone();
+    let name = name.to_owned();
     let looking = Box::pin(async move { named_at(&node, &address, &name, methods).await });
     Box::pin(inner.runtimes.on_runtime(inner.settings.call_timeout, looking))
 }

@@ -169,7 +169,8 @@ impl Stream for ReturnedItems {
     type Item = Result<Bytes, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        let (is_json, is_for_gateway) = (self.is_json, self.is_for_gateway);
+        let is_json = self.is_json;
+        let is_for_gateway = self.is_for_gateway;
         let Some(source) = &mut self.source else { return Poll::Ready(None) };
         let mut items = OutgoingItems::default();
         items.body.set_json(is_json);

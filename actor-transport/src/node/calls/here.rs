@@ -29,8 +29,10 @@ pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemE
         if header.is_json() {
             return Err(Refusal::NeedsTypes.error(method.name()));
         }
-        let (actor, unknown) = (actor?, || SystemError::UnknownMethod { method: method.name().into() });
-        let (method, times) = (actor.method(method.hash()).ok_or_else(unknown)?, header.times());
+        let actor = actor?;
+        let unknown = || SystemError::UnknownMethod { method: method.name().into() };
+        let method = actor.method(method.hash()).ok_or_else(unknown)?;
+        let times = header.times();
         let Encoded { body, streams, actors: _alive, .. } = Encoded::departing(arguments.body, arguments.references);
         let decoder = NodeDecoder::new(body, streams, inner.decode_context());
         let incoming = Incoming { header, inline: false, once: None };

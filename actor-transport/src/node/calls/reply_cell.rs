@@ -111,7 +111,8 @@ mod tests {
     #[cfg(not(loom))]
     #[test]
     fn a_reply_is_taken_once_and_by_the_last_waker() {
-        let (first, second) = (Arc::new(Woken::default()), Arc::new(Woken::default()));
+        let first = Arc::new(Woken::default());
+        let second = Arc::new(Woken::default());
         let cell = ReplyCell::new(first.clone().into());
         assert!(cell.poll(&second.clone().into()).is_pending());
         cell.deliver(reply()).unwrap().wake();

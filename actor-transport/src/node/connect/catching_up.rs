@@ -52,7 +52,8 @@ impl Inner {
             return;
         }
         drop(waiting);
-        let (inner, held) = (self.clone(), self.clone());
+        let inner = self.clone();
+        let held = self.clone();
         // The waiting requests are sent even if the task never runs.
         let release = OnDrop(move || held.connector.catching_up.release());
         self.runtimes.serve(Box::pin(async move {
@@ -76,7 +77,8 @@ impl Inner {
         call: &Header,
         mut request: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
-        let (state, (sender, mut sent)) = (&self.connector.catching_up, oneshot::channel());
+        let state = &self.connector.catching_up;
+        let (sender, mut sent) = oneshot::channel();
         let send: Box<dyn FnOnce() + Send> = Box::new(move || {
             if !sender.is_closed() {
                 if let Some(result) = now_or_never(request.as_mut()) {

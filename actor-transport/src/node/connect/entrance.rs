@@ -66,7 +66,8 @@ impl Entrance {
     /// Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not wait, or a single
     /// address could keep all others out.
     pub(super) async fn enter(&self, remote: &str) -> Option<(Turn, ConnectionSlot)> {
-        let (network, site) = (network_of(remote), site_of(remote));
+        let network = network_of(remote);
+        let site = site_of(remote);
         let is_unlimited = remote.parse().map_or(self.limits_only_ips, |ip: IpAddr| {
             let ip = ip.to_canonical();
             self.unlimited.contains(&ip) || (self.spares_loopback && ip.is_loopback())

@@ -36,7 +36,9 @@ impl PeerIdentity {
         is_guest: bool,
     ) -> Self {
         let peer = agreed.peer();
-        let (node, name, shares_secret) = (peer.node, peer.name.clone(), agreed.shares_secret());
+        let node = peer.node;
+        let name = peer.name.clone();
+        let shares_secret = agreed.shares_secret();
         let mut identity =
             Self { node, name, remote, proof, shares_secret, account: Arc::default(), process, is_guest };
         identity.account = match identity.proven_name() {
@@ -192,7 +194,8 @@ mod tests {
 
     #[test]
     fn an_id_is_good_for_the_name_that_it_was_made_for() {
-        let (one, other) = (mint_id("node0").unwrap(), mint_id("node0").unwrap());
+        let one = mint_id("node0").unwrap();
+        let other = mint_id("node0").unwrap();
         assert_ne!(one, other);
         assert!(is_id_for(one, "node0") && is_id_for(other, "node0"));
         assert!(!is_id_for(one, "node1") && !is_id_for(one, ""));

@@ -37,7 +37,8 @@ impl Resolver {
             None => {}
         }
         let (begun, answer) = earlier.unwrap_or_else(|| {
-            let (transport, address) = (transport.clone(), address.clone());
+            let transport = transport.clone();
+            let address = address.clone();
             (now(), Box::pin(async move { transport.sockets_of(&address).await }))
         });
         HandOver::if_dropped(answer, |answer| self.keep(address, (begun, answer))).await

@@ -162,7 +162,8 @@ impl Drop for Turn {
         let mut guard = lock(&self.turns.state);
         let state = &mut *guard;
         let Some(visitors) = state.addresses.get_mut(&self.remote) else { return };
-        let (having, waiting) = (visitors.having.len(), visitors.waiting.len());
+        let having = visitors.having.len();
+        let waiting = visitors.waiting.len();
         visitors.having.retain(|(number, _)| *number != self.number);
         visitors.waiting.retain(|(number, _)| *number != self.number);
         let had = having > visitors.having.len();
@@ -226,8 +227,10 @@ mod tests {
     #[test]
     fn a_turn_that_ends_goes_to_the_address_that_has_the_fewest() {
         let turns = Turns::new(2);
-        let (a, b) = (turns.queue("a"), turns.queue("b"));
-        let (more_of_a, c) = (turns.queue("a"), turns.queue("c"));
+        let a = turns.queue("a");
+        let b = turns.queue("b");
+        let more_of_a = turns.queue("a");
+        let c = turns.queue("c");
         assert_eq!([&more_of_a, &c].map(stage), [TurnStage::Waits, TurnStage::Waits]);
         drop(b);
         assert_eq!([&more_of_a, &c].map(stage), [TurnStage::Waits, TurnStage::Has]);

@@ -83,7 +83,8 @@ async fn keep_promise(link: Arc<Link>) {
         let is_outdated = |end: &mut Instant| latest_data > later(latest_cast.max(*end), inner.limits.silence_max);
         lock(&link.state::<Promise>().0).take_if(is_outdated);
     }
-    let (mut asked_at, mut is_first) = (None, true);
+    let mut asked_at = None;
+    let mut is_first = true;
     while let Some(end) = link.promise_end(has_part()).filter(|_| !link.is_closed()) {
         if now() < end {
             sleep_until(end.min(later(now(), ARRIVAL_POLL)).into()).await;
@@ -118,7 +119,8 @@ pub(crate) fn give_receipt(link: &Arc<Link>) {
 }
 
 async fn await_departures(link: &Link) {
-    let (mut pauses, mut awaited) = (DEPARTURE_POLLS, None);
+    let mut pauses = DEPARTURE_POLLS;
+    let mut awaited = None;
     while !link.is_closed() {
         sleep(pauses.take()).await;
         let behind = link.session.peek(Session::casts_behind);

@@ -30,7 +30,8 @@ impl Link {
     /// Waits for a round trip, or until the link is closed. All that the peer has written before its answer has then arrived,
     /// and so has all that this node has written so far.
     pub(crate) async fn round_trip(&self) {
-        let (number, mut pauses) = (self.session.peek(Session::next_receipt), ROUND_TRIP_POLLS);
+        let number = self.session.peek(Session::next_receipt);
+        let mut pauses = ROUND_TRIP_POLLS;
         while !self.is_closed() && !self.with(|session| session.has_receipt(number)) {
             sleep(pauses.take()).await;
         }
@@ -88,7 +89,8 @@ pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
     let deadline = deadline.max(later(now(), GOODBYE_TIME));
     let received = || links.iter().map(|link| link.session.peek(Session::stats).bytes_in).sum::<u64>();
     loop {
-        let (before, until) = (received(), deadline.min(later(now(), QUIET_TIME_MAX)));
+        let before = received();
+        let until = deadline.min(later(now(), QUIET_TIME_MAX));
         let all_gone = timeout_at(until.into(), async {
             for link in links {
                 link.gone().await;
@@ -109,7 +111,8 @@ pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
 /// Waits until the messages that have not left a closed node are dead letters. The process may end next.
 pub(crate) async fn await_reports(inner: &Inner) {
     let left = || Arc::strong_count(&inner.deliveries) - 1;
-    let (mut least, mut deadline) = (usize::MAX, now());
+    let mut least = usize::MAX;
+    let mut deadline = now();
     while let count @ 1.. = left() {
         if count < least {
             (least, deadline) = (count, later(now(), REPORT_TIME_MAX));

@@ -160,7 +160,8 @@ mod tests {
     #[test]
     fn reported_session_memory_counts_until_it_shrinks_or_the_session_ends() {
         let memory = Memory::new(10 * SMALL);
-        let (one, other) = (memory.share(), memory.share());
+        let one = memory.share();
+        let other = memory.share();
         one.report(SMALL - 1);
         assert_eq!(figures(&memory), (0, 0));
         one.report(6 * SMALL);

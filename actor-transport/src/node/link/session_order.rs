@@ -100,11 +100,9 @@ mod tests {
     #[tokio::test]
     async fn a_new_session_waits_until_nothing_of_the_old_one_is_served_and_then_nothing_more_is() {
         let orders = SessionOrders::default();
-        let (old, new, other) = (
-            SessionOrder::next(&orders, peer(1)),
-            SessionOrder::next(&orders, peer(1)),
-            SessionOrder::next(&orders, peer(2)),
-        );
+        let old = SessionOrder::next(&orders, peer(1));
+        let new = SessionOrder::next(&orders, peer(1));
+        let other = SessionOrder::next(&orders, peer(2));
         old.comes().await;
         let round = old.begin();
         assert!(round.is_last());
@@ -126,7 +124,8 @@ mod tests {
     fn of_two_sessions_on_two_threads_the_old_one_is_served_first() {
         for _ in 0..2000 {
             let orders = SessionOrders::default();
-            let (old, new) = (SessionOrder::next(&orders, peer(1)), SessionOrder::next(&orders, peer(1)));
+            let old = SessionOrder::next(&orders, peer(1));
+            let new = SessionOrder::next(&orders, peer(1));
             let served = std::sync::Mutex::new(Vec::new());
             std::thread::scope(|scope| {
                 scope.spawn(|| {

@@ -345,7 +345,8 @@ pub(crate) enum Flushed {
 
 impl Outbox {
     pub(crate) fn new(sender: Box<dyn Sender>, bulk_streams: usize) -> Self {
-        let (bulk, progress) = (vec![VecDeque::new(); bulk_streams], vec![Progress::default(); bulk_streams + 1]);
+        let bulk = vec![VecDeque::new(); bulk_streams];
+        let progress = vec![Progress::default(); bulk_streams + 1];
         Self { sender: Some(sender), bulk, progress, ..Self::default() }
     }
 
@@ -367,7 +368,8 @@ impl Outbox {
             }
             let is_sent = self.main.is_empty() && !self.has_pending && self.bulk.iter().all(VecDeque::is_empty);
             let Some(sender) = self.sender.as_mut().filter(|_| !is_sent) else { return Flushed::Done };
-            let (mut has_sent, mut stalled) = (false, None);
+            let mut has_sent = false;
+            let mut stalled = None;
             let batches = iter::once(&mut self.main).chain(&mut self.bulk);
             for ((stream, batch), Progress { taken, is_pending }) in batches.enumerate().zip(&mut self.progress) {
                 if batch.is_empty() && !*is_pending {

@@ -60,7 +60,8 @@ impl Link {
         receive(&mut session, now, &Frame::Reply { id: id(0, 0), thrown: false, total: None, payload: b"" });
         let _ = session.poll_reply(key, Waker::noop());
         session.transmit(now, usize::MAX, &mut VecDeque::new());
-        let (sleeps, memory) = (Mutex::new(session.next_timeout()), Memory::new(u64::MAX));
+        let sleeps = Mutex::new(session.next_timeout());
+        let memory = Memory::new(u64::MAX);
         let session = SharedSession::new(session, memory.share(), memory.share());
         *session.outbox() = Outbox::new(Box::new(Sink), 0);
         Arc::new(Self { now, session, sleeps })
@@ -205,7 +206,8 @@ fn loom_of_callers_that_were_woken_together_one_sends_or_the_reader_or_the_write
 /// Returns what the acceptor of a connection has agreed on.
 fn accepted(limits: &Limits) -> Agreed {
     let hello = |node| HelloConfig::new(NodeId::from_bits(node), limits.clone());
-    let (mut dialer, mut acceptor) = (Handshake::dial(hello(1)), Handshake::listen(hello(2)));
+    let mut dialer = Handshake::dial(hello(1));
+    let mut acceptor = Handshake::listen(hello(2));
     let mut wire = BytesMut::from(&dialer.transmit().unwrap()[..]);
     assert!(matches!(acceptor.receive(&mut wire), Ok(Some(Progress::Offered(_)))));
     acceptor.accept().unwrap()

@@ -47,7 +47,8 @@ pub(crate) fn remind(link: &Arc<Link>) {
 
 async fn write(guard: LinkGuard, number: u32) {
     let link = &guard.link;
-    let (mut wake_at, mut woken_by) = (None, WokenBy::Work);
+    let mut wake_at = None;
+    let mut woken_by = WokenBy::Work;
     // Since when the transport has been stalled, and how often it had taken data by then.
     let mut stalled: Option<(Instant, u64)> = None;
     let is_flushed = loop {

@@ -270,7 +270,8 @@ mod tests {
     #[tokio::test]
     async fn a_dropped_stream_ends_its_subscription() {
         let publisher = Publisher::new();
-        let (stays, goes) = (publisher.subscribe(), publisher.subscribe());
+        let stays = publisher.subscribe();
+        let goes = publisher.subscribe();
         drop(goes);
         assert_eq!((publisher.subscribers(), publisher.publish(1)), (1, 1));
         drop(publisher);

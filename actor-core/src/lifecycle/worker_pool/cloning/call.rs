@@ -33,7 +33,8 @@ pub(super) fn run_on_clone<S: ActorSystem>(mut job: Box<Job<S>>, clone: Box<Cell
     // The clone serves one call, so the worker has nothing to interleave.
     let kind = if job.head.kind == MethodKind::Sync { MethodKind::Sync } else { MethodKind::Async };
     let head = JobHead { method: job.head.method, kind, call: job.head.call.take() };
-    let (worker, clone) = (turn.worker.clone(), Cloned(Access::Alone(Held::new(clone))));
+    let worker = turn.worker.clone();
+    let clone = Cloned(Access::Alone(Held::new(clone)));
     queue(&worker, Job::new(head, Some(OnClone { job, clone, turn })));
 }
 

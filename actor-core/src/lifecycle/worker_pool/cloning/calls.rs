@@ -171,7 +171,8 @@ impl<S: ActorSystem> Turn<S> {
 
 impl<S: ActorSystem> Drop for Turn<S> {
     fn drop(&mut self) {
-        let (mut state, purpose) = (lock(&self.calls.0), self.kind.purpose);
+        let mut state = lock(&self.calls.0);
+        let purpose = self.kind.purpose;
         let frees_room = (!self.has_begun && state.end_beginning(self.kind)) || state.running.len() == RUNNING_MAX;
         // After a panic, the worker is about to end.
         let worker = state.running.remove(&self.number).filter(|_| self.has_returned && state.idle.len() < IDLE_MAX);

@@ -86,7 +86,9 @@ impl<S: ActorSystem> Future for Serving<S> {
 impl<S: ActorSystem> Serving<S> {
     pub(super) fn new(front: Arc<ActorCell<S>>, owner: &Cloner<S>, original: Box<CellState<S>>) -> Self {
         let Cloner { worker_type, clone, .. } = *owner;
-        let (original, calls, (marks, unchecked)) = (Some(original), owner.calls.clone(), Default::default());
+        let original = Some(original);
+        let calls = owner.calls.clone();
+        let (marks, unchecked) = Default::default();
         Self { front, original, worker_type, clone, calls, next_number: 0, marks, unchecked, stop: Stop::No }
     }
 
@@ -124,7 +126,9 @@ impl<S: ActorSystem> Serving<S> {
 
     /// Hands out the jobs that can begin now. Returns `true` if the front should look again when the workers have run.
     fn hand_out_jobs(&mut self, original: &mut CellState<S>) -> bool {
-        let (room, marks, mut may_be_ready) = (self.calls.room(), self.marks.len(), true);
+        let room = self.calls.room();
+        let marks = self.marks.len();
+        let mut may_be_ready = true;
         for _ in 0..room {
             let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
                 return self.marks.len() > marks;
@@ -161,7 +165,9 @@ impl<S: ActorSystem> Serving<S> {
     }
 
     fn hand_out(&mut self, job: Box<Job<S>>, original: &mut CellState<S>) {
-        let (front, method, purpose) = (&*self.front, job.head.method, job.purpose());
+        let front = &*self.front;
+        let method = job.head.method;
+        let purpose = job.purpose();
         if purpose == Purpose::Mark {
             // A shutdown begins with a mark, and the methods may wait for `is_stopping`.
             self.calls.workers().iter().for_each(|worker| worker.mailbox.wake_running());

@@ -114,8 +114,10 @@ impl Node {
         let is_running =
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
         let query = Queries::of(&self.inner).0.get_usable_or_add(key, is_running, || {
-            let ((values, latest), (statuses, status)) = (channel(None), channel(Status::default()));
-            let (feed, audience) = (visit.feed.clone(), Audience::new(visit.feed.clone(), false));
+            let (values, latest) = channel(None);
+            let (statuses, status) = channel(Status::default());
+            let feed = visit.feed.clone();
+            let audience = Audience::new(visit.feed.clone(), false);
             let task =
                 Evaluating { feed, audience: audience.clone(), method, first_check: visit.check, values, statuses };
             self.inner.clone().run_until_closed(|_| async move {
@@ -126,7 +128,8 @@ impl Node {
             });
             SharedQuery { _feed: visit.feed.clone(), audience, latest, status }
         });
-        let (mut status, mut seat) = (query.status.clone(), None);
+        let mut status = query.status.clone();
+        let mut seat = None;
         let checking = async {
             // An older value could admit a user whom the method refuses by now.
             status.wait_for(|status| status.checked >= visit.check).await?;
@@ -140,7 +143,8 @@ impl Node {
         };
         let is_checked = timeout(time, checking).await.map(|now| now.is_ok());
         let late = |_| query.status.borrow().error.clone().unwrap_or_else(|| visit.feed.state.borrow().late(time));
-        let (is_checked, mut latest) = (is_checked.map_err(late)?, query.latest.clone());
+        let is_checked = is_checked.map_err(late)?;
+        let mut latest = query.latest.clone();
         let first = latest.borrow_and_update().clone().filter(|first| is_checked || first.is_err());
         let first = first.unwrap_or(Err(SystemError::ShuttingDown))?;
         Ok((first.clone(), LiveSubscription { latest, last: first, _query: query, _seat: seat }))
@@ -176,8 +180,12 @@ struct Evaluating {
 impl Evaluating {
     /// Evaluates the method after each change, one evaluation at a time. Returns why that has to end.
     async fn run(&self, mut evaluate: Evaluate) -> SystemError {
-        let (mut states, mut shifts) = (self.feed.state.clone(), self.feed.shifts.clone());
-        let (mut evaluated, mut visits, mut left_at, mut pauses) = (None, 0, None, Pauses::OF_CALLS);
+        let mut states = self.feed.state.clone();
+        let mut shifts = self.feed.shifts.clone();
+        let mut evaluated = None;
+        let mut visits = 0;
+        let mut left_at = None;
+        let mut pauses = Pauses::OF_CALLS;
         while states.has_changed().is_ok() {
             let state = states.borrow_and_update().clone();
             let Some(place) = state.place.as_ref().filter(|_| state.checked >= self.first_check) else {
