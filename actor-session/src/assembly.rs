@@ -39,8 +39,12 @@ impl<H> Partial<H> {
         now: Instant,
         chunk: &[u8],
     ) -> Result<Option<Self>, CloseReason> {
-        let is_complete = place.as_mut().map_or(Ok(false), |partial| partial.assembly.push(now, chunk))?;
-        Ok(place.take_if(|_| is_complete).map(|partial| *partial))
+        let Some(partial) = place.as_mut() else { return Ok(None) };
+        let is_complete = partial.assembly.push(now, chunk)?;
+        if !is_complete {
+            return Ok(None);
+        }
+        Ok(place.take().map(|partial| *partial))
     }
 }
 

@@ -104,7 +104,9 @@ impl Backlogs {
         let backlog = entry.get_mut();
         backlog.load.take(cast);
         let resumes = backlog.is_paused && (backlog.load.casts == 0 || !backlog.load.reaches(self.resume_below));
-        backlog.is_paused &= !resumes;
+        if resumes {
+            backlog.is_paused = false;
+        }
         if backlog.load.casts == 0 {
             entry.remove();
             self.full.retain(|full| *full != instance);
@@ -121,8 +123,9 @@ impl Backlogs {
             let instance = self.full.pop()?;
             if let Some(backlog) = self.actors.get_mut(&instance)
                 && backlog.load.reaches(self.pause_at)
-                && !std::mem::replace(&mut backlog.is_paused, true)
+                && !backlog.is_paused
             {
+                backlog.is_paused = true;
                 return Some(instance);
             }
         }

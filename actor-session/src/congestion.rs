@@ -63,23 +63,32 @@ impl Congestion {
     pub(crate) fn report(&mut self, now: Instant, delay: Duration, round_trip: Duration, carried: u64) {
         let unit = round_trip.max(UNIT_MIN);
         self.queue = delay.saturating_sub(round_trip).div_duration_f64(unit);
-        self.queued_since = self.is_queued().then(|| self.queued_since.unwrap_or(now));
+        if !self.is_queued() {
+            self.queued_since = None;
+        } else if self.queued_since.is_none() {
+            self.queued_since = Some(now);
+        }
         // Jitter delays some reports, and a full path all of them.
         if self.queued_since.is_some_and(|since| now.saturating_duration_since(since) >= unit.mul_f64(QUEUE_FULL)) {
             self.full_at = Some(carried);
         }
         // The limit may have been a transport that was still speeding up.
-        self.full_at.take_if(|full| carried / 2 > *full);
+        if self.full_at.is_some_and(|full| carried / 2 > full) {
+            self.full_at = None;
+        }
     }
 
     /// Ends a round in which the window was full. `is_least` is `true` if the window cannot shrink any further.
     pub(crate) fn end_round(&mut self, rate: f64, is_least: bool) {
         self.rounds = self.rounds.saturating_add(1);
         let is_due = self.rounds >= PROBE_ROUNDS;
-        let probes =
-            if self.is_probing { rate > self.peak * GROWTH } else { rate < self.peak * FALLEN || is_least && is_due };
-        if probes || self.is_probing && is_due {
-            (self.is_probing, self.peak, self.rounds) = (probes, rate, 0);
+        let has_grown = rate > self.peak * GROWTH;
+        let has_fallen = rate < self.peak * FALLEN;
+        let should_probe = if self.is_probing { has_grown } else { has_fallen || (is_least && is_due) };
+        if should_probe || (self.is_probing && is_due) {
+            self.is_probing = should_probe;
+            self.peak = rate;
+            self.rounds = 0;
         } else if !self.is_probing {
             self.peak = self.peak.max(rate);
         }

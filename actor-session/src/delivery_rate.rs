@@ -54,7 +54,9 @@ impl DeliveryRate {
         let Mark { sent, before, .. } = self.marks.drain(..passed).next_back()?;
         self.latest = Some(Report { position, sent, reported: now });
         // Reports that were held up come in a bunch. The bytes have not arrived faster than they were sent.
-        let time = now.saturating_duration_since(before.reported).max(sent.saturating_duration_since(before.sent));
+        let between_reports = now.saturating_duration_since(before.reported);
+        let between_sends = sent.saturating_duration_since(before.sent);
+        let time = between_reports.max(between_sends);
         if !time.is_zero() {
             let [_, current] = &mut self.highest;
             *current = current.max(position.saturating_sub(before.position) as f64 / time.as_secs_f64());

@@ -83,7 +83,10 @@ impl Flights {
     /// Returns the slot that [`take`](Self::take) takes next, if there is room.
     #[inline]
     pub(crate) fn next_slot(&self) -> Option<u16> {
-        self.free.last().copied().or_else(|| u16::try_from(self.slots.len()).ok().filter(|_| self.has_room()))
+        if let Some(slot) = self.free.last() {
+            return Some(*slot);
+        }
+        if self.has_room() { u16::try_from(self.slots.len()).ok() } else { None }
     }
 
     /// Takes a slot. The one that became free last is reused first, so that few slots are touched if few are needed.
@@ -91,7 +94,10 @@ impl Flights {
     pub(crate) fn take(&mut self, stage: FlightStage, call: CallKey, instance: u64, cost: u64) -> Option<CallId> {
         if let Some(slot) = self.free.pop() {
             let flight = self.slots.get_mut(usize::from(slot))?;
-            (flight.stage, flight.call, flight.instance, flight.cost) = (stage, Some(call), instance, cost);
+            flight.stage = stage;
+            flight.call = Some(call);
+            flight.instance = instance;
+            flight.cost = cost;
             return Some(CallId { slot, generation: flight.generation });
         }
         if self.slots.len() >= self.limit {
@@ -111,8 +117,9 @@ impl Flights {
     #[inline]
     pub(crate) fn known(&mut self, id: CallId) -> Option<&mut Flight> {
         let flight = self.slots.get_mut(usize::from(id.slot))?;
-        (flight.generation == id.generation && matches!(flight.stage, FlightStage::Partly | FlightStage::Sent))
-            .then_some(flight)
+        let is_known =
+            flight.generation == id.generation && matches!(flight.stage, FlightStage::Partly | FlightStage::Sent);
+        if is_known { Some(flight) } else { None }
     }
 
     /// Frees a slot. If the peer may have seen the call, its id is not used again. `arrived` returns how many bytes of

@@ -121,9 +121,13 @@ impl Lanes {
 
     /// Returns `true` if a [delivery](Pending::is_delivery) waits, or if replies or items wait or are in flight on a stream for large messages.
     pub(crate) fn has_deliveries(&self) -> bool {
-        self.lanes.iter().any(|(key, lane)| {
-            !matches!(key, LaneKey::To(_))
-                || lane.messages.iter().any(|message| matches!(&message.what, What::Call { request, .. } | What::Cast { request, .. } if request.is_delivery()))
+        let is_delivery = |message: &Message| match &message.what {
+            What::Call { request, .. } | What::Cast { request, .. } => request.is_delivery(),
+            _ => false,
+        };
+        self.lanes.iter().any(|(key, lane)| match key {
+            LaneKey::To(_) => lane.messages.iter().any(is_delivery),
+            LaneKey::From(_) | LaneKey::Items(_) => true,
         })
     }
 
@@ -181,7 +185,8 @@ impl Lanes {
         if !messages.is_empty() {
             self.turns.push_back(key);
         }
-        (lane.messages, lane.sent) = (messages, sent);
+        lane.messages = messages;
+        lane.sent = sent;
         self.end_if_over(key);
     }
 
@@ -219,10 +224,9 @@ impl Lane {
 /// Assigns a lane to the stream with the fewest lanes.
 fn take(streams: &mut [u32]) -> usize {
     let least = streams.iter_mut().enumerate().min_by_key(|(_, lanes)| **lanes);
-    least.map_or(0, |(stream, lanes)| {
-        *lanes = lanes.saturating_add(1);
-        stream
-    })
+    let Some((stream, lanes)) = least else { return 0 };
+    *lanes = lanes.saturating_add(1);
+    stream
 }
 
 fn leave(streams: &mut [u32], stream: usize) {

@@ -18,7 +18,7 @@ impl LoopbackPorts {
     #[must_use]
     pub fn of(own: SocketAddr, peer: SocketAddr) -> Option<Self> {
         let is_loopback = [own, peer].iter().all(|socket| socket.ip().to_canonical().is_loopback());
-        is_loopback.then(|| Self { own: own.port(), peer: peer.port() })
+        if is_loopback { Some(Self { own: own.port(), peer: peer.port() }) } else { None }
     }
 
     /// Returns the ports as the other end of the same connection sees them.

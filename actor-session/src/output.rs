@@ -81,7 +81,8 @@ impl Output {
 
     /// Writes a frame except for its end, `pieces`. The caller sends those after it, without copying them.
     pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
-        let (mut room, mut long);
+        let mut room;
+        let mut long;
         let head = if frame.fits_head() {
             room = Head::ROOM;
             let mut head = Head::new(&mut room);
@@ -195,7 +196,9 @@ impl Output {
     fn write_checksum(&mut self, start: usize, pieces: &[Bytes]) {
         let Some(mut checksum) = self.checksum.clone() else { return };
         checksum.update(self.bytes.get(start..).unwrap_or_default());
-        pieces.iter().for_each(|piece| checksum.update(piece));
+        for piece in pieces {
+            checksum.update(piece);
+        }
         let checksum = checksum.finalize();
         let field = start.checked_sub(4).and_then(|field| self.bytes.get_mut(field..start));
         if let Some(field) = field {

@@ -24,7 +24,9 @@ impl Pacer {
     /// Ends the pause if its time has come.
     #[inline]
     pub(crate) fn advance(&mut self, now: Instant) {
-        self.paused_until.take_if(|until| *until <= now);
+        if self.paused_until.is_some_and(|until| until <= now) {
+            self.paused_until = None;
+        }
     }
 
     #[inline]

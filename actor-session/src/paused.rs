@@ -38,7 +38,8 @@ impl PausedActors {
         if self.queues.len() >= ACTORS_MAX && !self.contains(instance) {
             return false;
         }
-        let was_paused = std::mem::replace(&mut self.queues.entry(instance).or_default().is_paused, is_paused);
+        let queue = self.queues.entry(instance).or_default();
+        let was_paused = std::mem::replace(&mut queue.is_paused, is_paused);
         self.remove_if_over(instance);
         was_paused != is_paused
     }
@@ -94,9 +95,11 @@ impl PausedActors {
 
     /// Returns the first request of the next actor after `instance` that has one.
     pub(crate) fn first_after(&self, instance: Option<u64>) -> Option<First> {
-        let mut queues = self.queues.range((instance.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        let start = instance.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut queues = self.queues.range((start, Bound::Unbounded));
         queues.find_map(|(instance, queue)| {
-            Some(First { instance: *instance, key: *queue.requests.first_key_value()?.1, is_paused: queue.is_paused })
+            let (_, key) = queue.requests.first_key_value()?;
+            Some(First { instance: *instance, key: *key, is_paused: queue.is_paused })
         })
     }
 

@@ -36,7 +36,8 @@ impl<'a> ReplyBytes<'a> {
         if rest.len() <= reply.len() || reply.len() > COPIED_MAX / 2 {
             return Bytes::copy_from_slice(reply);
         }
-        (self.copy, self.start) = (Bytes::copy_from_slice(rest.get(..COPIED_MAX).unwrap_or(rest)), start);
+        self.copy = Bytes::copy_from_slice(rest.get(..COPIED_MAX).unwrap_or(rest));
+        self.start = start;
         self.copy.slice(..reply.len())
     }
 }

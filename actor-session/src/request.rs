@@ -114,7 +114,10 @@ impl Calls {
             if let CallState::Free { next } = entry.state {
                 self.free = next;
             }
-            (entry.generation, entry.deadline, entry.timeout, entry.state) = (generation, deadline, timeout, state);
+            entry.generation = generation;
+            entry.deadline = deadline;
+            entry.timeout = timeout;
+            entry.state = state;
             entry.recipient = recipient;
             return CallKey { index, generation };
         }
@@ -128,7 +131,8 @@ impl Calls {
     #[inline]
     pub(crate) fn get_mut(&mut self, key: CallKey) -> Option<&mut CallEntry> {
         let entry = self.entries.get_mut(key.index as usize)?;
-        (entry.generation == key.generation && !matches!(entry.state, CallState::Free { .. })).then_some(entry)
+        let is_live = entry.generation == key.generation && !matches!(entry.state, CallState::Free { .. });
+        if is_live { Some(entry) } else { None }
     }
 
     /// Returns `true` if a [delivery](Pending::is_delivery) has not begun.
@@ -167,7 +171,8 @@ impl Calls {
     pub(crate) fn remove(&mut self, key: CallKey) -> Option<CallState> {
         let free = self.free;
         let entry = self.get_mut(key)?;
-        (entry.waker, entry.recipient) = (None, None);
+        entry.waker = None;
+        entry.recipient = None;
         let state = std::mem::replace(&mut entry.state, CallState::Free { next: free });
         self.free = key.index;
         self.live = self.live.saturating_sub(1);

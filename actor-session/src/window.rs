@@ -100,8 +100,10 @@ pub(crate) struct WindowOut {
     drains: bool,
     /// Small messages are expected until this time.
     shared: Option<Instant>,
-    /// The number of small messages that came at short intervals, and how long the latest one counts.
-    small: (u32, Option<Instant>),
+    /// The number of small messages that came at short intervals.
+    small_count: u32,
+    /// Until when the latest one counts.
+    small_until: Option<Instant>,
     /// When bytes were last sent or reported.
     moved: Option<Instant>,
 }
@@ -171,7 +173,8 @@ impl WindowOut {
     /// Returns the time until which the pace holds back chunks. It never holds back the minimum.
     #[inline]
     pub(crate) fn paced_until(&self) -> Option<Instant> {
-        self.pacer.paused_until().filter(|_| self.on_its_way() >= self.bounds.least)
+        let until = self.pacer.paused_until()?;
+        if self.on_its_way() >= self.bounds.least { Some(until) } else { None }
     }
 
     /// Lets chunks go on if the time of [`paced_until`](Self::paced_until) has come.
@@ -202,11 +205,11 @@ impl WindowOut {
 
     /// Notes that a small message overtakes waiting chunks.
     pub(crate) fn share(&mut self, now: Instant) {
-        let (count, counts_until) = &mut self.small;
-        *count = if counts_until.is_some_and(|until| until > now) { count.saturating_add(1) } else { 1 };
-        *counts_until = now.checked_add(SHARE_AGE);
-        if *count >= SHARE_FROM {
-            self.shared = *counts_until;
+        let follows_closely = self.small_until.is_some_and(|until| until > now);
+        self.small_count = if follows_closely { self.small_count.saturating_add(1) } else { 1 };
+        self.small_until = now.checked_add(SHARE_AGE);
+        if self.small_count >= SHARE_FROM {
+            self.shared = self.small_until;
         }
     }
 
@@ -228,7 +231,8 @@ impl WindowOut {
         if was_empty && !self.is_empty() {
             let age = self.round_trip.map(|(_, at)| now.saturating_duration_since(at));
             if age.is_none_or(|age| age >= SAMPLE_AGE) {
-                (self.measured, self.crossed) = (Some((self.sent, now)), 0);
+                self.measured = Some((self.sent, now));
+                self.crossed = 0;
             }
             self.round = None;
             self.rate.restart(now, self.arrived);
@@ -242,7 +246,10 @@ impl WindowOut {
         }
         let length = if self.is_long() { self.allowed() } else { self.length };
         let is_full = self.on_its_way() >= length || self.paced_until().is_some();
-        self.round.get_or_insert(Round { ends: self.sent, was_full: false }).was_full |= is_full;
+        let round = self.round.get_or_insert(Round { ends: self.sent, was_full: false });
+        if is_full {
+            round.was_full = true;
+        }
     }
 
     /// Counts bytes that the receiver reports. Returns `false` if that many were not in flight.
@@ -253,7 +260,10 @@ impl WindowOut {
         self.moved = Some(now);
         self.advance(now);
         self.arrived = self.arrived.saturating_add(length);
-        if let Some((_, sent)) = self.measured.take_if(|(until, _)| *until <= self.arrived) {
+        if let Some((until, sent)) = self.measured
+            && until <= self.arrived
+        {
+            self.measured = None;
             self.end_measurement(now, now.saturating_duration_since(sent));
         }
         if let Some(delay) = self.rate.arrive(now, self.arrived) {
@@ -262,7 +272,9 @@ impl WindowOut {
         if let Some(round) = self.round.take_if(|round| round.ends <= self.arrived) {
             self.end_round(now, &round);
         }
-        self.drains &= !self.is_empty();
+        if self.is_empty() {
+            self.drains = false;
+        }
         true
     }
 
@@ -272,7 +284,8 @@ impl WindowOut {
         let least = self.bounds.least;
         let is_doubtful = self.crossed > 0 && (self.crossed.max(self.length) > least || time > CROSSED_MAX);
         let most = self.long_round_trip().unwrap_or(ASSUMED_MAX);
-        self.round_trip = Some((if is_doubtful { time.min(most) } else { time }, now));
+        let round_trip = if is_doubtful { time.min(most) } else { time };
+        self.round_trip = Some((round_trip, now));
     }
 
     /// Sets the window after a report that came `delay` after its chunk was sent.

@@ -43,12 +43,12 @@ impl<'a> Reader<'a> {
     /// Reads a number of up to 64 bits in LEB128. Only the shortest form is valid.
     #[inline(always)]
     pub(crate) fn varint(&mut self, field: &'static str) -> Result<u64, Malformed> {
-        let value;
-        (value, *self) = match self.0 {
+        let (value, after) = match self.0 {
             [low @ ..0x80, rest @ ..] => (u64::from(*low), Self(rest)),
             [low, high @ 1..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, Self(rest)),
             _ => self.varint_long(field)?,
         };
+        *self = after;
         Ok(value)
     }
 

@@ -70,7 +70,8 @@ impl<'a> Frame<'a> {
     pub(crate) fn parse_result(body: &'a [u8]) -> Option<(CallId, &'a [u8])> {
         let reader = &mut Reader::new(body.strip_prefix(&[REPLY])?);
         let id = CallId::read(reader).ok()?;
-        (reader.u8("flags") == Ok(0)).then(|| (id, reader.rest()))
+        let is_whole = reader.u8("flags") == Ok(0);
+        if is_whole { Some((id, reader.rest())) } else { None }
     }
 
     /// Returns `true` for the kinds of ping and pong.

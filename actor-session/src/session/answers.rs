@@ -22,7 +22,11 @@ impl Session {
         match reply {
             Reply::Value(mut body) => self.reply_with(key, false, &mut body),
             Reply::Thrown(mut body) => self.reply_with(key, true, &mut body),
-            Reply::System(error) => self.end_call(key).map(|actor| self.answer_error(key.0, actor, &error)).is_some(),
+            Reply::System(error) => {
+                let Some(instance) = self.end_call(key) else { return false };
+                self.answer_error(key.0, instance, &error);
+                true
+            }
         }
     }
 

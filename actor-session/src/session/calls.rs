@@ -69,7 +69,8 @@ impl Session {
         let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
         let mut deadline = call.deadline;
         if remaining > self.limits.call_deadline_max {
-            (deadline, remaining) = (self.latest_deadline(now()), self.limits.call_deadline_max);
+            deadline = self.latest_deadline(now());
+            remaining = self.limits.call_deadline_max;
         }
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         if let Some(payload) = self.small(call.instance, body)
@@ -86,7 +87,8 @@ impl Session {
             }
             return Ok(key);
         }
-        let pending = self.pending(false, Some(deadline), call, std::mem::take(body));
+        let is_cast = false;
+        let pending = self.pending(is_cast, Some(deadline), call, std::mem::take(body));
         Ok(self.wait(now(), pending, call, recipient))
     }
 
@@ -104,7 +106,8 @@ impl Session {
         let call = &self.for_peer(call);
         let deadline = call.deadline.min(self.latest_deadline(now));
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
-        let pending = Pending { behind, ..self.pending(false, Some(deadline), call, body) };
+        let is_cast = false;
+        let pending = Pending { behind, ..self.pending(is_cast, Some(deadline), call, body) };
         Ok(self.wait(now, pending, call, Some(recipient)))
     }
 
@@ -124,7 +127,8 @@ impl Session {
             return Err(SystemError::ShuttingDown);
         }
         let call = &self.for_peer(call);
-        let deadline = (call.timeout < FOR_EVER).then(|| call.deadline.min(self.latest_deadline(now)));
+        let has_deadline = call.timeout < FOR_EVER;
+        let deadline = if has_deadline { Some(call.deadline.min(self.latest_deadline(now))) } else { None };
         if let Some(payload) = self.small(call.instance, &body)
             && self.casts_out.has(1)
             && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
@@ -139,7 +143,8 @@ impl Session {
         if let Some(deadline) = deadline {
             self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
         }
-        let pending = self.pending(true, deadline, call, body);
+        let is_cast = true;
+        let pending = self.pending(is_cast, deadline, call, body);
         Ok(CastKey(Some(self.wait(now, pending, call, None))))
     }
 

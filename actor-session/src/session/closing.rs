@@ -4,7 +4,6 @@ use actor_wire::{NetworkError, NodeId, SystemError, Terminated};
 
 use super::{Leaving, Session};
 use crate::{
-    byte_stream::ByteStream,
     close::{ALL_ANSWERED, CloseReason},
     event::Event,
     frame::Frame,
@@ -68,7 +67,9 @@ impl Session {
             let (code, text) = goodbye.to_wire();
             let is_idle = matches!(reason, CloseReason::OwnGoodbye(_)) && self.inbound.busy() == 0;
             let code = if is_idle { code | ALL_ANSWERED } else { code };
-            self.wire.iter_mut().for_each(|stream| stream.output.seal(&Frame::Goodbye { code, text }));
+            for stream in self.wire.iter_mut() {
+                stream.output.seal(&Frame::Goodbye { code, text });
+            }
         }
         self.failed = Some(reason.clone());
         self.leaving = self.leaving.min(Leaving::Finishing);
@@ -86,7 +87,9 @@ impl Session {
         self.waiting_stale = 0;
         self.paused = Default::default();
         self.waiting_bytes = 0;
-        self.wire.iter_mut().for_each(ByteStream::let_go);
+        for stream in self.wire.iter_mut() {
+            stream.let_go();
+        }
         self.requests_in.end(0);
         self.casts_in.end(0);
         self.backlogs = None;

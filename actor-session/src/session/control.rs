@@ -62,11 +62,12 @@ impl Session {
         if length > limit {
             return Err(SystemError::MessageTooLarge { length, limit });
         }
-        let early = self
-            .early
-            .iter()
-            .map(|body| if let Ok(Frame::System(bytes)) = Frame::parse(body) { bytes.len() } else { 0 });
-        let waiting = early.fold(self.wire.main.output.unbounded_len(), usize::saturating_add);
+        let mut waiting = self.wire.main.output.unbounded_len();
+        for body in &self.early {
+            if let Ok(Frame::System(bytes)) = Frame::parse(body) {
+                waiting = waiting.saturating_add(bytes.len());
+            }
+        }
         if waiting.saturating_add(payload.len()) > SYSTEM_BYTES_MAX || self.early.len() > self.limits.watches_max {
             return Err(SystemError::Overloaded { what: "too many system messages wait for the connection".into() });
         }

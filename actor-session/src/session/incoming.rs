@@ -47,7 +47,8 @@ impl Session {
             length.saturating_add(request.chain.len() as u64),
             "bytes of calls and casts",
         )?;
-        (slot.instance, slot.cost) = (request.instance, cost);
+        slot.instance = request.instance;
+        slot.cost = cost;
         let remaining = Duration::from_millis(request.remaining_ms).min(self.limits.call_deadline_max);
         match request.total {
             None => {
@@ -106,7 +107,8 @@ impl Session {
         let position = usize::from(slot);
         let casts = &mut self.wire.get_mut(on).partial_casts;
         casts.resize_with(casts.len().max(position.saturating_add(1)), || None);
-        *casts.get_mut(position).filter(|place| place.is_none()).ok_or(CloseReason::CallIdReused)? = Some(partial);
+        let vacant = casts.get_mut(position).filter(|entry| entry.is_none()).ok_or(CloseReason::CallIdReused)?;
+        *vacant = Some(partial);
         Ok(())
     }
 
@@ -327,7 +329,9 @@ impl Session {
         for (call, assembly) in self.flights.incomplete_replies() {
             let error = SystemError::ReplyTooLarge { length: assembly.total(), limit: assembly.received() };
             assembly.discard();
-            failed.extend(call.take().map(|call| (call, error)));
+            if let Some(call) = call.take() {
+                failed.push((call, error));
+            }
         }
         for (call, error) in failed {
             self.finish(call, Err(error), 0);
@@ -356,7 +360,8 @@ impl Session {
         let casts =
             self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten().map(|cast| cast.assembly.latest());
         let calls = self.inbound.incomplete().map(|(_, receiving)| receiving.assembly.latest());
-        calls.chain(casts).chain(self.schema_asked).min().map(|latest| later(latest, self.limits.message_stall_max))
+        let waits_since = calls.chain(casts).chain(self.schema_asked).min()?;
+        Some(later(waits_since, self.limits.message_stall_max))
     }
 
     pub(super) fn note_expiry(&mut self, expiry: Instant) {
@@ -406,7 +411,8 @@ pub(super) fn check_whole(payload: &[u8], chunk: u32) -> Result<(), CloseReason>
 #[inline(always)]
 fn inbound_call(request: &Request<'_>, method: Arc<RemoteMethod>, remaining: Duration, body: Bytes) -> InboundCall {
     let &Request { instance, trace, chain, .. } = request;
-    let ancestry = (trace.is_some() || !chain.is_empty()).then(|| Box::new(Ancestry { trace, chain: chain.into() }));
+    let has_ancestry = trace.is_some() || !chain.is_empty();
+    let ancestry = if has_ancestry { Some(Box::new(Ancestry { trace, chain: chain.into() })) } else { None };
     InboundCall { instance, method, remaining, ancestry, body }
 }
 

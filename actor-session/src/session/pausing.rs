@@ -24,7 +24,8 @@ impl Session {
     /// Returns the credit for a cast that has been processed or dropped, so that the peer can send another one.
     pub fn cast_done(&mut self, InboundCastKey { instance, cost }: InboundCastKey) {
         let cast = Load::of_cast(cost);
-        let (credit, resumes) = self.backlogs.as_mut().map_or((cast, false), |backlogs| backlogs.done(instance, cast));
+        let Some(backlogs) = &mut self.backlogs else { return self.return_credit(cast) };
+        let (credit, resumes) = backlogs.done(instance, cast);
         self.return_credit(credit);
         if resumes {
             self.wire.main.output.pause(Pause { instance, is_paused: false });

@@ -25,8 +25,14 @@ impl Session {
         if (self.waiting.is_empty() && self.paused.is_empty()) || !self.is_attached() || self.failed.is_some() {
             return;
         }
-        // The queues take turns.
-        while self.take_first_waiting(now) | self.begin_resumed(now) || self.let_request_pass() {}
+        loop {
+            // The queues take turns.
+            let has_taken = self.take_first_waiting(now);
+            let has_resumed = self.begin_resumed(now);
+            if !has_taken && !has_resumed && !self.let_request_pass() {
+                break;
+            }
+        }
     }
 
     /// Moves a short request to the front of the connection's queue. Returns `false` if none may pass.
@@ -113,8 +119,10 @@ impl Session {
             entry.state = CallState::Begun { slot: id.slot };
             Some(id)
         };
+        if whole {
+            return self.write_whole(now, id, &pending, body);
+        }
         match id {
-            _ if whole => self.write_whole(now, id, &pending, body),
             Some(CallId { slot, .. }) => self.queue(lane, What::Call { slot, request: pending }, body),
             None => self.queue(lane, What::Cast { slot: 0, request: pending }, body),
         }

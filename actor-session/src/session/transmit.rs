@@ -71,8 +71,10 @@ impl Session {
         moved = moved.saturating_add(self.transmit_bulk(now, budget, bulk));
         self.bytes_out = self.bytes_out.saturating_add(moved as u64);
         self.note_stall();
-        self.timeout_moved |= moved > 0 && self.paced_until().is_some();
         if moved > 0 {
+            if self.paced_until().is_some() {
+                self.timeout_moved = true;
+            }
             self.wire.main.output.next_epoch();
         }
         moved > 0
@@ -171,7 +173,8 @@ impl Session {
     #[must_use]
     #[inline]
     pub fn half(&self, messages: usize) -> Option<usize> {
-        Some(messages.div_ceil(2)).filter(|half| *half >= HALF_MIN && !self.has_costly_writes)
+        let half = messages.div_ceil(2);
+        if half >= HALF_MIN && !self.has_costly_writes { Some(half) } else { None }
     }
 
     /// Returns `true` if there is enough for a write, even if `expected` more callers are about to call.
@@ -182,7 +185,7 @@ impl Session {
         let messages = self.wire.main.output.messages();
         let length = self.wire.main.output.len();
         half.is_some_and(|half| messages >= half)
-            || length >= SEND_LENGTH && (messages >= SEND_MESSAGES || length >= SEND_LENGTH_MAX)
+            || (length >= SEND_LENGTH && (messages >= SEND_MESSAGES || length >= SEND_LENGTH_MAX))
     }
 
     /// Returns the number of callers that have not taken their replies yet.
@@ -224,13 +227,15 @@ impl Session {
     /// Returns the time until which waiting chunks are held back, so that they do not leave in one burst.
     #[inline]
     pub(super) fn paced_until(&self) -> Option<Instant> {
-        self.window_out.paced_until().filter(|_| !self.lanes.is_empty())
+        if self.lanes.is_empty() { None } else { self.window_out.paced_until() }
     }
 
     /// Returns the time at which waiting chunks will have waited for too long, if there are any.
     pub(super) fn stall_end(&self) -> Option<Instant> {
-        let waits = !self.lanes.is_empty() && !self.window_out.is_open();
-        let since = self.window_out.still_since().filter(|_| waits)?;
+        if self.lanes.is_empty() || self.window_out.is_open() {
+            return None;
+        }
+        let since = self.window_out.still_since()?;
         Some(later(since, self.limits.write_stall_max))
     }
 
@@ -303,11 +308,15 @@ impl Session {
                 let end = self.wire.bulk.get(stream).map_or(0, |bulk| bulk.end_after(moved));
                 flight.bulk_end = Some((stream, end));
             }
-            if let (true, What::Cast { request, .. }) = (is_done, &message.what) {
+            if is_done && let What::Cast { request, .. } = &message.what {
                 let method = request.method.key();
-                match bulk.and_then(|stream| Some((stream, self.wire.bulk.get(stream)?.end_after(moved)))) {
-                    Some((stream, end)) => self.unconfirmed.push_on_bulk(request.instance, &method, stream, end),
-                    None => self.cast_sent(request.instance, &method),
+                if let Some(stream) = bulk
+                    && let Some(byte_stream) = self.wire.bulk.get(stream)
+                {
+                    let end = byte_stream.end_after(moved);
+                    self.unconfirmed.push_on_bulk(request.instance, &method, stream, end);
+                } else {
+                    self.cast_sent(request.instance, &method);
                 }
             }
             if is_done {
@@ -365,8 +374,10 @@ impl Session {
             }
         };
         self.wire.get_mut(on).output.open(&frame, pieces);
+        if !is_done {
+            return;
+        }
         match message.what {
-            _ if !is_done => {}
             What::Cast { slot, .. } if is_large => self.wire.get_mut(on).cast_slots.push_back(slot),
             What::Reply { id, .. } | What::Error { id } => self.inbound.release(id, self.wire.main.output.epoch()),
             What::Items { .. } => self.items_sent(message.total),
