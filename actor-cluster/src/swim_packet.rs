@@ -69,7 +69,7 @@ impl SwimPacket {
             incarnation: header.src_incarnation,
             life_of_receiver: header.dst.life,
             message: exchanged(header.message, |identity| Some(who(&identity)))?,
-            about: introduces_itself.then(|| About::clone(&header.src.about)),
+            about: if introduces_itself { Some(About::clone(&header.src.about)) } else { None },
             updates,
         })
     }

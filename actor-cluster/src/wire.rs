@@ -65,7 +65,11 @@ impl Message {
                 payload.into()
             }
             Self::Compare(hashes) => {
-                [5].into_iter().chain(hashes.iter().flat_map(|hash| hash.to_le_bytes())).collect::<Vec<_>>().into()
+                let mut payload = vec![5_u8];
+                for hash in hashes.iter() {
+                    payload.extend_from_slice(&hash.to_le_bytes());
+                }
+                payload.into()
             }
             Self::Registry(packet) => encoded(3, packet),
             Self::Roster(members) => encoded(6, members),

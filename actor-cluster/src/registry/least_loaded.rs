@@ -31,8 +31,12 @@ impl Placement for LeastLoaded {
             };
             let chosen = candidates.iter().min_by_key(load)?.id();
             let times = state.directory.load(chosen).times;
-            let placed = state.placed.entry(chosen).or_default();
-            *placed = if placed.0 == times { (times, placed.1 + 1) } else { (times, 1) };
+            let (report, count) = state.placed.entry(chosen).or_default();
+            if *report != times {
+                *report = times;
+                *count = 0;
+            }
+            *count += 1;
             Some(chosen)
         })
     }

@@ -61,6 +61,10 @@ const RECOVERY: Duration = Duration::from_secs(10);
 /// Bytes of a message. This is enough for about 80 members.
 pub(crate) const PACKET_LENGTH: usize = 8 * 1024;
 
+/// Values for `is_passed_on`: whether this node gossips about news that it applies.
+const PASS_ON: bool = true;
+const KEEP_TO_ITSELF: bool = false;
+
 type Runtime = AccumulatingRuntime<Identity>;
 
 /// One member's part of the protocol.
@@ -157,9 +161,8 @@ impl Swim {
                 let (wanted, known): (Vec<_>, Vec<_>) = news
                     .map(|(identity, incarnation)| Member::new(identity, incarnation, State::Alive))
                     .partition(|member| self.wanted.remove(&member.id().node).is_some());
-                for (members, is_passed_on) in [(wanted, true), (known, false)] {
-                    self.apply(now, members, is_passed_on);
-                }
+                self.apply(now, wanted, PASS_ON);
+                self.apply(now, known, KEEP_TO_ITSELF);
             }
             Message::Want(nodes) => self.send_members(from, |identity| nodes.contains(&identity.node)),
             Message::Leave => self.depart(now, from, MemberState::Left),
@@ -192,7 +195,10 @@ impl Swim {
     fn want(&mut self, now: Instant, from: NodeId, mut nodes: Vec<NodeId>) {
         nodes.retain(|node| {
             let is_new = !self.wanted.contains_key(node) && self.wanted.len() < LOST_MAX;
-            is_new && self.wanted.insert(*node, now).is_none()
+            if is_new {
+                self.wanted.insert(*node, now);
+            }
+            is_new
         });
         if !nodes.is_empty() {
             self.sends.push_back((Identity::unknown(from), Message::Want(nodes)));
@@ -203,7 +209,7 @@ impl Swim {
     fn doubted(&mut self, now: Instant, life: u32, incarnation: u16) {
         let own = self.foca.identity().clone();
         if own.life == life {
-            self.apply(now, [Member::new(own, incarnation, State::Suspect)], false);
+            self.apply(now, [Member::new(own, incarnation, State::Suspect)], KEEP_TO_ITSELF);
         }
     }
 
@@ -223,25 +229,25 @@ impl Swim {
         self.lost.remove(&node);
         let Some(identity) = self.find(node) else {
             // Other members may have reported that it is gone before this node learned why.
-            if let Some((_, known)) = self.departed.iter_mut().rfind(|(identity, _)| identity.node == node) {
-                self.changed |= *known != why;
+            if let Some((_, known)) = self.departed.iter_mut().rfind(|(identity, _)| identity.node == node)
+                && *known != why
+            {
+                self.changed = true;
                 *known = why;
             }
             return;
         };
-        self.apply(now, [Member::down(identity)], true);
+        self.apply(now, [Member::down(identity)], PASS_ON);
     }
 
     /// Suspects a member that this node cannot connect to. The next probe would do so some seconds later.
     pub(crate) fn suspect(&mut self, now: Instant, node: NodeId) {
-        let members = self.foca.iter_members();
-        let alive = members.filter(|member| member.id().node == node && member.state() == State::Alive);
-        let Some((identity, incarnation)) = alive.map(|member| (member.id().clone(), member.incarnation())).next()
-        else {
-            return;
-        };
+        let alive = self.foca.iter_members().find(|member| member.id().node == node && member.state() == State::Alive);
+        let Some(member) = alive else { return };
+        let identity = member.id().clone();
+        let incarnation = member.incarnation();
         self.suspects.insert(node, Suspicion { incarnation, since: now, told: now, is_own: true });
-        self.apply(now, [Member::new(identity, incarnation, State::Suspect)], true);
+        self.apply(now, [Member::new(identity, incarnation, State::Suspect)], PASS_ON);
     }
 
     /// Announces that this node is leaving.
@@ -286,8 +292,8 @@ impl Swim {
                 }
                 Event::Compare => {
                     // A node that joins at the same time as many others may have missed some of them.
-                    let count =
-                        if self.compare_pauses.take() < self.times.compare_period { EARLY_COMPARISONS } else { 1 };
+                    let is_early = self.compare_pauses.take() < self.times.compare_period;
+                    let count = if is_early { EARLY_COMPARISONS } else { 1 };
                     for _ in 0..count {
                         self.compare_with_any();
                     }
@@ -394,9 +400,12 @@ impl Swim {
 
     fn compare_with_any(&mut self) {
         let others = self.foca.num_members();
-        let any = (others > 0).then(|| self.random.random_range(0..others));
-        if let Some(other) = any.and_then(|any| self.foca.iter_members().nth(any)) {
-            let other = other.id().clone();
+        if others == 0 {
+            return;
+        }
+        let position = self.random.random_range(0..others);
+        let other = self.foca.iter_members().nth(position).map(|member| member.id().clone());
+        if let Some(other) = other {
             self.compare_with(other);
         }
     }
@@ -485,14 +494,17 @@ impl Swim {
             }
             // Otherwise, the member that suspected it first should declare it dead.
             let patience = if suspicion.is_own { Duration::ZERO } else { OVERDUE };
-            if now.saturating_duration_since(suspicion.since) >= self.times.suspicion * (self.slowness + 1) + patience {
+            let limit = self.times.suspicion * (self.slowness + 1) + patience;
+            if now.saturating_duration_since(suspicion.since) >= limit {
                 overdue.push(Member::new(identity.clone(), incarnation, State::Down));
             }
             self.suspects.insert(identity.node, suspicion);
         }
-        self.changed |= !known.is_empty() || !self.suspects.is_empty();
+        if !known.is_empty() || !self.suspects.is_empty() {
+            self.changed = true;
+        }
         // The member that suspected them first may have died itself, or may have been away.
-        self.apply(now, overdue, true);
+        self.apply(now, overdue, PASS_ON);
         if self.slowness > 0 && now.saturating_duration_since(self.on_time_since) >= RECOVERY {
             self.slowness -= 1;
             self.on_time_since = now;
