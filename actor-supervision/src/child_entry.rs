@@ -57,7 +57,10 @@ impl<S: ActorSystem> ChildEntry<S> {
     /// Returns the name under which the child's actor can be looked up. Most children that a factory made have none,
     /// which saves memory.
     pub(crate) fn found_by(&self, key: Key) -> Option<Arc<str>> {
-        self.name.clone().or_else(|| self.driver.has_handle().then(|| key.to_string().into()))
+        if self.name.is_none() && self.driver.has_handle() {
+            return Some(key.to_string().into());
+        }
+        self.name.clone()
     }
 
     /// Describes the child, without its own children.

@@ -8,6 +8,10 @@ use tokio::sync::watch;
 
 use crate::time_limit::either;
 
+/// Values for the parameter `at_once` of `ask_to_stop`.
+pub(crate) const GRACEFULLY: bool = false;
+pub(crate) const AT_ONCE: bool = true;
+
 /// Records whether a supervisor or an actor group was asked to stop, has stopped what runs below it, and has ended.
 #[derive(Default)]
 pub(crate) struct Lifecycle {
@@ -36,7 +40,7 @@ impl Lifecycle {
 
     /// Waits until it is asked to end at once.
     pub(crate) async fn until_asked_at_once(&self) {
-        let _ = self.asked.subscribe().wait_for(|asked| *asked == Some(true)).await;
+        let _ = self.asked.subscribe().wait_for(|asked| *asked == Some(AT_ONCE)).await;
     }
 
     /// Waits for children or members that were asked to stop. Returns `false` if that takes longer than `limit`, or if
@@ -73,7 +77,9 @@ impl Lifecycle {
         self.has_stopped();
         self.ended.send_if_modified(|ended| {
             let is_first = ended.is_none();
-            ended.get_or_insert_with(gone);
+            if is_first {
+                *ended = Some(gone());
+            }
             is_first
         });
     }

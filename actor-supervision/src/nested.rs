@@ -14,6 +14,7 @@ use crate::{
     child::{IntoChild, Maker},
     child_driver::{ChildDriver, NestedSupervisor},
     error::what,
+    lifecycle::{AT_ONCE, GRACEFULLY},
     policy::Shutdown,
     shared::Shared,
     supervisor::SupervisionSystem,
@@ -41,7 +42,8 @@ impl<S: SupervisionSystem, B: Nestable<S>> Nested<S, B> {
 
     /// Returns the child if it is a supervisor.
     fn tree(&self) -> Option<&Tree<S>> {
-        <dyn Any>::downcast_ref(&self.running.as_ref()?.0)
+        let (handle, _) = self.running.as_ref()?;
+        <dyn Any>::downcast_ref(handle)
     }
 }
 
@@ -60,11 +62,15 @@ impl<S: SupervisionSystem, B: Nestable<S>> ChildDriver<S> for Nested<S, B> {
     }
 
     fn stop(&mut self) {
-        self.running.iter().for_each(|(handle, _)| B::shared(handle).ask_to_stop(false));
+        if let Some((handle, _)) = &self.running {
+            B::shared(handle).ask_to_stop(GRACEFULLY);
+        }
     }
 
     fn kill(&mut self) {
-        self.running.iter().for_each(|(handle, _)| B::shared(handle).ask_to_stop(true));
+        if let Some((handle, _)) = &self.running {
+            B::shared(handle).ask_to_stop(AT_ONCE);
+        }
     }
 
     fn end(&mut self, _: &ExitReason) {

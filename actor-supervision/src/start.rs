@@ -37,7 +37,9 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
         let tree = Tree { shared: engine.shared.clone(), actor: actor.actor_ref() };
         engine.own_actor = Some(Box::new(actor));
         tree.shared.shown.is(tree.actor.id().to_string(), format!("{strategy:?}"));
-        if let Some(statistics) = system.statistics().filter(|_| !is_below) {
+        if let Some(statistics) = system.statistics()
+            && !is_below
+        {
             let described: Arc<dyn DescribeSupervisor> = tree.shared.clone();
             statistics.supervisors().add(Arc::downgrade(&described));
         }

@@ -8,6 +8,7 @@ use crate::{
     child::Child,
     error::ChildError,
     factory::{Arguments, NewChild},
+    lifecycle::GRACEFULLY,
     picture,
     report::{ChildCount, ChildInfo},
     shared::{Command, Shared},
@@ -191,7 +192,7 @@ impl<S: SupervisionSystem> Tree<S> {
     /// # Cancel safety
     /// Once the future has been polled, the supervisor stops even if the future is dropped.
     pub async fn stop(&self) -> ExitReason {
-        self.shared.ask_to_stop(false);
+        self.shared.ask_to_stop(GRACEFULLY);
         self.ended().await
     }
 

@@ -5,7 +5,7 @@ use std::{fmt, sync::Arc};
 use actor_core::{ActorRef, Callable, ExitReason, SpawnSystem};
 
 use super::subgroups::Subgroups;
-use crate::{error::ChildError, shared::Shared};
+use crate::{error::ChildError, lifecycle::GRACEFULLY, shared::Shared};
 
 /// A group of actors that start together, or not at all, and end together. When one of them ends, for whatever reason,
 /// all others are stopped.
@@ -80,7 +80,7 @@ impl<S: SpawnSystem> ActorGroup<S> {
     /// # Cancel safety
     /// Once the future has been polled, the actor group stops even if the future is dropped.
     pub async fn stop(&self) -> ExitReason {
-        self.shared.ask_to_stop(false);
+        self.shared.ask_to_stop(GRACEFULLY);
         self.ended().await
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use actor_core::{SpawnSystem, distributed_actor};
 
-use crate::shared::Shared;
+use crate::{lifecycle::GRACEFULLY, shared::Shared};
 
 pub(super) struct NodeHook<S>(pub(super) Arc<Shared<S>>);
 
@@ -12,7 +12,7 @@ pub(super) struct NodeHook<S>(pub(super) Arc<Shared<S>>);
 impl<S: SpawnSystem> NodeHook<S> {
     #[on_stop]
     async fn end(&mut self) {
-        self.0.ask_to_stop(false);
+        self.0.ask_to_stop(GRACEFULLY);
         self.0.lifecycle.stopped().await;
     }
 }

@@ -2,7 +2,11 @@
 
 use std::sync::{Arc, Mutex};
 
-use crate::{lifecycle::Lifecycle, shared::Shared, time_limit::either};
+use crate::{
+    lifecycle::{AT_ONCE, GRACEFULLY, Lifecycle},
+    shared::Shared,
+    time_limit::either,
+};
 
 /// The actor groups in the order in which they were added. `None` once no more are accepted.
 pub(super) struct Subgroups<S>(Mutex<Option<Vec<Arc<Shared<S>>>>>);
@@ -23,10 +27,12 @@ impl<S> Subgroups<S> {
     /// Stops all of them at the same time, so that one that hangs does not use up the time of the others.
     pub(super) async fn stop(&self, parent: &Lifecycle) {
         let groups = actor_wire::lock(&self.0).take().unwrap_or_default();
-        groups.iter().rev().for_each(|group| group.ask_to_stop(false));
+        for group in groups.iter().rev() {
+            group.ask_to_stop(GRACEFULLY);
+        }
         for group in groups.into_iter().rev() {
             if either(group.lifecycle.ended(), parent.until_asked_at_once()).await.is_err() {
-                group.ask_to_stop(true);
+                group.ask_to_stop(AT_ONCE);
                 group.lifecycle.ended().await;
             }
         }
