@@ -241,7 +241,8 @@ impl<S: ActorSystem> ActorCell<S> {
                     Next::Job(returned, job) => {
                         state = returned;
                         // A method that waits has to put the others back, and the next one is likely to wait, too.
-                        if state.first.insert(job).is_plain() && !turn.has_waited {
+                        let is_plain = state.first.insert(job).is_plain();
+                        if is_plain && !turn.has_waited {
                             self.mailbox.take_more(taken);
                         }
                     }
@@ -346,7 +347,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 free_thread(&self.system);
             }
         }
-        (estimate.mode == RunMode::Schedule).then(begin_long_method)
+        if estimate.mode == RunMode::Schedule { Some(begin_long_method()) } else { None }
     }
 
     #[inline(always)]
@@ -415,7 +416,8 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> Ran<S> {
         let JobHead { method, kind, .. } = queued.head;
         if kind == MethodKind::Shared {
-            return interleave(self, state, queued.into(), self.turn_length_max() / SHORT_TO_LONG);
+            let jobs_max = self.turn_length_max() / SHORT_TO_LONG;
+            return interleave(self, state, queued.into(), jobs_max);
         }
         // A call that may wait is measured the first time, whatever other actors know.
         let mode = if kind == MethodKind::Sync { self.mode_of(method, estimate) } else { estimate.mode };
@@ -480,9 +482,9 @@ impl<S: ActorSystem> ActorCell<S> {
                 is_over = job.is_over(now);
                 is_over || is_ready(job)
             })?;
-            match job.deadline_passed().filter(|_| is_over) {
-                Some(error) => self.refuse(job, error),
-                None => return Some(job),
+            match job.deadline_passed() {
+                Some(error) if is_over => self.refuse(job, error),
+                _ => return Some(job),
             }
         }
     }
@@ -492,10 +494,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let now = now();
         if let Some(refused) = self.mailbox.set_aside(job, |job| job.is_over(now)) {
             let what = format!("too many calls of actor {} wait for their condition ({MAILBOX_LIMIT})", self.id).into();
-            self.refuse(
-                refused,
-                if self.mailbox.has_ended() { self.stopped() } else { SystemError::Overloaded { what } },
-            );
+            let error = if self.mailbox.has_ended() { self.stopped() } else { SystemError::Overloaded { what } };
+            self.refuse(refused, error);
         }
     }
 

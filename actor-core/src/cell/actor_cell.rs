@@ -83,6 +83,15 @@ pub(crate) struct RareOptions<S: ActorSystem> {
     pub(crate) boxes_messages: bool,
 }
 
+/// When the state of an actor without references is dropped.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum DropState {
+    /// At once, because this thread is running the actor's turn anyway.
+    Now,
+    /// In a later turn if that runs user code or may end other actors, and otherwise at once.
+    SoonIfWork,
+}
+
 /// Makes the state of a new cell.
 type FirstState<'a, S> = dyn FnMut(&Weak<ActorCell<S>>) -> Option<Box<CellState<S>>> + 'a;
 
@@ -154,8 +163,10 @@ impl<S: ActorSystem> CellCore<S> {
 
     /// Returns the message that `what` has panicked, with the panic's text if that may be sent.
     pub(crate) fn describe_panic(&self, what: &str, text: PanicText) -> String {
-        let text = text.filter(|_| self.system.settings().send_panic_text);
-        text.map_or_else(|| format!("{what} panicked"), |text| format!("{what} panicked: {text}"))
+        match text {
+            Some(text) if self.system.settings().send_panic_text => format!("{what} panicked: {text}"),
+            _ => format!("{what} panicked"),
+        }
     }
 
     /// Reports a failed job that has no caller.
@@ -206,7 +217,10 @@ impl<S: ActorSystem> ActorCell<S> {
         {
             return Some(true);
         }
-        method.is_cancellable().then_some(false).or(self.actor_type.completes).or(self.system.settings().completes)
+        if method.is_cancellable() {
+            return Some(false);
+        }
+        self.actor_type.completes.or(self.system.settings().completes)
     }
 
     pub(crate) fn has_on_stop(&self) -> bool {
@@ -287,7 +301,8 @@ impl<S: ActorSystem> ActorCell<S> {
     pub(crate) fn takes_input(&self) -> bool {
         let Some(owner) = self.owner() else { return self.mailbox.takes_input() };
         // Between two states, only a constructor has inputs. The mailbox still shows the end of the last state.
-        ((owner.is_vacant() && !self.mailbox.has_ended()) || self.mailbox.takes_input()) && owner.takes_input()
+        let is_between_states = owner.is_vacant() && !self.mailbox.has_ended();
+        (is_between_states || self.mailbox.takes_input()) && owner.takes_input()
     }
 
     /// Returns `true` if a method runs, or is about to.
@@ -305,8 +320,9 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Ends the actor: fails the waiting jobs, and drops the state. When all that it has owned is gone, gives the id back and
     /// announces the end. If its owner can give the actor another state, only this one ends.
     pub(crate) fn finish(&self, mut state: Option<Box<CellState<S>>>, how: Terminated) {
-        if let Some(state) = state.take_if(|state| self.actor_type.stops_always && !state.shared().has_run_stop_hook())
-        {
+        let owes_stop_hook =
+            self.actor_type.stops_always && state.as_ref().is_some_and(|state| !state.shared().has_run_stop_hook());
+        if owes_stop_hook && let Some(state) = state.take() {
             return hooks::stop_anyway(self.arc(), state, how);
         }
         self.mailbox.method_has_ended();
@@ -318,7 +334,9 @@ impl<S: ActorSystem> ActorCell<S> {
         let owner = self.owner().filter(|owner| owner.may_return());
         let may_return = owner.is_some();
         let remains = if let Some(owner) = owner {
-            state.iter_mut().for_each(|state| self.return_messages(state));
+            if let Some(state) = &mut state {
+                self.return_messages(state);
+            }
             owner.drop_state(state)
         } else {
             self.refuse_waiting();
@@ -375,7 +393,9 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Records the end of the actor, or of one of its states.
     fn note_end(&self, reason: &ExitReason) {
-        if let Some(statistics) = self.system.statistics().filter(|_| !self.is_part()) {
+        if let Some(statistics) = self.system.statistics()
+            && !self.is_part()
+        {
             statistics.ended(&self.id, (self.actor_type.name)(), reason);
         }
     }
@@ -439,9 +459,8 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Ends an idle actor whose last reference was dropped. Its state is dropped at once if `here` is `true` or that is
-    /// no work, else soon.
-    pub(super) fn end_unreferenced(&mut self, here: bool) {
+    /// Ends an idle actor whose last reference was dropped.
+    pub(super) fn end_unreferenced(&mut self, dropping: DropState) {
         // Only jobs that wait for their condition can be left.
         if !self.packs_messages() {
             self.refuse_waiting();
@@ -456,7 +475,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let has_remains = state.actor.shared().get().is_some_and(|it| it.has_tasks() || it.has_children());
         let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
         let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
-        if is_work && is_plain && !here && self.dispatcher().is_none() && !is_here(&self.system) {
+        let may_defer = dropping == DropState::SoonIfWork;
+        if is_work && is_plain && may_defer && self.dispatcher().is_none() && !is_here(&self.system) {
             // The system finds the state among its ready work, so it needs no count. A state without a cell ends at its turn.
             if self.system.internals().is_none() {
                 state.ending = self.count_ending();
@@ -491,7 +511,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return self.run_task(Box::pin(stopped));
         }
         let core = if has_remains || self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
-        let is_elsewhere = !here && self.is_work_to_drop(&state);
+        let is_elsewhere = may_defer && self.is_work_to_drop(&state);
         if is_elsewhere && core.is_none() {
             // A state without a cell ends at its turn. This saves an allocation that another thread would free.
             state.ending = counted;
@@ -542,8 +562,10 @@ impl<S: ActorSystem> ActorCell<S> {
         } else {
             "its node was dropped; keep the `Node` while you use its actors"
         };
-        self.start_failure()
-            .or_else(|| internals::was_dropped(&self.system).then(|| SystemError::ended_because(&self.id, &dropped)))
+        if let Some(error) = self.start_failure() {
+            return Some(error);
+        }
+        if internals::was_dropped(&self.system) { Some(SystemError::ended_because(&self.id, &dropped)) } else { None }
     }
 
     /// Lets callers read why the actor has not started. If it can get another state, their calls wait for that instead.
@@ -552,7 +574,9 @@ impl<S: ActorSystem> ActorCell<S> {
             return;
         }
         let error = SystemError::ended_because(&self.id, &format_args!("it could not start: {reason}"));
-        if let Some(statistics) = self.system.statistics().filter(|_| !self.is_local_only()) {
+        if let Some(statistics) = self.system.statistics()
+            && !self.is_local_only()
+        {
             statistics.start_failed(self.id.to_string(), error.clone());
         }
         self.listeners().start_failure.get_or_init(|| error);
@@ -577,7 +601,9 @@ impl<S: ActorSystem> OpensScope for ActorCell<S> {
             MethodKind::Shared => self.mailbox.begin_shared(Some(call)),
             MethodKind::Sync | MethodKind::Async => self.mailbox.set_running(call),
         }
-        self.owner().inspect(|owner| owner.call_was_opened(call));
+        if let Some(owner) = self.owner() {
+            owner.call_was_opened(call);
+        }
         Some((call, me))
     }
 }
@@ -625,7 +651,7 @@ impl<S: ActorSystem> Named for CellCore<S> {
 
 impl<S: ActorSystem> Drop for ActorCell<S> {
     fn drop(&mut self) {
-        self.end_unreferenced(false);
+        self.end_unreferenced(DropState::SoonIfWork);
     }
 }
 

@@ -93,7 +93,8 @@ impl<S: ActorSystem> ActorCell<S> {
         open: &mut dyn FnMut() -> Result<Header, SystemError>,
         run: &mut dyn FnMut(&mut dyn AnyActor<S>),
     ) -> Tried {
-        match if self.rare.is_none() { self.take_if_short(method) } else { None } {
+        let taken = if self.rare.is_none() { self.take_if_short(method) } else { None };
+        match taken {
             Some(taken) => self.run_taken(taken, method, is_bare, open, run),
             None => self.try_run_otherwise(method, is_bare, open, run),
         }
@@ -129,13 +130,16 @@ impl<S: ActorSystem> ActorCell<S> {
         let shows_call = !is_bare || method.uses_context();
         if shows_call || RunningJob::is_needed(method, mode) {
             let job = job.insert(RunningJob::new(Some(method), MethodKind::Sync));
-            match (shows_call || method.is_async() || spans_are_wanted()).then(open) {
-                Some(Ok(mut header)) => job.begin_call(self, method, &mut header, mode),
-                Some(Err(error)) => {
-                    self.give_back(state);
-                    return Tried::Refused(error);
+            if shows_call || method.is_async() || spans_are_wanted() {
+                match open() {
+                    Ok(mut header) => job.begin_call(self, method, &mut header, mode),
+                    Err(error) => {
+                        self.give_back(state);
+                        return Tried::Refused(error);
+                    }
                 }
-                None => job.begin(self, method, mode.measured()),
+            } else {
+                job.begin(self, method, mode.measured());
             }
         }
         self.note_call(method);
@@ -222,9 +226,11 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> Option<(Box<CellState<S>>, RunMode)> {
         if self.actor_type.has_conditions {
             return None;
-        } else if self.rare.is_none() {
+        }
+        if self.rare.is_none() {
             return self.take_for_first(method);
-        } else if self.dispatcher().is_some() {
+        }
+        if self.dispatcher().is_some() {
             return if self.is_within() { self.take_within() } else { self.take_entering(method, entered) };
         }
         let (state, mode) = self.take_if_short(method)?;
@@ -278,9 +284,11 @@ impl<S: ActorSystem> ActorCell<S> {
         if self.is_within() {
             return Some(RunMode::Inline);
         }
-        let mode =
-            self.may_run_inline().then(|| self.mailbox.estimates().judge(method.place(), settings.inline_time_max));
-        mode.filter(|mode| *mode != RunMode::Schedule)
+        if !self.may_run_inline() {
+            return None;
+        }
+        let mode = self.mailbox.estimates().judge(method.place(), settings.inline_time_max);
+        if mode == RunMode::Schedule { None } else { Some(mode) }
     }
 
     /// Counts a call or message that this thread makes, if a tool records the calls between actors.
@@ -298,7 +306,9 @@ impl<S: ActorSystem> ActorCell<S> {
 impl<S: ActorSystem> ActorCell<S> {
     /// Queues `job`, or starts it.
     pub(crate) fn enqueue(&self, job: Box<Job<S>>, EnqueueMode { inline, full }: EnqueueMode) -> Enqueued<S> {
-        if let Some(error) = self.mailbox.is_stopping().then(|| self.unexpected_end()).flatten() {
+        if self.mailbox.is_stopping()
+            && let Some(error) = self.unexpected_end()
+        {
             return Err(Envelope::Job(job).refused(error));
         }
         let judged = match job.head.method {
@@ -341,7 +351,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let full = || SystemError::Overloaded {
             what: format!("the mailbox of actor {} is full ({MAILBOX_LIMIT})", self.id).into(),
         };
-        let action = match (self.rare.as_ref().and_then(|rare| rare.options.overflow.as_ref()), &mut job) {
+        let policy = self.rare.as_ref().and_then(|rare| rare.options.overflow.as_ref());
+        let action = match (policy, &mut job) {
             // A function that panics has not decided.
             (Some(policy), Envelope::Job(job)) => {
                 catch_panic(|| policy(job.head.method, job.work.part(WorkPart::Arguments))).ok()
@@ -406,7 +417,9 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             Pushed::Closed(job) if self.is_call_of_part(&job) => {
                 self.mailbox.push_despite_close(job).map_err(|job| job.refused(self.stopped()))?;
-                self.owner().inspect(|owner| owner.state_is_needed(self));
+                if let Some(owner) = self.owner() {
+                    owner.state_is_needed(self);
+                }
                 Ok(None)
             }
             Pushed::Closed(job) => Err(job.refused(self.stopped())),

@@ -65,8 +65,12 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.take_over_from_caller();
         let look = |cell: &ActorCell<S>, max| cell.mailbox.look(max, &|| cell.is_busy().then(|| cell.methods()));
         let mut state = look(&self.0, waiting_max);
-        self.busy_parts().iter().for_each(|part| state.running.append(&mut look(part, 0).running));
-        if let Some(listeners) = self.0.listeners.get().filter(|_| waiting_max > 0) {
+        for part in &self.busy_parts() {
+            state.running.append(&mut look(part, 0).running);
+        }
+        if let Some(listeners) = self.0.listeners.get()
+            && waiting_max > 0
+        {
             state.links = listeners.link_state().links.entries.keys().cloned().collect();
         }
         state
@@ -202,7 +206,9 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub(crate) fn wake_running(&self) {
         self.0.take_over_from_caller();
         self.0.mailbox.wake_running();
-        self.busy_parts().iter().for_each(|part| part.mailbox.wake_running());
+        for part in &self.busy_parts() {
+            part.mailbox.wake_running();
+        }
     }
 
     /// Returns `true` if the actor may get another state when the present one has ended.

@@ -57,7 +57,9 @@ impl<S: ActorSystem> ActorCell<S> {
             state.leave(job);
             ran.map(|_| job.close(self))
         } else {
-            method.inspect(|method| self.count_begun(method));
+            if let Some(method) = method {
+                self.count_begun(method);
+            }
             let _running = note_running(&self.system, method);
             catch_without_frame(|| without_budget(|| run(&mut *state.actor)))
         };
@@ -75,7 +77,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let mut late = RunningJob::new(method, MethodKind::Sync);
         let job = job.unwrap_or(&mut late);
         state.note_panic(self, job, &text);
-        Box::new(job.fail(self, Interruption::Panicked(text)).0)
+        let (error, _) = job.fail(self, Interruption::Panicked(text));
+        Box::new(error)
     }
 
     /// Begins an `async fn` from the mailbox. Ends `job`, unless the method is pending.

@@ -112,7 +112,10 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Polls the method of the call with this number. If it returns, its result is in `result`.
     pub(crate) fn poll_for_caller(&self, number: u64, waker: &Waker, result: &mut dyn AnyResult<S>) -> Polled {
-        let Some(slot) = self.caller_slot().filter(|_| self.may_run_inline()) else { return Polled::NotHere };
+        let Some(slot) = self.caller_slot() else { return Polled::NotHere };
+        if !self.may_run_inline() {
+            return Polled::NotHere;
+        }
         let mut taken = {
             let state = &mut *lock(&slot.0);
             if state.number == number && !self.mailbox.needs_attention() { state.pending.take() } else { None }
@@ -127,7 +130,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let began = now();
         let poll = &mut || {
             method.future.poll_method(&mut Context::from_waker(waker), &mut |returned| {
-                note_result(returned.thrown(), true);
+                let has_caller = true;
+                note_result(returned.thrown(), has_caller);
                 result.take_from(returned);
             })
         };
@@ -143,8 +147,8 @@ impl<S: ActorSystem> ActorCell<S> {
             state.pending = taken;
             let has_missed_tick = !state.is_listed;
             drop(state);
-            let stays = !(is_long || has_yielded || has_missed_tick || self.mailbox.needs_attention());
-            return if stays { Polled::Pending } else { Polled::NotHere };
+            let needs_task = is_long || has_yielded || has_missed_tick || self.mailbox.needs_attention();
+            return if needs_task { Polled::NotHere } else { Polled::Pending };
         }
         let Some(PolledMethod { mut job, method, .. }) = taken else { no_state() };
         if polled.is_ok() {
@@ -199,12 +203,13 @@ impl<S: ActorSystem> CallerSlot<S> {
     fn move_to_task_if(&self, is_meant: impl FnOnce(u64) -> bool) {
         let mut state = lock(&self.0);
         let number = state.number;
-        let Some(PolledMethod { cell, info, mut job, method, caller }) = state.pending.take_if(|_| is_meant(number))
-        else {
+        if !is_meant(number) {
             return;
-        };
+        }
+        let Some(PolledMethod { cell, info, mut job, method, caller }) = state.pending.take() else { return };
         let header = job.frame.header.clone().unwrap_or_default();
-        let (reply, parts) = PendingReply::new(&cell, header, info, false, Some(caller));
+        let delegates = false;
+        let (reply, parts) = PendingReply::new(&cell, header, info, delegates, Some(caller));
         let receiver = reply.of_begun_method();
         job.follow_caller(&cell, parts);
         job.takes_long(&cell);

@@ -91,8 +91,11 @@ impl<S: ActorSystem> Child<S> {
         let shared = self.listeners.as_child();
         let is_abandoned = stage == Stage::Abandoned;
         let was_abandoned = shared.is_abandoned.swap(is_abandoned, Relaxed);
-        if is_abandoned && !was_abandoned {
-            self.actor.upgrade().iter().for_each(AnyLocal::wake_running);
+        if is_abandoned
+            && !was_abandoned
+            && let Some(actor) = self.actor.upgrade()
+        {
+            actor.wake_running();
         }
         let ends = match stage {
             Stage::Referenced => false,

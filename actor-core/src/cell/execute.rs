@@ -196,7 +196,10 @@ fn serve<S: ActorSystem>(
     match call.enqueue(cell, receiver, parts, mode) {
         Ok(Some(Ticket { number, redirected, .. })) => {
             let taker = redirected.as_ref().map_or(cell, |taker| &*taker.0);
-            caller.cancel.inspect(|cancel| cancel.set_ticket(taker.me.clone(), number))
+            if let Some(cancel) = &caller.cancel {
+                cancel.set_ticket(taker.me.clone(), number);
+            }
+            caller.cancel
         }
         Ok(None) => caller.cancel,
         Err(refused) => {

@@ -115,7 +115,9 @@ fn registered(of: TypeId) -> Option<&'static Registered> {
         for registered in inventory::iter::<RegisteredImplementation> {
             let of_actor = index.entry((registered.actor)()).or_default();
             of_actor.known.extend(registered.implementation);
-            of_actor.is_open |= registered.implementation.is_none();
+            if registered.implementation.is_none() {
+                of_actor.is_open = true;
+            }
         }
         index
     });
@@ -263,8 +265,9 @@ pub(crate) fn view_in<P: ?Sized + Callable + 'static>(protocols: &[AnyStatic]) -
 }
 
 fn fill_view<S: ActorSystem>(protocols: &[AnyStatic], view: &mut dyn Any) {
-    let known = protocols.iter().filter_map(|known| known.downcast_ref::<AnyImplementation<S>>());
-    known.for_each(|known| (known.view)(view));
+    for known in protocols.iter().filter_map(|known| known.downcast_ref::<AnyImplementation<S>>()) {
+        (known.view)(view);
+    }
 }
 
 fn entry_by_protocol<S: ActorSystem>(protocols: &[AnyStatic], method: &MethodInfo) -> Option<&'static AnyEntry<S>> {

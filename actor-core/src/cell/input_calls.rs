@@ -38,15 +38,25 @@ pub(crate) struct InputCalls {
     pub(super) pending: AtomicUsize,
     /// How often a pause has been given up. Each time, the next one may last twice as long.
     given_up: AtomicU32,
-    /// The number of pauses, and the inputs that wait for their end.
-    pauses: Mutex<(usize, Vec<Waker>)>,
+    pauses: Mutex<InputPauses>,
+}
+
+#[derive(Default)]
+struct InputPauses {
+    /// How many pauses have begun and not ended. They may overlap.
+    active: usize,
+    /// The inputs that wait for the end of the last one.
+    waiting: Vec<Waker>,
 }
 
 impl InputCalls {
     /// Waits until the inputs do not pause.
     pub(crate) fn poll_resumed(&self, waker: &Waker) -> Poll<()> {
-        let (1.., waiting) = &mut *lock(&self.pauses) else { return Poll::Ready(()) };
-        waiting.push(waker.clone());
+        let mut pauses = lock(&self.pauses);
+        if pauses.active == 0 {
+            return Poll::Ready(());
+        }
+        pauses.waiting.push(waker.clone());
         Poll::Pending
     }
 
@@ -61,10 +71,12 @@ impl InputCalls {
 
     fn end_pause(&self) {
         let mut pauses = lock(&self.pauses);
-        pauses.0 -= 1;
-        let waiting = if pauses.0 == 0 { mem::take(&mut pauses.1) } else { Vec::new() };
+        pauses.active -= 1;
+        let waiting = if pauses.active == 0 { mem::take(&mut pauses.waiting) } else { Vec::new() };
         drop(pauses);
-        waiting.into_iter().for_each(Waker::wake);
+        for waker in waiting {
+            waker.wake();
+        }
     }
 }
 
@@ -78,7 +90,7 @@ pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: Meth
     if cell.me.strong_count() != of_activity + calls.pending.load(Relaxed) {
         return;
     }
-    lock(&calls.pauses).0 += 1;
+    lock(&calls.pauses).active += 1;
     let calls = calls.clone();
     let system = cell.system.clone();
     let is_reentrant = cell.actor_type.is_reentrant;

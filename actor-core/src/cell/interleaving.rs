@@ -54,8 +54,10 @@ impl<S: ActorSystem> PendingSet<S> {
     /// Returns the state for a job that has begun.
     #[inline]
     pub(super) fn lend(&self, job: &RunningJob) -> Borrowed<S> {
-        let scope = job.frame.scope().filter(|_| job.frame.method.is_some_and(|method| method.uses_context()));
-        let context = scope.map(|scope| self.lent.context_for(scope.clone()));
+        let context = match (job.frame.scope(), job.frame.method) {
+            (Some(scope), Some(method)) if method.uses_context() => Some(self.lent.context_for(scope.clone())),
+            _ => None,
+        };
         Borrowed { lent: self.lent.clone(), context }
     }
 
@@ -90,7 +92,8 @@ impl<S: ActorSystem> PendingSet<S> {
         let mut polled = 0;
         while self.end.is_none() {
             // Jobs that are woken from now on, perhaps by themselves, wait until the mailbox has had its turn.
-            for _ in 0..self.jobs.stop_listening().min(jobs_max - polled) {
+            let woken = self.jobs.stop_listening();
+            for _ in 0..woken.min(jobs_max - polled) {
                 if !has_budget_remaining() {
                     break;
                 }
@@ -175,7 +178,9 @@ impl<S: ActorSystem> Future for Interleaving<S> {
         let taken = self.cell.mailbox.take_pending(cx.waker()).map(<Box<dyn Any + Send>>::downcast::<PendingSet<S>>);
         let Some(Ok(mut set)) = taken else { return Poll::Pending };
         set.poll(&self.cell, self.jobs_max, cx.waker());
-        if let Some(state) = self.state.take_if(|_| set.is_over()) {
+        if set.is_over()
+            && let Some(state) = self.state.take()
+        {
             return Poll::Ready(set.finish(state));
         }
         self.cell.mailbox.leave_pending(set);

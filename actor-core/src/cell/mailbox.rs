@@ -167,7 +167,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                 break;
             }
             began.get_or_insert_with(actor_wire::now);
-            (0..pauses).for_each(|_| std::hint::spin_loop());
+            for _ in 0..pauses {
+                std::hint::spin_loop();
+            }
             state = self.take_unless_needed();
             pauses = PAUSES_MAX.min(2 * pauses);
         }
@@ -337,7 +339,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.update(&mut inner);
         drop(inner);
         // The senders that still have no room will ask again.
-        admitted.into_values().for_each(Waker::wake);
+        for sender in admitted.into_values() {
+            sender.wake();
+        }
         removed
     }
 
@@ -379,7 +383,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                     _own = backlog.admitted.remove(&ticket);
                     let admitted = if index < self.room() { backlog.admit(self.room()) } else { None };
                     self.update(&mut inner);
-                    (waiting.job, admitted, if index == 0 { inner.more_to_share() } else { None })
+                    let activity = if index == 0 { inner.more_to_share() } else { None };
+                    (waiting.job, admitted, activity)
                 }
                 Err(_) => {
                     let nested = &mut backlog.sharing.as_mut()?.nested;
@@ -415,7 +420,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
         pack(&mut backlog.packed);
         let is_first = backlog.queue.is_empty();
-        let waiting = backlog.waiting(message, false);
+        let is_urgent = false;
+        let waiting = backlog.waiting(message, is_urgent);
         backlog.queue.push_back(waiting);
         if !is_first {
             return Sent::Queued;
@@ -595,7 +601,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let mut inner = self.lock();
         inner.stop = Stop::No;
         self.stopping.store(false, Relaxed);
-        (inner.ended, inner.stops_input) = (false, false);
+        inner.ended = false;
+        inner.stops_input = false;
         self.set_running(0);
         self.update(&mut inner);
     }
@@ -611,7 +618,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         };
         let Some(backlog) = backlog else { return Vec::new() };
         let Backlog { queue, aside, sharing, admitted, .. } = *backlog;
-        admitted.into_values().for_each(Waker::wake);
+        for sender in admitted.into_values() {
+            sender.wake();
+        }
         let nested = sharing.map(|sharing| sharing.nested).unwrap_or_default();
         aside.into_iter().chain(nested.into_iter().chain(queue).map(|waiting| waiting.job)).collect()
     }

@@ -35,7 +35,7 @@ impl<S: ActorSystem> CellState<S> {
     #[cold]
     pub(super) fn note_panic(&self, cell: &ActorCell<S>, job: &RunningJob, text: &PanicText) {
         if !cell.outlives_panic_of(job) {
-            let text = text.as_deref().filter(|_| cell.system.settings().send_panic_text);
+            let text = if cell.system.settings().send_panic_text { text.as_deref() } else { None };
             self.shared().panicked(job.frame.method, text);
         }
     }

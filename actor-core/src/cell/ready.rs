@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    ActorCell, CellState, Envelope,
+    ActorCell, CellState, DropState, Envelope,
     activity::{Runner, TurnEnd},
     task::ActorTask,
 };
@@ -23,7 +23,7 @@ impl<S: ActorSystem> Ready for CellState<S> {
         if let Some(rest) = rest {
             ActorTask::new(cell, rest).go_on_later(has_yielded);
         } else if let Some(mut cell) = Arc::into_inner(cell) {
-            cell.end_unreferenced(true);
+            cell.end_unreferenced(DropState::Now);
         }
         nanos
     }

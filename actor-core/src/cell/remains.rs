@@ -72,7 +72,12 @@ impl Remains {
             Self::Workers(ended) => ended,
         };
         let mut announce = Some(announce);
-        let announce = DropInLoop(Some(OnDrop(move || announce.take().into_iter().for_each(|announce| announce()))));
+        let announce_once = move || {
+            if let Some(announce) = announce.take() {
+                announce();
+            }
+        };
+        let announce = DropInLoop(Some(OnDrop(announce_once)));
         // A shutdown waits for such a task.
         let _runtime = actor.enter_runtime();
         drop(internals::execute_delivery(

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeSet,
-    mem,
     pin::Pin,
     sync::{Arc, Mutex, atomic::Ordering::Relaxed},
     task::{Context as TaskContext, Poll, Waker},
@@ -95,7 +94,7 @@ impl Interruption {
             return Some(Self::GivenUp(SystemError::Cancelled));
         }
         let is_late = expiry.poll(system, call.header.deadline?, cx).is_ready();
-        is_late.then(|| Self::GivenUp(call.header.deadline_passed(Outcome::Unknown)))
+        if is_late { Some(Self::GivenUp(call.header.deadline_passed(Outcome::Unknown))) } else { None }
     }
 }
 
@@ -253,7 +252,8 @@ impl RunningJob {
         cell: &ActorCell<S>,
         run: &mut dyn FnMut() -> Poll<()>,
     ) -> Result<Poll<()>, PanicText> {
-        let started = self.record.as_ref().and_then(|record| record.measured).map(|_| now());
+        let is_measured = self.record.as_ref().is_some_and(|record| record.measured.is_some());
+        let started = if is_measured { Some(now()) } else { None };
         ErrorType::set_latest(None);
         let polled = self.surround(&cell.system, Some(cell), run);
         if let (Some(started), Some(method), Some(record)) = (started, self.frame.method, &mut self.record) {
@@ -437,8 +437,10 @@ impl RunningJob {
     fn waits(&mut self, system: &impl ActorSystem, began: Option<Instant>) -> Instant {
         let record = self.record.get_or_insert_default();
         let since = if let Time::Since(since) = record.time { since } else { began.unwrap_or_else(now) };
-        (record.measured, record.time) = (Some(Measured::Always), Time::Since(since));
-        if !mem::replace(&mut record.has_waited, true) {
+        record.measured = Some(Measured::Always);
+        record.time = Time::Since(since);
+        if !record.has_waited {
+            record.has_waited = true;
             self.set_waiting(system, true);
         }
         since
@@ -550,7 +552,7 @@ impl<S: ActorSystem> PendingJob<S> {
     #[cold]
     fn poll_measured(&mut self, measured: Measured, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         // Only a method that has not proved short is measured always.
-        let _method = (measured == Measured::Always).then(begin_long_method);
+        let _method = if measured == Measured::Always { Some(begin_long_method()) } else { None };
         let began = now();
         let polled = self.poll_method(cx);
         if let Some(method) = self.job.frame.method {
@@ -602,7 +604,8 @@ fn interruption<S: ActorSystem>(
     let call = job.call.as_ref()?;
     let method = job.frame.method?;
     let completes = cell.completes_method(method);
-    if completes.unwrap_or(call.is_local || call.cancel.is_none()) {
+    let completes_by_default = call.is_local || call.cancel.is_none();
+    if completes.unwrap_or(completes_by_default) {
         return None;
     }
     let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
@@ -635,14 +638,15 @@ fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
 /// Checks that the call still has to run. The error says why not; it is `None` if the caller has given up.
 #[inline]
 fn is_wanted(call: &CallParts, now: Option<Instant>) -> Result<(), Option<SystemError>> {
+    // A local caller would give up by itself, but only if its call is polled.
+    let may_expire = call.is_local || call.cancel.is_some() || call.answer.is_none() || call.purpose == Purpose::Input;
+    if may_expire && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now) {
+        return Err(Some(call.header.deadline_passed(Outcome::NotExecuted)));
+    }
+    if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) {
+        return Err(Some(SystemError::Cancelled));
+    }
     match &call.answer {
-        // A local caller would give up by itself, but only if its call is polled.
-        _ if (call.is_local || call.cancel.is_some() || call.answer.is_none() || call.purpose == Purpose::Input)
-            && call.header.deadline.zip(now).is_some_and(|(deadline, now)| deadline <= now) =>
-        {
-            Err(Some(call.header.deadline_passed(Outcome::NotExecuted)))
-        }
-        _ if call.cancel.as_ref().is_some_and(CancelToken::is_cancelled) => Err(Some(SystemError::Cancelled)),
         Some(answer) if !answer.begin() => Err(None),
         _ => Ok(()),
     }

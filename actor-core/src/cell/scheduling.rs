@@ -126,7 +126,8 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Records how long the method took, for this actor and others.
     pub(super) fn measured(&self, method: &'static MethodInfo, elapsed: Duration) {
-        tell_others(method.hash(), (elapsed <= self.system.settings().inline_time_max).then_some(elapsed));
+        let is_short = elapsed <= self.system.settings().inline_time_max;
+        tell_others(method.hash(), if is_short { Some(elapsed) } else { None });
         self.estimates(method).record(method.place(), self.actor_type.own_methods_count, elapsed);
     }
 

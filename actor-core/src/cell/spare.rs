@@ -148,5 +148,7 @@ fn exchange(key: u64, future: Option<Box<dyn Any>>) -> Option<Box<dyn Any>> {
 }
 
 fn free_ended() {
-    (0..FUTURES as u64).for_each(|key| drop(exchange(key, None)));
+    for key in 0..FUTURES as u64 {
+        drop(exchange(key, None));
+    }
 }

@@ -11,10 +11,7 @@ use std::{
 
 use actor_wire::{drop_safely, lock, now, runtime::try_id};
 
-use super::{
-    ActorCell, CellState, PendingMethod,
-    activity::{Runner, TurnEnd},
-};
+use super::{ActorCell, CellState, PendingMethod, activity::Runner};
 use crate::{
     ActorSystem, Terminated,
     call::frame::{as_method, notice_yield},
@@ -178,7 +175,8 @@ impl<S: ActorSystem> ActorTask<S> {
                     return nanos;
                 }
             };
-            TurnEnd { nanos, rest: self.rest } = turn;
+            nanos = turn.nanos;
+            self.rest = turn.rest;
             may_begin_jobs = false;
         }
     }

@@ -27,7 +27,9 @@ pub(crate) fn abandon(ready: Box<dyn Ready>) {
         let _ = catch_panic(|| ready.abandon());
         next = LATER.with_borrow_mut(|later| {
             let next = later.as_mut()?.pop_front();
-            later.take_if(|_| next.is_none());
+            if next.is_none() {
+                **later = None;
+            }
             next
         });
     }

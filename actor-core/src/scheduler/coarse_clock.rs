@@ -58,12 +58,15 @@ fn renew() -> u32 {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();
     let millis = ORIGIN.get_or_init(Instant::now).elapsed().as_millis() as u32 | 1;
     MILLIS.store(millis, Relaxed);
-    lock(&SLEEPERS).iter().for_each(Thread::unpark);
+    for sleeper in lock(&SLEEPERS).iter() {
+        sleeper.unpark();
+    }
     millis
 }
 
 /// Returns the time since the clock has shown `then`.
 pub(crate) fn since(then: u32) -> Duration {
     // Another thread may have read a later time than this one does.
-    Duration::from_millis(read().wrapping_sub(then).cast_signed().max(0).cast_unsigned().into())
+    let millis = read().wrapping_sub(then).cast_signed().max(0);
+    Duration::from_millis(millis.cast_unsigned().into())
 }

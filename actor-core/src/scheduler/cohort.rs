@@ -30,7 +30,9 @@ impl Cohort {
 
     /// Returns a latch that is set when the present work has ended, or `None` if there is none.
     pub(crate) fn close(&self) -> Option<Arc<Latch>> {
-        Some(mem::take(&mut *lock(&self.0)).upgrade()?.0.clone())
+        let mut current = lock(&self.0);
+        let membership = mem::take(&mut *current).upgrade()?;
+        Some(membership.0.clone())
     }
 }
 

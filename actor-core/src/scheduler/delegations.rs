@@ -23,7 +23,9 @@ impl Delegations {
     pub(crate) fn add(&self) -> impl Send + use<> {
         let counted = (self.cohort.join(), self.pending.clone());
         let waiting = mem::take(&mut *lock(&self.waiting));
-        waiting.into_iter().for_each(Waker::wake);
+        for waker in waiting {
+            waker.wake();
+        }
         counted
     }
 

@@ -98,7 +98,8 @@ impl Dispatcher {
         let runtime = Handle::try_current().map_err(io::Error::other)?;
         let shared = Arc::<DispatcherState>::default();
         // Created before the thread runs: dropping the strand has to find this flag set.
-        let strand = Strand::new(shared.clone(), false, None);
+        let is_brief = false;
+        let strand = Strand::new(shared.clone(), is_brief, None);
         lock(&shared.inbox).is_driven = true;
         let driver = runtime.clone();
         thread::Builder::new().name(name).spawn(move || {
@@ -183,10 +184,16 @@ impl Dispatcher {
             let mut inbox = lock(&shared.inbox);
             inbox.tasks.push_back(task);
             let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
-            inbox.is_driven |= needs_driver;
-            let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
-            let pool = system.settings().pool.as_ref().filter(|_| matches!(self.0.host, DispatcherHost::System));
-            (needs_driver.then(|| Strand::new(shared.clone(), is_brief, pool.cloned())), inbox.waker.take())
+            let driver = if needs_driver {
+                inbox.is_driven = true;
+                let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
+                let is_on_system = matches!(self.0.host, DispatcherHost::System);
+                let pool = if is_on_system { system.settings().pool.clone() } else { None };
+                Some(Strand::new(shared.clone(), is_brief, pool))
+            } else {
+                None
+            };
+            (driver, inbox.waker.take())
         };
         wake(waker);
         match (&self.0.host, driver) {
@@ -393,7 +400,8 @@ impl Strand {
     /// Runs an actor, then the first one that has become ready by that, and so on for a few microseconds. Returns their
     /// estimated nanoseconds.
     fn run_chain(&self, mut ready: Box<dyn Ready>) -> u32 {
-        let outer = (TAKES_NEXT.get(), NEXT.take());
+        let outer_takes_next = TAKES_NEXT.get();
+        let outer_next = NEXT.take();
         let mut spent = 0_u32;
         loop {
             TAKES_NEXT.replace(if spent < NEWEST_FIRST { self.shared.address() } else { 0 });
@@ -401,8 +409,8 @@ impl Strand {
             let Some(next) = NEXT.take() else { break };
             ready = ManuallyDrop::into_inner(next);
         }
-        TAKES_NEXT.set(outer.0);
-        NEXT.set(outer.1);
+        TAKES_NEXT.set(outer_takes_next);
+        NEXT.set(outer_next);
         spent
     }
 
@@ -417,7 +425,8 @@ impl Strand {
             let Some(nanos) = self.poll_one() else { return };
             spent = spent.saturating_add(nanos);
             if spent >= STRETCH {
-                (spent, stretches) = (0, stretches + 1);
+                spent = 0;
+                stretches += 1;
                 if stretches == STRETCHES_MAX || now().saturating_duration_since(began) >= ROUND_MAX {
                     return;
                 }
@@ -450,7 +459,8 @@ impl Future for Strand {
             let is_empty = inbox.tasks.is_empty();
             if is_empty && this.activities.len() == 0 && (inbox.is_left || this.is_brief) {
                 // From here on, another strand may run.
-                (inbox.is_driven, this.has_ended) = (false, true);
+                inbox.is_driven = false;
+                this.has_ended = true;
                 return Poll::Ready(());
             }
             if inbox.is_over {
@@ -473,7 +483,8 @@ impl Drop for Strand {
         }
         // A runtime that has been shut down drops the strand on the thread that tried to spawn it. That thread may hold
         // the turn already.
-        let turn = (CURRENT.get() != self.shared.address()).then(|| lock(&self.shared.turn));
+        let has_turn = CURRENT.get() == self.shared.address();
+        let turn = if has_turn { None } else { Some(lock(&self.shared.turn)) };
         let _entered = Entered { outer: CURRENT.replace(self.shared.address()), _turn: turn };
         self.activities = FutureSet::new();
         lock(&self.shared.inbox).is_driven = false;

@@ -31,7 +31,8 @@ const NANOS: u64 = 0xffff;
 #[inline]
 pub(crate) fn nanos_elsewhere(hash: u64) -> Option<u32> {
     let known = SHORT.get(slot(hash))?.load(Ordering::Relaxed);
-    ((known ^ hash) & !NANOS == 0).then_some((known & NANOS) as u32)
+    let is_same_method = (known ^ hash) & !NANOS == 0;
+    if is_same_method { Some((known & NANOS) as u32) } else { None }
 }
 
 /// Records for other actors how long the method took, if that was short.
@@ -43,7 +44,8 @@ pub(crate) fn tell_others(hash: u64, elapsed: Option<Duration>) {
         return;
     }
     if let Some(short) = SHORT.get(slot(hash)) {
-        short.store(if nanos > 0 { hash & !NANOS | nanos } else { 0 }, Ordering::Relaxed);
+        let entry = if nanos > 0 { (hash & !NANOS) | nanos } else { 0 };
+        short.store(entry, Ordering::Relaxed);
     }
 }
 

@@ -109,7 +109,9 @@ impl Thread {
     #[inline]
     fn set_runtime(&self, runtime: Option<Id>) {
         if self.runtime.replace(runtime) != runtime {
-            self.callers.iter().for_each(|caller| caller.set(Caller::NONE));
+            for caller in &self.callers {
+                caller.set(Caller::NONE);
+            }
         }
     }
 

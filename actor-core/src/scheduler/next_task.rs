@@ -149,7 +149,9 @@ pub fn wake_later(tasks: impl IntoIterator<Item = Waker>) {
         thread.wake_all_later();
     });
     // Tasks are left only if this thread is ending, and has lost its list.
-    tasks.for_each(Waker::wake);
+    for task in tasks {
+        task.wake();
+    }
 }
 
 /// Returns `true` if the tasks of the system with these settings run on several threads.

@@ -188,7 +188,9 @@ impl Pool {
         for listed in self.lock().shelves.iter_mut().filter(|listed| listed.is_used()) {
             listed.looks = listed.looks.saturating_add(1);
             look.is_busy = true;
-            look.has_stalled |= listed.has_stalled();
+            if listed.has_stalled() {
+                look.has_stalled = true;
+            }
         }
         look
     }

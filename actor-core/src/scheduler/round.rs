@@ -121,7 +121,9 @@ pub fn run_ready_actors<S: ActorSystem>(system: &S) {
 pub(super) fn run_work_of<S: ActorSystem>(pool: &Arc<Pool>, system: &S) {
     pool.add(system, |shared| {
         shared.clear_shelves();
-        shared.coming &= shared.ready.is_empty();
+        if !shared.ready.is_empty() {
+            shared.coming = false;
+        }
     });
 }
 
@@ -200,11 +202,12 @@ fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
     let key = (key(system.settings()), current_runtime());
     // A thread that is ending may have lost this value.
     let last = LAST.try_with(|last| last.borrow().as_ref().filter(|(of, _)| *of == key)?.1.upgrade());
-    Cow::Owned(last.ok().flatten().unwrap_or_else(|| {
-        let pool = Arc::new(Pool::default());
-        let _ = LAST.try_with(|last| last.replace(Some((key, Arc::downgrade(&pool)))));
-        pool
-    }))
+    if let Ok(Some(pool)) = last {
+        return Cow::Owned(pool);
+    }
+    let pool = Arc::new(Pool::default());
+    let _ = LAST.try_with(|last| last.replace(Some((key, Arc::downgrade(&pool)))));
+    Cow::Owned(pool)
 }
 
 impl Pool {
@@ -216,7 +219,9 @@ impl Pool {
         loop {
             // Each look disturbs the other thread, so the pauses grow.
             let pause = 1 + known / 4;
-            (0..PAUSE * pause).for_each(|_| spin_loop());
+            for _ in 0..PAUSE * pause {
+                spin_loop();
+            }
             micros += pause;
             let waiting = u32::try_from(self.lock().ready.len()).unwrap_or(u32::MAX);
             if waiting < known + pause || waiting >= BATCH {
@@ -347,15 +352,22 @@ impl<S: ActorSystem> Round<S> {
             let before = mem::replace(&mut looked, now());
             let took = u32::try_from((looked - before).as_nanos()).map_or(spent, |took| took.min(spent));
             let mut backlog = (took / turns).saturating_mul(waiting);
-            let has_waited = waited() - mem::replace(&mut waited_before, waited()) > (looked - before) / WAITED_SHARE;
+            let waited_now = waited();
+            let has_waited = waited_now - waited_before > (looked - before) / WAITED_SHARE;
+            waited_before = waited_now;
             if backlog >= BACKLOG_MIN && self.pool.is_contended(has_waited, looked) {
                 backlog = 0;
             }
             if backlog > BACKLOG_MAX || self.pool.waiting.load(Relaxed) {
-                self.balance(backlog > BACKLOG_MAX && waiting > 1);
+                let has_too_much = backlog > BACKLOG_MAX && waiting > 1;
+                self.balance(has_too_much);
                 keep_order();
             }
-            (spent, paused, turns, stretches, in_order_at) = (0, 0, 0, stretches + 1, 0);
+            spent = 0;
+            paused = 0;
+            turns = 0;
+            stretches += 1;
+            in_order_at = 0;
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
             let is_apart = || self.system.settings().pool.is_some() && workers() > 1 && !is_worker();
             if has_time || (looked - began < APART_MAX && is_apart()) {
@@ -403,6 +415,8 @@ impl<S: ActorSystem> Drop for Round<S> {
             RoundStage::Running => self.pool.lock().rounds -= 1,
             RoundStage::Over => {}
         }
-        ready.into_iter().for_each(abandon);
+        for work in ready {
+            abandon(work);
+        }
     }
 }

@@ -44,7 +44,7 @@ fn may_exceed_by_clock() -> bool {
     let now = now();
     let began = BEGAN.get().unwrap_or(now);
     let may = now.saturating_duration_since(began) < OVERTIME_MAX;
-    BEGAN.set(may.then_some(began));
+    BEGAN.set(if may { Some(began) } else { None });
     may
 }
 

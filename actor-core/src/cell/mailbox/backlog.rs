@@ -205,7 +205,8 @@ impl<J: MailboxItem> MailboxState<J> {
                     return Pushed::Deadlock(job);
                 }
                 // Nested jobs go ahead of the queue anyway.
-                let waiting = backlog.waiting(job, false);
+                let is_urgent = false;
+                let waiting = backlog.waiting(job, is_urgent);
                 let ticket = waiting.ticket;
                 if let Some(sharing) = &mut backlog.sharing {
                     sharing.nested.push_back(waiting);
@@ -306,9 +307,11 @@ impl<J> Backlog<J> {
     }
 
     pub(super) fn remove_all(&mut self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
-        let (of_aside, of_queue): (VecDeque<_>, VecDeque<_>);
-        (of_aside, self.aside) = self.aside.drain(..).partition(&of_kind);
-        (of_queue, self.queue) = self.queue.drain(..).partition(|waiting| of_kind(&waiting.job));
+        let (of_aside, kept): (VecDeque<_>, VecDeque<_>) = self.aside.drain(..).partition(&of_kind);
+        self.aside = kept;
+        let (of_queue, kept): (VecDeque<_>, VecDeque<_>) =
+            self.queue.drain(..).partition(|waiting| of_kind(&waiting.job));
+        self.queue = kept;
         of_aside.into_iter().chain(of_queue.into_iter().map(|waiting| waiting.job)).collect()
     }
 

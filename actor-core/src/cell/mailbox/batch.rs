@@ -46,7 +46,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let Some(backlog) = &mut inner.backlog else { return };
         // A few messages are taken one by one, and so are those that others wait behind for room.
         let waiting = backlog.queue.len();
-        if waiting < MORE_MIN || waiting > room && !backlog.admitted.is_empty() {
+        if waiting < MORE_MIN || (waiting > room && !backlog.admitted.is_empty()) {
             return;
         }
         let more = more.get_or_insert_with(Batch::new);

@@ -47,7 +47,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if inner.needs_attention() {
             return None;
         }
-        inner.sharing().filter(|sharing| sharing.nested.is_empty())?.pending.take()
+        let sharing = inner.sharing()?;
+        if sharing.nested.is_empty() { sharing.pending.take() } else { None }
     }
 
     /// Takes the pending jobs for their activity. If a caller has them, `waker` is woken when they are back.
