@@ -148,7 +148,7 @@ impl Lanes {
             }
             let is_over = lane.is_over();
             if is_over {
-                leave(streams, lane.stream);
+                leave_stream(streams, lane.stream);
             }
             !is_over
         });
@@ -156,8 +156,11 @@ impl Lanes {
 
     pub(crate) fn push(&mut self, key: LaneKey, message: Message) {
         let Self { lanes, turns, streams } = self;
-        let lane =
-            lanes.entry(key).or_insert_with(|| Lane { messages: VecDeque::new(), stream: take(streams), sent: 0 });
+        let lane = lanes.entry(key).or_insert_with(|| Lane {
+            messages: VecDeque::new(),
+            stream: assign_stream(streams),
+            sent: 0,
+        });
         if lane.messages.is_empty() {
             turns.push_back(key);
         }
@@ -205,7 +208,7 @@ impl Lanes {
 
     fn end_if_over(&mut self, key: LaneKey) {
         if let Some(lane) = self.lanes.get(&key).filter(|lane| lane.is_over()) {
-            leave(&mut self.streams, lane.stream);
+            leave_stream(&mut self.streams, lane.stream);
             self.lanes.remove(&key);
         }
     }
@@ -222,14 +225,14 @@ impl Lane {
 }
 
 /// Assigns a lane to the stream with the fewest lanes.
-fn take(streams: &mut [u32]) -> usize {
+fn assign_stream(streams: &mut [u32]) -> usize {
     let least = streams.iter_mut().enumerate().min_by_key(|(_, lanes)| **lanes);
     let Some((stream, lanes)) = least else { return 0 };
     *lanes = lanes.saturating_add(1);
     stream
 }
 
-fn leave(streams: &mut [u32], stream: usize) {
+fn leave_stream(streams: &mut [u32], stream: usize) {
     if let Some(lanes) = streams.get_mut(stream) {
         *lanes = lanes.saturating_sub(1);
     }

@@ -19,7 +19,7 @@ pub(crate) struct Passing {
 
 /// What matters of a message.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Place {
+pub(crate) struct Candidate {
     /// The actor whose messages it stays behind.
     pub(crate) instance: u64,
     /// The credit that it costs.
@@ -32,10 +32,14 @@ impl Passing {
     /// cancelled message.
     ///
     /// Only the first short message may pass, so the short ones keep their order.
-    pub(crate) fn choose(&mut self, waiting: impl Iterator<Item = Option<Place>>, agreed: &Announced) -> Option<usize> {
+    pub(crate) fn choose(
+        &mut self,
+        waiting: impl Iterator<Item = Option<Candidate>>,
+        agreed: &Announced,
+    ) -> Option<usize> {
         let mut passed = Vec::new();
-        for (position, place) in waiting.take(PASSED_MAX).enumerate() {
-            let Some(Place { instance, cost, is_large }) = place else { continue };
+        for (position, candidate) in waiting.take(PASSED_MAX).enumerate() {
+            let Some(Candidate { instance, cost, is_large }) = candidate else { continue };
             // A message of the node itself, which has the number 0, may concern any actor.
             if instance == 0 {
                 break;

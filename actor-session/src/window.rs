@@ -92,7 +92,7 @@ pub(crate) struct WindowOut {
     crossed: u64,
     /// The measured round trip, or a later one that was shorter, and the time of the measurement.
     round_trip: Option<(Duration, Instant)>,
-    round: Option<Round>,
+    round: Option<WindowRound>,
     rate: DeliveryRate,
     congestion: Congestion,
     pacer: Pacer,
@@ -109,7 +109,7 @@ pub(crate) struct WindowOut {
 }
 
 #[derive(Debug)]
-struct Round {
+struct WindowRound {
     /// The round ends when `arrived` reaches this value.
     ends: u64,
     /// `true` if something may have waited for the window.
@@ -124,20 +124,20 @@ impl WindowOut {
     }
 
     #[inline]
-    fn on_its_way(&self) -> u64 {
+    fn in_flight(&self) -> u64 {
         self.sent.saturating_sub(self.arrived)
     }
 
     /// Returns `true` if less is in flight than the receiver reports at once.
     #[inline]
     fn is_empty(&self) -> bool {
-        self.on_its_way() < self.bounds.news
+        self.in_flight() < self.bounds.news
     }
 
     /// Returns `true` if another chunk may be sent.
     #[inline]
     pub(crate) fn is_open(&self) -> bool {
-        !self.drains && self.on_its_way() < self.allowed() && self.paced_until().is_none()
+        !self.drains && self.in_flight() < self.allowed() && self.paced_until().is_none()
     }
 
     /// Returns the number of bytes that may be in flight at present.
@@ -174,7 +174,7 @@ impl WindowOut {
     #[inline]
     pub(crate) fn paced_until(&self) -> Option<Instant> {
         let until = self.pacer.paused_until()?;
-        if self.on_its_way() >= self.bounds.least { Some(until) } else { None }
+        if self.in_flight() >= self.bounds.least { Some(until) } else { None }
     }
 
     /// Lets chunks go on if the time of [`paced_until`](Self::paced_until) has come.
@@ -245,8 +245,8 @@ impl WindowOut {
             self.pacer.send(now, round_trip.mul_f64(part.min(1.0)), round_trip.mul_f64(BURST));
         }
         let length = if self.is_long() { self.allowed() } else { self.length };
-        let is_full = self.on_its_way() >= length || self.paced_until().is_some();
-        let round = self.round.get_or_insert(Round { ends: self.sent, was_full: false });
+        let is_full = self.in_flight() >= length || self.paced_until().is_some();
+        let round = self.round.get_or_insert(WindowRound { ends: self.sent, was_full: false });
         if is_full {
             round.was_full = true;
         }
@@ -254,7 +254,7 @@ impl WindowOut {
 
     /// Counts bytes that the receiver reports. Returns `false` if that many were not in flight.
     pub(crate) fn arrive(&mut self, now: Instant, length: u64) -> bool {
-        if length > self.on_its_way() {
+        if length > self.in_flight() {
             return false;
         }
         self.moved = Some(now);
@@ -304,7 +304,7 @@ impl WindowOut {
         self.in_patience = self.rate.carried_in(PATIENCE).min(self.bounds.least.saturating_mul(ALONE));
     }
 
-    fn end_round(&mut self, now: Instant, round: &Round) {
+    fn end_round(&mut self, now: Instant, round: &WindowRound) {
         if round.was_full && self.is_long() {
             self.congestion.end_round(self.rate.per_second(), self.length <= self.bounds.least);
         }

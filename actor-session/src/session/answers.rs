@@ -9,7 +9,7 @@ use crate::{
     frame::{CallId, Frame},
     inbound::InboundState,
     lanes::{LaneKey, What},
-    passing::Place,
+    passing::Candidate,
 };
 
 impl Session {
@@ -136,13 +136,13 @@ impl Session {
         if !self.window_out.is_long() {
             return false;
         }
-        let places = self.answers.iter().map(|Answer { instance, what, body, .. }| {
+        let candidates = self.answers.iter().map(|Answer { instance, what, body, .. }| {
             // The report of an end may be a receipt. It keeps its place, as a reply of the node does.
             let instance = if matches!(what, What::Terminated { .. }) { 0 } else { *instance };
             let cost = body.len() as u64;
-            Some(Place { instance, cost, is_large: what.is_cut(cost, self.agreed.chunk_length_max) })
+            Some(Candidate { instance, cost, is_large: what.is_cut(cost, self.agreed.chunk_length_max) })
         });
-        let position = self.passing_answers.choose(places, &self.agreed);
+        let position = self.passing_answers.choose(candidates, &self.agreed);
         let Some(answer) = position.and_then(|position| self.answers.remove(position)) else { return false };
         self.answers.push_front(answer);
         true

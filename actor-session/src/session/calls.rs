@@ -73,7 +73,7 @@ impl Session {
             remaining = self.limits.call_deadline_max;
         }
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
-        if let Some(payload) = self.small(call.instance, body)
+        if let Some(payload) = self.writable_at_once(call.instance, body)
             && !self.flights.is_crowded()
             && let Some(slot) = self.flights.next_slot()
             && let cost = self.requests_out.cost(cost_length(call, payload))
@@ -129,7 +129,7 @@ impl Session {
         let call = &self.for_peer(call);
         let has_deadline = call.timeout < FOR_EVER;
         let deadline = if has_deadline { Some(call.deadline.min(self.latest_deadline(now))) } else { None };
-        if let Some(payload) = self.small(call.instance, &body)
+        if let Some(payload) = self.writable_at_once(call.instance, &body)
             && self.casts_out.has(1)
             && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
         {
@@ -340,7 +340,7 @@ impl Session {
     /// Returns the message if it can be written at once, provided that there is credit and a free slot. This requires
     /// that nothing is queued before it.
     #[inline]
-    fn small<'a>(&self, instance: u64, body: &'a EncodeBuffer) -> Option<&'a [u8]> {
+    fn writable_at_once<'a>(&self, instance: u64, body: &'a EncodeBuffer) -> Option<&'a [u8]> {
         let can_begin = self.is_attached() && self.waiting.is_empty() && self.failed.is_none();
         if !can_begin || self.lanes.contains(LaneKey::To(instance)) || self.paused.contains(instance) {
             return None;

@@ -20,7 +20,7 @@ impl Session {
     pub fn introduce(&mut self, node: NodeId, addresses: &[String]) {
         let is_known = self.peer.as_ref().is_some_and(|peer| peer.node == node);
         if !is_known && self.links.introduce(node, self.is_attached()) {
-            self.say(&Frame::Introduce { node, addresses: clip_addresses(addresses) });
+            self.send_control(&Frame::Introduce { node, addresses: clip_addresses(addresses) });
         }
     }
 
@@ -31,7 +31,7 @@ impl Session {
     pub fn watch(&mut self, instance: u64) -> Result<(), SystemError> {
         self.check_open()?;
         match self.links.watch(instance, self.limits.watches_max) {
-            Verdict::Tell => self.say(&Frame::Watch { instance }),
+            Verdict::Tell => self.send_control(&Frame::Watch { instance }),
             Verdict::TooMany => {
                 return Err(SystemError::Overloaded {
                     what: "too many actors of the node are watched (see `Limits::watches_max`)".into(),
@@ -46,7 +46,7 @@ impl Session {
     pub fn unwatch(&mut self, instance: u64) {
         // The watch is removed even if the connection is ending, so that its end is not reported for this actor.
         if self.links.unwatch(instance) {
-            self.say(&Frame::Unwatch { instance });
+            self.send_control(&Frame::Unwatch { instance });
         }
     }
 
@@ -71,7 +71,7 @@ impl Session {
         if waiting.saturating_add(payload.len()) > SYSTEM_BYTES_MAX || self.early.len() > self.limits.watches_max {
             return Err(SystemError::Overloaded { what: "too many system messages wait for the connection".into() });
         }
-        self.say(&Frame::System(&payload));
+        self.send_control(&Frame::System(&payload));
         Ok(())
     }
 
@@ -102,11 +102,11 @@ impl Session {
 
     pub(super) fn flush_early(&mut self) {
         for frame in std::mem::take(&mut self.early).iter().flat_map(|body| Frame::parse(body)) {
-            self.say(&frame);
+            self.send_control(&frame);
         }
     }
 
-    fn say(&mut self, frame: &Frame<'_>) {
+    fn send_control(&mut self, frame: &Frame<'_>) {
         if self.failed.is_some() || self.is_closed() {
             return;
         }

@@ -13,7 +13,7 @@ use crate::{
     frame::{CallId, Frame, Request},
     lanes::{LaneKey, Message, What},
     methods::{Index, MethodKey},
-    passing::Place,
+    passing::Candidate,
     paused::PausedActors,
     reply_bytes::COPIED_MAX,
     request::{CallState, Pending, Queued},
@@ -41,13 +41,13 @@ impl Session {
             return false;
         }
         let chunk = self.agreed.chunk_length_max as usize;
-        let places = self.waiting.iter().map(|key| {
+        let candidates = self.waiting.iter().map(|key| {
             let pending = self.calls.waiting(*key)?;
             // A request that stays behind those to another actor keeps its place, as one to the node does.
             let instance = if pending.behind == pending.instance { pending.instance } else { 0 };
-            Some(Place { instance, cost: pending.length(), is_large: pending.body.len() > chunk })
+            Some(Candidate { instance, cost: pending.length(), is_large: pending.body.len() > chunk })
         });
-        let position = self.passing_requests.choose(places, &self.agreed);
+        let position = self.passing_requests.choose(candidates, &self.agreed);
         let Some(key) = position.and_then(|position| self.waiting.remove(position)) else { return false };
         self.waiting.push_front(key);
         true
