@@ -13,7 +13,7 @@ use crate::{
     local::Local,
     policy::{Backoff, Queued, Restart, Shutdown, Spec},
     recipe::{IntoActor, Recipe},
-    remote::{Place, Remote},
+    remote::{ChooseNode, Remote},
     siblings::{Siblings, wire},
 };
 
@@ -206,7 +206,7 @@ impl<S> Child<S> {
         A: DistributedActor<System = S>,
         E: Display + Send + 'static,
     {
-        let place: Arc<Place<S>> = Arc::new(place);
+        let place: Arc<ChooseNode<S>> = Arc::new(place);
         Self::of(name.into(), Make::Alone(Arc::new(move || Box::new(Remote::new(spawn.clone(), place.clone())))))
     }
 

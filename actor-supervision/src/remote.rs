@@ -15,14 +15,14 @@ use actor_core::{
 use crate::child_driver::{ChildDriver, not_started, run_users_code};
 
 /// Returns the node for the next start.
-pub(crate) type Place<S> = dyn Fn() -> Option<<S as SpawnSystem>::Node> + Send + Sync;
+pub(crate) type ChooseNode<S> = dyn Fn() -> Option<<S as SpawnSystem>::Node> + Send + Sync;
 
 pub(crate) struct Remote<A: DistributedActor, E>
 where
     A::System: SpawnSystem,
 {
     spawn: Spawn<A, E>,
-    place: Arc<Place<A::System>>,
+    choose_node: Arc<ChooseNode<A::System>>,
     running: Option<(ActorRef<A>, Termination)>,
 }
 
@@ -30,8 +30,8 @@ impl<A: DistributedActor, E: Send + 'static> Remote<A, E>
 where
     A::System: SpawnSystem,
 {
-    pub(crate) fn new(spawn: Spawn<A, E>, place: Arc<Place<A::System>>) -> Self {
-        Self { spawn: spawn.owned(), place, running: None }
+    pub(crate) fn new(spawn: Spawn<A, E>, choose_node: Arc<ChooseNode<A::System>>) -> Self {
+        Self { spawn: spawn.owned(), choose_node, running: None }
     }
 }
 
@@ -43,10 +43,10 @@ where
 {
     fn start<'a>(&'a mut self, system: &'a A::System) -> BoxFuture<'a, Result<(), ExitReason>> {
         Box::pin(async move {
-            let place = run_users_code(|| (self.place)()).map_err(|text| {
+            let chosen = run_users_code(|| (self.choose_node)()).map_err(|text| {
                 ExitReason::new(Exit::StartFailed, format_args!("the function that chooses its node panicked: {text}"))
             })?;
-            let Some(node) = place else {
+            let Some(node) = chosen else {
                 return Err(ExitReason::new(Exit::StartFailed, "there is no node for it"));
             };
             let started = system.spawn_on(node, self.spawn.clone()).await;

@@ -25,7 +25,7 @@ pub(crate) struct Shown {
 type Children = BTreeMap<Key, (ChildReport, Option<Weak<dyn NestedSupervisor>>)>;
 
 impl Shown {
-    pub(crate) fn is(&self, id: String, strategy: String) {
+    pub(crate) fn identify(&self, id: String, strategy: String) {
         let _ = self.about.set((id, strategy));
     }
 

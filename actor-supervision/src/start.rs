@@ -36,7 +36,7 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
         let actor = RestartableActor::of(system, Supervisor::new(engine.shared.clone()), options);
         let tree = Tree { shared: engine.shared.clone(), actor: actor.actor_ref() };
         engine.own_actor = Some(Box::new(actor));
-        tree.shared.shown.is(tree.actor.id().to_string(), format!("{strategy:?}"));
+        tree.shared.shown.identify(tree.actor.id().to_string(), format!("{strategy:?}"));
         if let Some(statistics) = system.statistics()
             && !is_below
         {
