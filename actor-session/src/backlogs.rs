@@ -28,6 +28,7 @@ impl Load {
         Self { casts: 1, bytes }
     }
 
+    /// Combines the casts of both loads, and their bytes.
     fn with(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
         Self { casts: combine(self.casts, other.casts), bytes: combine(self.bytes, other.bytes) }
     }
@@ -72,6 +73,7 @@ struct Backlog {
 impl Backlogs {
     /// Creates the table for a connection with this credit. One actor may have about as much as the connection.
     pub(crate) fn new(credit: Load) -> Self {
+        // `without(all, 8)` is seven eighths of `all`. An actor resumes below three quarters of the load that pauses it.
         let without = |all: u64, part: u64| all.saturating_sub(all.checked_div(part).unwrap_or(0));
         let pause_at = Load { casts: credit.casts, bytes: without(credit.bytes, 8) };
         let factors = Load { casts: ADVANCED_CASTS_MAX, bytes: ADVANCED_BYTES_MAX };
@@ -98,6 +100,7 @@ impl Backlogs {
 
     /// Removes a cast that was processed. Returns the credit to give back, and `true` if the actor is to be resumed.
     pub(crate) fn done(&mut self, instance: u64, cast: Load) -> (Load, bool) {
+        // Credit that is no longer held was returned in advance, and must not be returned twice.
         let returned = self.held.take(cast);
         self.advanced.take(cast.with(returned, u64::saturating_sub));
         let Entry::Occupied(mut entry) = self.actors.entry(instance) else { return (returned, false) };

@@ -16,7 +16,7 @@ const PACE: f64 = 1.1;
 /// Queues are measured in round trips, but at least in this time. Radio links and busy machines delay reports by some
 /// milliseconds without any queue.
 const UNIT_MIN: Duration = Duration::from_millis(60);
-/// A longer queue shows that the path is full, if it lasts for as long.
+/// The path is full if reports are late by more than this part of a round trip, and stay late for the same time.
 const QUEUE_FULL: f64 = 0.25;
 /// On a full path, the window has room for a queue of `ROOM - SLOPE * queue`, within these bounds. The queue settles at a
 /// third of a round trip.
@@ -45,7 +45,8 @@ pub(crate) struct Gains {
 /// What the delays of reports have shown.
 #[derive(Debug, Default)]
 pub(crate) struct Congestion {
-    /// The time that the latest report took beyond a round trip: see [`UNIT_MIN`].
+    /// The time that the latest report took beyond a round trip. The unit is the round trip, or [`UNIT_MIN`] if that is
+    /// longer.
     queue: f64,
     /// Since when all reports have waited in a queue.
     queued_since: Option<Instant>,
@@ -72,7 +73,7 @@ impl Congestion {
         if self.queued_since.is_some_and(|since| now.saturating_duration_since(since) >= unit.mul_f64(QUEUE_FULL)) {
             self.full_at = Some(carried);
         }
-        // The limit may have been a transport that was still speeding up.
+        // The path now carries twice as much, so it was not full. The transport may still have been speeding up.
         if self.full_at.is_some_and(|full| carried / 2 > full) {
             self.full_at = None;
         }
@@ -85,6 +86,7 @@ impl Congestion {
         let has_grown = rate > self.peak * GROWTH;
         let has_fallen = rate < self.peak * FALLEN;
         let should_probe = if self.is_probing { has_grown } else { has_fallen || (is_least && is_due) };
+        // Begin or extend a probe, or end one that has stopped raising the rate.
         if should_probe || (self.is_probing && is_due) {
             self.is_probing = should_probe;
             self.peak = rate;

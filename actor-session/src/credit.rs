@@ -1,6 +1,7 @@
 //! Credit: room at the receiver for messages (`docs/protocol.md`, section 6).
 
-/// The most credit that is collected before it is returned. On a long path, the sender misses it for a round trip.
+/// The most credit that the receiver collects before it returns it. On a long path, the sender has to do without that
+/// credit for a whole round trip.
 const BATCH_MAX: u64 = 1024 * 1024;
 
 /// The further credit for requests, and for replies, that a sender may use on a long path.
@@ -84,6 +85,7 @@ pub(crate) struct CreditIn {
     held: u64,
     /// Credit for consumed messages that was not returned to the sender yet.
     consumed: u64,
+    /// Credit is returned when `consumed` reaches this.
     threshold: u64,
 }
 
@@ -115,6 +117,7 @@ impl CreditIn {
         true
     }
 
+    /// Notes that a message was processed or dropped, so that its credit can go back to the sender.
     #[inline]
     pub(crate) fn consume(&mut self, cost: u64) {
         let cost = cost.min(self.held);

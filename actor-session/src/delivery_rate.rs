@@ -16,6 +16,7 @@ pub(crate) struct DeliveryRate {
     highest: [f64; 2],
 }
 
+/// A chunk whose report will give a sample.
 #[derive(Debug, Clone, Copy)]
 struct Mark {
     /// The end of the chunk.
@@ -25,6 +26,7 @@ struct Mark {
     before: Report,
 }
 
+/// A position that has arrived, when its last marked chunk was sent, and when the report came.
 #[derive(Debug, Clone, Copy)]
 struct Report {
     position: u64,
@@ -53,7 +55,8 @@ impl DeliveryRate {
         let passed = self.marks.partition_point(|mark| mark.position <= position);
         let Mark { sent, before, .. } = self.marks.drain(..passed).next_back()?;
         self.latest = Some(Report { position, sent, reported: now });
-        // Reports that were held up come in a bunch. The bytes have not arrived faster than they were sent.
+        // Delayed reports come in a bunch, which would overstate the rate. Bytes cannot arrive faster than they were
+        // sent, so the longer of the two intervals counts.
         let between_reports = now.saturating_duration_since(before.reported);
         let between_sends = sent.saturating_duration_since(before.sent);
         let time = between_reports.max(between_sends);

@@ -7,9 +7,9 @@ use super::{
     frame::CallId,
 };
 
-/// This part of the slots is kept for the actors that have few calls in flight.
+/// One in this many slots is kept for the actors that have few calls in flight.
 const RESERVED_PART: usize = 64;
-/// An actor with this part of the slots has many calls in flight.
+/// An actor that holds one in this many slots has many calls in flight.
 const LARGE_PART: usize = 16;
 
 /// How much of a call was sent to the peer.
@@ -77,6 +77,7 @@ impl Flights {
         let free = self.limit.saturating_sub(self.in_flight());
         let share = if is_strict { free.div_ceil(2) } else { self.limit / LARGE_PART };
         let own = self.slots.iter().filter(|flight| flight.instance == instance && flight.stage != FlightStage::Free);
+        // Stops counting as soon as the share is reached.
         own.take(share).count() == share
     }
 

@@ -63,6 +63,7 @@ impl Inbound {
         let position = usize::from(id.slot);
         while self.slots.len() <= position {
             self.slots.push(InboundSlot {
+                // The first call in a slot has generation 0, which follows this one.
                 generation: u16::MAX,
                 state: InboundState::Free,
                 cancelled: false,
@@ -76,6 +77,7 @@ impl Inbound {
         if id.generation != slot.generation.wrapping_add(1) {
             return Err(CloseReason::CallIdReused);
         }
+        // In the same epoch, the previous answer is still in the output buffer, so the peer cannot have seen it.
         if !matches!(slot.state, InboundState::Free) || slot.epoch == epoch {
             return Err(CloseReason::TooManyCalls { limit });
         }

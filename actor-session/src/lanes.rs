@@ -34,6 +34,7 @@ pub(crate) struct Message {
     pub(crate) _counted: Counted,
 }
 
+/// The kind of a message, with the fields that its frames need besides the payload.
 #[derive(Debug)]
 pub(crate) enum What {
     Call { slot: u16, request: Box<Pending> },
@@ -109,11 +110,13 @@ impl Lanes {
         Self { streams: vec![0; streams.max(1)], ..Self::default() }
     }
 
+    /// Returns `true` if no lane has anything to send. Lanes whose data is only in flight do not count.
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.turns.is_empty()
     }
 
+    /// Returns `true` if the lane has data to send or in flight. Later messages with this key must then join it.
     #[inline]
     pub(crate) fn contains(&self, key: LaneKey) -> bool {
         !self.lanes.is_empty() && self.lanes.contains_key(&key)

@@ -27,10 +27,13 @@ pub(crate) struct Links {
 /// The decision about a frame to send, or about one that has arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
+    /// The frame takes effect: send it, or act on the one that has arrived.
     Tell,
     /// The frame crossed one from this node, or is not needed.
     Ignore,
+    /// The frame makes no sense, and no crossing explains it.
     Anomaly,
+    /// The limit of watches is reached.
     TooMany,
 }
 
@@ -112,6 +115,7 @@ impl Links {
     }
 }
 
+/// Judges an unexpected frame. It is excused if it may have crossed one from this node, which uses up one crossing.
 fn allowed(crossings: &mut u32) -> Verdict {
     let Some(left) = crossings.checked_sub(1) else { return Verdict::Anomaly };
     *crossings = left;

@@ -12,7 +12,7 @@ use bytes::Bytes;
 const SPARE_MAX: usize = 16 * 1024 * 1024;
 /// Most buffers that are kept. A search looks at all of them.
 const BUFFERS_MAX: usize = 64;
-/// Shorter messages do without.
+/// Shorter messages are copied into a plain allocation, which is not reused.
 const LENGTH_MIN: usize = 4096;
 /// How long a buffer has to be unused before it is freed.
 const UNUSED_MAX: Duration = Duration::from_secs(1);
@@ -61,6 +61,7 @@ impl Drop for KeepsBuffers {
     }
 }
 
+/// Owns the bytes of a message, and makes its buffer a spare one when the message is dropped.
 struct MessageBuffer(Vec<u8>);
 
 impl AsRef<[u8]> for MessageBuffer {
@@ -81,7 +82,7 @@ struct Spare {
     /// The one that was used last is at the end.
     buffers: VecDeque<Vec<u8>>,
     bytes: usize,
-    /// The least number of buffers since this time.
+    /// The lowest number of spare buffers since `since`. That many were not needed in all that time.
     unused: usize,
     since: Option<Instant>,
     /// Number of connections. Without any, all buffers are freed.

@@ -81,6 +81,7 @@ impl Output {
 
     /// Writes a frame except for its end, `pieces`. The caller sends those after it, without copying them.
     pub(crate) fn open(&mut self, frame: &Frame<'_>, pieces: &[Bytes]) {
+        // Only one of the two buffers is used. Both are declared here so that they outlive `head`.
         let mut room;
         let mut long;
         let head = if frame.fits_head() {
@@ -177,6 +178,7 @@ impl Output {
             head.len().saturating_sub(PREFIX_LENGTH_MAX).saturating_add(chain.len()).saturating_add(payload.len());
         let length = pieces.iter().fold(here, |length, piece| length.saturating_add(piece.len()));
         let prefix_length = prefix_length(self.checksum.is_some());
+        // Without a checksum the prefix is shorter, so the unused zeros at the front are skipped.
         let head = head.get_mut(PREFIX_LENGTH_MAX.saturating_sub(prefix_length)..).unwrap_or_default();
         // All parts are bounded far below 4 GiB. The checksum is filled in below.
         if let Some(prefix) = head.first_chunk_mut() {
@@ -200,6 +202,7 @@ impl Output {
             checksum.update(piece);
         }
         let checksum = checksum.finalize();
+        // The checksum takes the four bytes before the body, which begins at `start`.
         let field = start.checked_sub(4).and_then(|field| self.bytes.get_mut(field..start));
         if let Some(field) = field {
             field.copy_from_slice(&checksum.to_le_bytes());

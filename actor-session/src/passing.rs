@@ -7,7 +7,7 @@ use crate::hello::Announced;
 
 /// How many messages of a queue are looked at.
 const PASSED_MAX: usize = 64;
-/// The messages that pass a large one take at most this part of the inbound bytes, so that it gets its credit in the end.
+/// Passing messages may take the peer's inbound bytes divided by this, so that the large one gets its credit in the end.
 const PART: u64 = 64;
 
 /// Decides which messages pass a queue.
@@ -17,7 +17,7 @@ pub(crate) struct Passing {
     bytes: u64,
 }
 
-/// What matters of a message.
+/// A waiting message, reduced to what decides whether it may pass or be passed.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Candidate {
     /// The actor whose messages it stays behind.
@@ -48,6 +48,7 @@ impl Passing {
                 continue;
             }
             let bytes = self.bytes.saturating_add(cost);
+            // Passing needs a large message to pass, none to the same actor, and room in the budget.
             if passed.is_empty() || passed.contains(&instance) || bytes > agreed.inbound_bytes_max / PART {
                 break;
             }

@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, ops::Bound};
 
 use super::event::CallKey;
 
-/// Largest number of actors with a queue. A peer returns too little credit in advance to have a tenth as many full.
+/// Largest number of actors with a queue. A peer that follows the protocol pauses less than a tenth of this: it returns
+/// too little credit in advance for more actors to fill up.
 const ACTORS_MAX: usize = 1024;
 
 /// A queue for each actor that is paused, was resumed and has not got all of its requests yet, or has used up its share of

@@ -26,6 +26,7 @@ impl<'a> ReplyBytes<'a> {
         if reply.len() > COPIED_MAX {
             return self.batch.slice_ref(reply);
         }
+        // The reply's position in the batch. If the current copy covers it, the reply shares that copy.
         let start = reply.as_ptr().addr().wrapping_sub(self.batch.as_ptr().addr());
         let copied = self.copy.get(start.wrapping_sub(self.start)..).and_then(|copy| copy.get(..reply.len()));
         if let Some(copied) = copied {

@@ -55,20 +55,14 @@ pub(crate) struct Queued {
 /// The state of a call of this node, as seen by its caller.
 #[derive(Debug)]
 pub(crate) enum CallState {
-    Free {
-        next: u32,
-    },
+    /// The entry is unused. Free entries form a list, in which `next` is the index of the following one.
+    Free { next: u32 },
     /// Nothing was sent: the call waits in the queue.
     Waiting(Box<Pending>),
     /// The call has a slot, and the peer may have seen it.
-    Begun {
-        slot: u16,
-    },
+    Begun { slot: u16 },
     /// The outcome waits for the caller. It holds this much of the peer's credit.
-    Answered {
-        result: Result<ReplyBody, SystemError>,
-        cost: u64,
-    },
+    Answered { result: Result<ReplyBody, SystemError>, cost: u64 },
 }
 
 /// A call of this node.

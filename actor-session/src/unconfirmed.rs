@@ -83,6 +83,7 @@ impl Unconfirmed {
     /// Forgets the casts that were sent before the call of this generation was made, because its reply has arrived.
     #[inline]
     pub(crate) fn call_answered(&mut self, generation: u32) {
+        // Generations wrap around. A difference in the upper half means that the run's generation is the older one.
         while let Some(run) = self.runs.front()
             && run.generation.wrapping_sub(generation) > u32::MAX / 2
         {
@@ -94,6 +95,7 @@ impl Unconfirmed {
     /// Forgets as many casts as must have arrived, because the credit of `casts` more has come back.
     pub(crate) fn credited(&mut self, casts: u32) {
         self.credited = self.credited.saturating_add(casts.into());
+        // The credit does not say which casts it is for. Assume that it covers all those on other streams first.
         self.confirm(self.credited.saturating_sub(self.sent_on_bulk));
     }
 

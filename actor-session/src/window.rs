@@ -30,7 +30,7 @@ const NEAR: Duration = Duration::from_micros(200);
 /// How long a small message counts after it was sent. A stream of 64 KiB items carries a fifth in this time, so this is
 /// not worth it for a few small messages in a second.
 const SHARE_AGE: Duration = Duration::from_millis(50);
-/// So many small messages make it likely that more follow, if none is older than that when the next one comes.
+/// More small messages are expected after this many, each within `SHARE_AGE` of the one before.
 const SHARE_FROM: u32 = 4;
 /// From this round trip on, a path is long. Timers are then precise enough to pace chunks, and a late report shows a queue
 /// rather than a busy thread.
@@ -39,11 +39,11 @@ const LONG: Duration = Duration::from_millis(8);
 const SHORT_GAIN: f64 = 2.0;
 /// On a long path, at most the chunks of this part of a round trip leave at once.
 const BURST: f64 = 0.125;
-/// A longer round trip that was measured among the peer's chunks is taken for the queue of a slow link.
+/// A longer round trip is not trusted if the peer sent chunks meanwhile: the report has probably queued behind them.
 const CROSSED_MAX: Duration = Duration::from_millis(250);
 /// The most that is assumed instead, if no round trip is known. Few paths on the ground take longer.
 const ASSUMED_MAX: Duration = Duration::from_millis(400);
-/// About so many chunks of a window give a sample of the rate.
+/// Roughly how many samples of the rate are taken for each window of chunks.
 const SAMPLES: u64 = 64;
 /// Least time between two measurements of the round trip. A measurement begins when nothing is in flight.
 const SAMPLE_AGE: Duration = Duration::from_secs(1);
@@ -54,7 +54,9 @@ const DRAIN_AGE: Duration = Duration::from_secs(10);
 /// them.
 #[derive(Debug, Clone, Copy, Default)]
 struct Bounds {
+    /// The minimum of the window.
     least: u64,
+    /// The receiver sends a report when this many bytes have arrived.
     news: u64,
 }
 
@@ -77,6 +79,7 @@ pub(crate) struct WindowOut {
     bounds: Bounds,
     /// The largest window: what the receiver has room for.
     most: u64,
+    /// The window that the measured rate and round trip call for. `allowed` adjusts it to the present traffic.
     length: u64,
     /// The window that a long path needs, which may be less than the minimum.
     needed: u64,
@@ -108,6 +111,7 @@ pub(crate) struct WindowOut {
     moved: Option<Instant>,
 }
 
+/// The time from the sending of one chunk to the report that it has arrived.
 #[derive(Debug)]
 struct WindowRound {
     /// The round ends when `arrived` reaches this value.
@@ -147,9 +151,11 @@ impl WindowOut {
         // trip of 20 us can look like 400 us.
         match (self.measured, self.shared) {
             (Some(_), _) if !self.is_long() => self.bounds.least,
+            // Small messages are expected, and would wait behind everything in flight.
             (_, Some(_)) if self.round_trip.is_some_and(|(time, _)| time < NEAR) => self.bounds.least / SHARED_NEAR,
             (_, Some(_)) if self.length <= self.bounds.least => self.needed.max(self.bounds.least / SHARED),
             (_, Some(_)) => self.length,
+            // No small messages are expected, so throughput comes first.
             (_, None) => self.length.max(self.in_patience).min(self.most),
         }
     }
@@ -228,6 +234,7 @@ impl WindowOut {
         self.shared = self.shared.filter(|until| *until > now);
         let was_empty = self.is_empty();
         self.sent = self.sent.saturating_add(length as u64);
+        // Nothing is queued before these bytes, so their report shows the round trip of the path itself.
         if was_empty && !self.is_empty() {
             let age = self.round_trip.map(|(_, at)| now.saturating_duration_since(at));
             if age.is_none_or(|age| age >= SAMPLE_AGE) {
@@ -241,6 +248,7 @@ impl WindowOut {
             self.rate.send(now, self.sent, self.bounds.news.max(self.length / SAMPLES));
         }
         if let Some(round_trip) = self.long_round_trip() {
+            // The part of a round trip that these bytes take at the intended pace.
             let part = length as f64 / (self.length as f64 * self.congestion.gains(round_trip).pace);
             self.pacer.send(now, round_trip.mul_f64(part.min(1.0)), round_trip.mul_f64(BURST));
         }
@@ -312,6 +320,7 @@ impl WindowOut {
         if round.was_full && (self.congestion.is_queued() || !self.is_long()) {
             self.rate.age();
         }
+        // A new measurement needs an empty path, which a busy sender only gets by pausing.
         self.drains = self.round_trip.is_some_and(|(_, sampled)| now.saturating_duration_since(sampled) >= DRAIN_AGE);
     }
 }

@@ -43,6 +43,7 @@ impl<'a> Reader<'a> {
     /// Reads a number of up to 64 bits in LEB128. Only the shortest form is valid.
     #[inline(always)]
     pub(crate) fn varint(&mut self, field: &'static str) -> Result<u64, Malformed> {
+        // Numbers of one or two bytes are read inline.
         let (value, after) = match self.0 {
             [low @ ..0x80, rest @ ..] => (u64::from(*low), Self(rest)),
             [low, high @ 1..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, Self(rest)),
@@ -64,6 +65,7 @@ impl<'a> Reader<'a> {
             }
             value |= bits << shift;
             if byte < 0x80 {
+                // A last byte of zero adds nothing, so a shorter form exists.
                 return if byte == 0 { Err(Malformed(field)) } else { Ok((value, self)) };
             }
         }
@@ -158,7 +160,7 @@ pub(crate) struct Head<'a> {
 impl<'a> Head<'a> {
     pub(crate) const ROOM: [u8; HEAD_LENGTH] = [0; HEAD_LENGTH];
 
-    /// The bytes are apart from the position, so that the position can stay in a register.
+    /// Borrows the bytes instead of owning them, so that the compiler can keep `end` in a register.
     #[inline]
     pub(crate) fn new(bytes: &'a mut [u8; HEAD_LENGTH]) -> Self {
         Self { bytes, end: PREFIX_LENGTH_MAX }

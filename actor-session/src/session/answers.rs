@@ -49,6 +49,7 @@ impl Session {
         Some(slot.instance)
     }
 
+    /// Sends the result of a call, or `ReplyTooLarge`.
     #[inline(always)]
     fn answer_call(&mut self, id: CallId, instance: u64, thrown: bool, body: &mut EncodeBuffer) {
         let length = body.len() as u64;
@@ -58,13 +59,15 @@ impl Session {
             let error = SystemError::ReplyTooLarge { length, limit };
             return self.answer_error(id, instance, &error);
         }
+        // The common case: a short reply that has credit, and nothing to stay behind, goes straight to the output.
         if self.answers.is_empty()
             && !self.lanes.contains(LaneKey::From(instance))
             && let Some(payload) = body.as_slice()
             && payload.len() <= self.agreed.chunk_length_max as usize
             && self.replies_out.take(self.replies_out.cost(length))
         {
-            // Replies of the node itself may never cease: it answers each packet of a relayed connection.
+            // Instance 0 is the node itself. It answers each packet of a relayed connection, so waiting for a receipt of
+            // its replies might never end.
             self.needs_receipt |= instance != 0;
             self.wire.main.output.message(&Frame::Reply { id, thrown, total: None, payload });
             self.inbound.release(id, self.wire.main.output.epoch());
@@ -137,7 +140,8 @@ impl Session {
             return false;
         }
         let candidates = self.answers.iter().map(|Answer { instance, what, body, .. }| {
-            // The report of an end may be a receipt. It keeps its place, as a reply of the node does.
+            // A `Terminated` frame may serve as a receipt, so it must keep its place. Instance 0 ensures that: such a
+            // message neither passes nor is passed.
             let instance = if matches!(what, What::Terminated { .. }) { 0 } else { *instance };
             let cost = body.len() as u64;
             Some(Candidate { instance, cost, is_large: what.is_cut(cost, self.agreed.chunk_length_max) })
@@ -154,6 +158,7 @@ impl Session {
         self.wire.main.output.frame(&Frame::Error { id, error: &errors::encode(error) });
     }
 
+    /// Queues a message of an actor behind the waiting replies, and sends those that have credit.
     fn answer(&mut self, instance: u64, what: What, body: EncodeBuffer) {
         let length = body.len() as u64;
         self.answers_bytes = self.answers_bytes.saturating_add(length);
@@ -167,6 +172,8 @@ impl Session {
         self.answer(instance, What::Error { id }, body);
     }
 
+    /// Writes a message for which credit was taken. It goes to its actor's lane instead if it needs chunks, or if it
+    /// would overtake that lane.
     fn begin_answer(&mut self, answer: Answer) {
         let Answer { instance, what, body, .. } = answer;
         let lane = LaneKey::From(instance);

@@ -142,6 +142,7 @@ impl Session {
     pub(super) fn tell_arrival(&mut self) {
         let bytes = self.window_in.take();
         self.window_out.cross(bytes);
+        // In this frame, stream 0 is the first stream, and those for large messages count from 1.
         if self.wire.bulk.is_empty() {
             return self.wire.main.output.frame(&Frame::Arrived { stream: 0, bytes });
         }
@@ -158,6 +159,7 @@ impl Session {
         let goodbye = Goodbye::from_wire(code & !ALL_ANSWERED, text);
         let (_, streams) = self.goodbyes.get_or_insert((goodbye, 0));
         *streams = streams.saturating_add(1);
+        // The first stream has a goodbye too, so there is one more than there are streams for large messages.
         if *streams > self.wire.bulk.len()
             && let Some((goodbye, _)) = self.goodbyes.take()
         {

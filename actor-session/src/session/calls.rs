@@ -25,7 +25,7 @@ use crate::{
     request::{CallState, Pending},
 };
 
-/// How many times as many bytes may wait for one paused actor as remain free for all.
+/// The bytes that wait for one paused actor may be at most this multiple of the bytes that are still free.
 const PAUSED_BYTES_PER_FREE: u64 = 3;
 
 impl Session {
@@ -65,7 +65,7 @@ impl Session {
     ) -> Result<CallKey, SystemError> {
         self.admit(call, body)?;
         let call = &self.for_peer(call);
-        // Only the rare cases need the time.
+        // The current time follows from the deadline. Only the rare cases compute it.
         let now = move || call.deadline.checked_sub(remaining).unwrap_or(call.deadline);
         let mut deadline = call.deadline;
         if remaining > self.limits.call_deadline_max {
@@ -73,6 +73,7 @@ impl Session {
             remaining = self.limits.call_deadline_max;
         }
         self.timeout_moved |= keep_earlier(&mut self.deadline_next, deadline);
+        // The common case: write the call straight to the output. Credit is taken last, because no later check may fail.
         if let Some(payload) = self.writable_at_once(call.instance, body)
             && !self.flights.is_crowded()
             && let Some(slot) = self.flights.next_slot()
@@ -129,6 +130,7 @@ impl Session {
         let call = &self.for_peer(call);
         let has_deadline = call.timeout < FOR_EVER;
         let deadline = if has_deadline { Some(call.deadline.min(self.latest_deadline(now))) } else { None };
+        // A cast needs two kinds of credit. The first is only checked here, so that it is not lost if the second is missing.
         if let Some(payload) = self.writable_at_once(call.instance, &body)
             && self.casts_out.has(1)
             && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
@@ -218,6 +220,7 @@ impl Session {
         key.0.is_some_and(|key| self.withdraw(now, key))
     }
 
+    /// Notes that an outcome has left the session, and frees the credit that it held.
     #[inline]
     fn answer_taken(&mut self, cost: u64) {
         self.replies_in.consume(cost);
@@ -310,6 +313,7 @@ impl Session {
         Err(SystemError::Unencodable { method: clip(call.method.name, METHOD_NAME_LENGTH_MAX).into(), why: why.into() })
     }
 
+    /// Fails with `Overloaded` if the queues have no room for one more request of this length.
     #[inline]
     fn admit_waiting(&self, instance: u64, length: u64) -> Result<(), SystemError> {
         if self.waiting.is_empty() && self.paused.count() == 0 {
@@ -348,6 +352,7 @@ impl Session {
         body.as_slice().filter(|payload| payload.len() <= self.agreed.chunk_length_max as usize)
     }
 
+    /// Copies what a request borrows from its caller, so that it can wait.
     fn pending(
         &mut self,
         is_cast: bool,
@@ -361,6 +366,7 @@ impl Session {
         Pending { is_cast, instance, behind: instance, place: None, method, deadline, trace, chain, body }
     }
 
+    /// Appends a request to the connection's queue, and begins those that have room.
     fn wait(
         &mut self,
         now: Instant,
@@ -391,6 +397,7 @@ fn unreadable(method: &str, error: &CodecError) -> SystemError {
     SystemError::Unencodable { method: clip(method, METHOD_NAME_LENGTH_MAX).into(), why: error.to_string().into() }
 }
 
+/// Returns the length that counts for credit: payload and call chain.
 #[inline]
 fn cost_length(call: &OutgoingCall<'_>, payload: &[u8]) -> u64 {
     (payload.len() as u64).saturating_add(call.chain.len() as u64)

@@ -29,6 +29,8 @@ impl Session {
         self.end(&error.clone(), error, &lost);
     }
 
+    /// Ends all calls and watches. `sent` is the error for calls that the peer may have executed, and `unsent` for all
+    /// others. `lost` is reported for each watched actor.
     fn end(&mut self, sent: &SystemError, unsent: SystemError, lost: &Terminated) {
         if self.is_closed() {
             return;
@@ -65,6 +67,7 @@ impl Session {
         if self.is_attached() {
             let goodbye = reason.goodbye();
             let (code, text) = goodbye.to_wire();
+            // With `ALL_ANSWERED`, the peer knows that its calls without a reply were not executed.
             let is_idle = matches!(reason, CloseReason::OwnGoodbye(_)) && self.inbound.busy() == 0;
             let code = if is_idle { code | ALL_ANSWERED } else { code };
             for stream in self.wire.iter_mut() {

@@ -100,12 +100,14 @@ impl Session {
         }
     }
 
+    /// Sends the control frames that have waited for the connection.
     pub(super) fn flush_early(&mut self) {
         for frame in std::mem::take(&mut self.early).iter().flat_map(|body| Frame::parse(body)) {
             self.send_control(&frame);
         }
     }
 
+    /// Sends a control frame, or keeps it in `early` until there is a connection.
     fn send_control(&mut self, frame: &Frame<'_>) {
         if self.failed.is_some() || self.is_closed() {
             return;

@@ -31,11 +31,13 @@ impl Session {
         request: &Request<'_>,
         batch: &Bytes,
     ) -> Result<(), CloseReason> {
+        // `total` is set only if the message comes in chunks. The payload is then its first chunk.
         let method = self.method(on, request.method)?;
         let length = request.total.unwrap_or(request.payload.len() as u64);
         let limit = self.agreed.message_length_max;
         self.note_part(request.total, request.payload);
         let slot = self.inbound.begin(id, self.wire.main.output.epoch())?;
+        // Only this call fails. Its slot stays taken until its remaining chunks have arrived and were dropped.
         if length > limit {
             slot.state = InboundState::Refused { left: length };
             slot.epoch = self.wire.main.output.epoch();
@@ -87,6 +89,7 @@ impl Session {
             length.saturating_add(request.chain.len() as u64),
             "bytes of calls and casts",
         )?;
+        // For a cast, 0 stands for no deadline.
         let remaining = match request.remaining_ms {
             0 => FOR_EVER,
             ms => Duration::from_millis(ms).min(self.limits.call_deadline_max),
@@ -143,6 +146,7 @@ impl Session {
                         self.unconfirmed.call_answered(key.generation);
                         self.finish(key, Ok(reply_body(thrown, replies.take(payload))), cost);
                     }
+                    // The call was cancelled, or its deadline has passed.
                     None => {
                         self.replies_in.consume(cost);
                         self.events.push_back(Event::LateReply);
@@ -152,6 +156,7 @@ impl Session {
             Some(total) => {
                 let chunk = self.agreed.chunk_length_max;
                 let mut partial = Partial::begin(thrown, cost, now, (payload, total), chunk, &self.buffered)?;
+                // No caller waits any more. The chunks are still counted, to find the end of the reply.
                 if flight.call.is_none() {
                     partial.assembly.discard();
                     self.events.push_back(Event::LateReply);
@@ -163,6 +168,7 @@ impl Session {
     }
 
     pub(super) fn receive_error(&mut self, id: CallId, error: &[u8]) -> Result<(), CloseReason> {
+        // 5 is the kind of an ERROR frame.
         let error = errors::decode(error).ok_or(FrameError::Malformed { kind: 5, field: "error" })?;
         let Some(flight) = self.flights.known(id).filter(|flight| flight.reply.is_none()) else {
             return self.anomaly("an error for an unknown call");
@@ -190,6 +196,7 @@ impl Session {
         payload: &[u8],
     ) -> Result<(), CloseReason> {
         self.is_partial = true;
+        // On streams for large messages, `note_arrival` counts all bytes.
         if on.is_none() {
             self.window_in.arrive(payload.len());
         }
@@ -205,12 +212,14 @@ impl Session {
         let Some(slot) = self.inbound.latest(id) else { return self.anomaly("the cancellation of an unknown call") };
         let was_cancelled = std::mem::replace(&mut slot.cancelled, true);
         match &slot.state {
+            // The owner has not seen the call yet, so the session answers it.
             InboundState::Receiving(_) => {
                 let cost = slot.cost;
                 self.requests_in.consume(cost);
                 self.refuse(id, &SystemError::Cancelled);
                 self.inbound.release(id, self.wire.main.output.epoch());
             }
+            // The error was sent already, and no more chunks will follow.
             InboundState::Refused { .. } => {
                 let epoch = slot.epoch;
                 self.inbound.release(id, epoch);
@@ -354,8 +363,8 @@ impl Session {
         self.refuse(id, error);
     }
 
-    /// Returns the time at which the first of the peer's incomplete messages will have waited for too long for its next
-    /// chunk, or the schema that this node has asked for.
+    /// Returns the earliest time at which the peer is overdue: with the next chunk of a call or a cast, or with a schema
+    /// that this node has asked for.
     pub(super) fn stalls_at(&self) -> Option<Instant> {
         let casts =
             self.wire.iter().flat_map(|stream| &stream.partial_casts).flatten().map(|cast| cast.assembly.latest());
@@ -380,6 +389,7 @@ impl Session {
         }
     }
 
+    /// Returns the method that the peer has defined under this index, and counts one use of a method.
     #[inline]
     fn method(&mut self, on: ByteStreamId, index: u32) -> Result<Arc<RemoteMethod>, CloseReason> {
         self.unused_methods = self.unused_methods.saturating_sub(1);

@@ -26,7 +26,7 @@ impl Session {
             return;
         }
         loop {
-            // The queues take turns.
+            // The connection's queue and those of single actors take turns. A short request passes only if all are stuck.
             let has_taken = self.take_first_waiting(now);
             let has_resumed = self.begin_resumed(now);
             if !has_taken && !has_resumed && !self.let_request_pass() {
@@ -43,7 +43,8 @@ impl Session {
         let chunk = self.agreed.chunk_length_max as usize;
         let candidates = self.waiting.iter().map(|key| {
             let pending = self.calls.waiting(*key)?;
-            // A request that stays behind those to another actor keeps its place, as one to the node does.
+            // A request that stays behind those to another actor must keep its place. Instance 0 ensures that: such a
+            // request neither passes nor is passed.
             let instance = if pending.behind == pending.instance { pending.instance } else { 0 };
             Some(Candidate { instance, cost: pending.length(), is_large: pending.body.len() > chunk })
         });
@@ -61,6 +62,7 @@ impl Session {
                 let length = pending.body.len() as u64;
                 let whole_length = pending.length();
                 let limit = self.agreed.message_length_max;
+                // An actor with too many calls in flight gets a queue of its own. `push` below moves the request there.
                 if length <= limit && pending.is_over_share(&self.flights, &self.paused) {
                     self.paused.hold_back(pending.behind);
                 }
@@ -100,6 +102,7 @@ impl Session {
     /// Begins a call or a cast for which credit was taken.
     pub(super) fn begin(&mut self, now: Instant, key: CallKey) {
         let Some(entry) = self.calls.get_mut(key) else { return };
+        // Slot 0 is a placeholder. A call gets its real slot below, and a cast ends there.
         let CallState::Waiting(mut pending) = std::mem::replace(&mut entry.state, CallState::Begun { slot: 0 }) else {
             return;
         };
@@ -110,6 +113,7 @@ impl Session {
         let lane = LaneKey::To(pending.behind);
         let whole = body.len() <= self.agreed.chunk_length_max as usize && !self.lanes.contains(lane);
         let id = if pending.is_cast {
+            // The sender of a cast only waits for it to begin. An empty reply reports that.
             self.finish(key, Ok(ReplyBody::Value(Bytes::new())), 0);
             None
         } else {
@@ -136,6 +140,7 @@ impl Session {
         self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: self.unsent.count(total) });
     }
 
+    /// Writes a request as one frame on the first stream. `id` is `None` for a cast.
     fn write_whole(&mut self, now: Instant, id: Option<CallId>, pending: &Pending, body: EncodeBuffer) {
         let method = self.method_index(None, &pending.method.key());
         let request = pending.request(now, method, None);
@@ -181,6 +186,7 @@ impl Session {
         let id = CallId { slot, generation: flight.generation };
         match stage {
             FlightStage::Free => {}
+            // The peer has seen nothing of the call, so its slot and its credit are free at once.
             FlightStage::Queued => {
                 self.lanes.remove_call(LaneKey::To(instance), slot);
                 self.release_flight(slot);
@@ -216,6 +222,7 @@ impl Session {
         self.deliveries.push(Delivery { to, reply: Some(reply) });
     }
 
+    /// Keeps an outcome until its caller takes it, and notifies the caller.
     fn hold(&mut self, key: CallKey, result: Result<ReplyBody, SystemError>, cost: u64) {
         let Some(entry) = self.calls.get_mut(key) else { return self.replies_in.consume(cost) };
         entry.state = CallState::Answered { result, cost };

@@ -17,7 +17,7 @@ use crate::{
 /// With this many bytes of small messages, a caller does not wait for others to add theirs. That is about 150 calls,
 /// which the peer can run while the next ones are made.
 const SEND_LENGTH: usize = 8 * 1024;
-/// The fewest messages that count as such. A write costs as much as several calls of a few kibibytes.
+/// `SEND_LENGTH` applies only from this many messages on. A write costs as much as several calls of a few kibibytes.
 const SEND_MESSAGES: usize = 8;
 /// With this many bytes, a caller does not wait however few messages they are. The peer reads as much at once.
 const SEND_LENGTH_MAX: usize = 64 * 1024;
@@ -57,7 +57,8 @@ impl Session {
         if self.wire.main.output.messages() > 0 || !self.lanes.is_empty() {
             self.end_rest();
         }
-        // Messages that begin streams have no reason to overtake their items.
+        // Small messages that overtake chunks make the window shrink, so that later ones wait less. Messages that open
+        // streams of items do not count: they have no reason to overtake those items.
         let begin_streams = std::mem::take(&mut self.streams.opened_lately);
         if self.wire.main.output.messages() > begin_streams && !self.lanes.is_empty() {
             self.window_out.share(now);
@@ -254,6 +255,7 @@ impl Session {
         self.keepalive.as_ref().is_some_and(Keepalive::pong_due)
     }
 
+    /// Writes the frames that the peer is owed: credit, a pong, and the report of arrived chunks.
     fn write_what_is_due(&mut self) {
         if self.failed.is_some() {
             return;
@@ -295,6 +297,7 @@ impl Session {
             if is_chunk && bulk.is_none() {
                 self.window_out.send(now, pieces.iter().map(Bytes::len).sum());
             }
+            // Only the frame's head goes through the output buffer. The pieces follow it in `out`, without a copy.
             self.write_from_lane(now, bulk, message, &pieces, is_large, is_done);
             message.begun = true;
             moved = moved.saturating_add(self.wire.get_mut(bulk).output.take(out));
@@ -302,6 +305,7 @@ impl Session {
                 moved = moved.saturating_add(piece.len());
                 out.push_back(piece);
             }
+            // The call's slot must not be reused before the stream has arrived up to here.
             if let (Some(stream), What::Call { slot, .. }) = (bulk, &message.what)
                 && let Some(flight) = self.flights.get_mut(*slot)
             {
@@ -374,6 +378,7 @@ impl Session {
             }
         };
         self.wire.get_mut(on).output.open(&frame, pieces);
+        // After the message's last frame, release what it has held.
         if !is_done {
             return;
         }
