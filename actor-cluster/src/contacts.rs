@@ -54,6 +54,7 @@ impl Contacts {
     pub(crate) async fn answer(&mut self) -> NodeId {
         match self.answers.recv().await {
             Some(node) => node,
+            // No task is left that tries a contact, so none will answer.
             None => std::future::pending().await,
         }
     }

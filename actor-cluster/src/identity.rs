@@ -36,6 +36,7 @@ impl Identity {
     }
 }
 
+// The description does not count, so an identity without one equals the complete identity.
 impl PartialEq for Identity {
     fn eq(&self, other: &Self) -> bool {
         (self.node, self.life) == (other.node, other.life)
@@ -60,6 +61,7 @@ impl foca::Identity for Identity {
     }
 }
 
+/// Serializes the description as if it were not in an `Arc`.
 mod shared {
     use std::sync::Arc;
 

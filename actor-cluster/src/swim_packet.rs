@@ -56,6 +56,7 @@ impl SwimPacket {
         // unknown member asks for it.
         let is_feed = header.message == Message::Feed;
         let introduces_itself = is_feed || header.message == Message::Announce;
+        // After the header come the number of updates, in two bytes, and the updates. Both may be missing.
         let (count, mut rest) = rest.split_first_chunk().unwrap_or((&[0, 0], &[]));
         let count = if is_feed { 0 } else { u16::from_be_bytes(*count) };
         let mut updates = Vec::with_capacity(usize::from(count));

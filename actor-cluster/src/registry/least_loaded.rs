@@ -24,6 +24,8 @@ impl Placement for LeastLoaded {
     fn choose(&self, candidates: &[Member]) -> Option<NodeId> {
         self.shared.want_loads();
         self.shared.with(|state| {
+            // A report does not include the actors that this node has placed since. Adding them keeps a burst of
+            // placements from going to one node. `times` counts a node's reports, so a new one resets that count.
             let load = |member: &&Member| {
                 let told = state.directory.load(member.id());
                 let placed = state.placed.get(&member.id()).filter(|(times, _)| *times == told.times);

@@ -46,8 +46,9 @@ const EARLY_COMPARISONS: usize = 3;
 const RECONTACTS: usize = 3;
 /// The pause between contacts grows by one period for each group of this many members.
 const RECONTACTING: u32 = 16;
-/// How many dead members are contacted, and for how many departed members the reason is remembered.
+/// Most entries in each of the tables `lost`, `gone` and `wanted`.
 const LOST_MAX: usize = 1024;
+/// How many former members are listed.
 const DEPARTED_MAX: usize = 256;
 /// How long to wait for a requested member before it is requested again.
 const WANT_TIME: Duration = Duration::from_secs(1);
@@ -75,6 +76,7 @@ pub(crate) struct Swim {
     random: SmallRng,
     compare_pauses: Pauses,
     runtime: Runtime,
+    /// The timers by due time. The number, from `timers_made`, keeps those with the same time apart and in order.
     timers: BTreeMap<(Instant, u64), Event>,
     timers_made: u64,
     sends: VecDeque<(Identity, Message)>,
@@ -107,15 +109,20 @@ struct Suspicion {
     is_own: bool,
 }
 
+/// What to do when a timer is due.
 enum Event {
     Foca(Timer<Identity>),
+    /// Check the suspects.
     Look,
+    /// Contact some of the dead members.
     Recontact,
+    /// Compare the known members with those of a random other member.
     Compare,
 }
 
 impl Swim {
     pub(crate) fn new(own: Identity, times: Times, packet_length: usize, now: Instant) -> Self {
+        // The node's id is the only source of randomness, so a simulation repeats.
         let bits = own.node.to_bits();
         let seed = (bits >> 64) as u64 ^ bits as u64;
         let mut swim = Self {
@@ -187,6 +194,7 @@ impl Swim {
                 self.settle(now, handled);
                 self.want(now, from, unknown);
             }
+            // The sender is unknown here. Drop its packet, and ask it to describe itself.
             None => self.want(now, from, vec![from]),
         }
     }
@@ -208,6 +216,7 @@ impl Swim {
     /// Objects to a suspicion that another member has against this node.
     fn doubted(&mut self, now: Instant, life: u32, incarnation: u16) {
         let own = self.foca.identity().clone();
+        // `foca` objects by itself when it learns that this node is suspected.
         if own.life == life {
             self.apply(now, [Member::new(own, incarnation, State::Suspect)], KEEP_TO_ITSELF);
         }
@@ -261,6 +270,7 @@ impl Swim {
         self.timers.first_key_value().map(|((at, _), _)| *at)
     }
 
+    /// Runs the timers that are due.
     pub(crate) fn tick(&mut self, now: Instant) {
         if let Some(due) = self.next_timeout()
             && now.saturating_duration_since(due) > LATE
@@ -453,6 +463,7 @@ impl Swim {
         }
     }
 
+    /// Records that a member is gone. Only a dead one is contacted again, because it may be behind a partition.
     fn down(&mut self, identity: Identity) {
         let why = self.gone.get(&identity.node).copied().unwrap_or(MemberState::Dead);
         if why == MemberState::Dead {
@@ -469,6 +480,7 @@ impl Swim {
         self.changed = true;
     }
 
+    /// Adapts `foca` to the size of the cluster, and to this node's slowness.
     fn configure(&mut self) {
         self.size = self.size();
         let configured = self.foca.set_config(config(&self.times, self.size + 1, self.slowness, self.packet_length));
@@ -492,7 +504,7 @@ impl Swim {
                 suspicion.told = now;
                 self.sends.push_back((identity.clone(), Message::Doubt { life: identity.life, incarnation }));
             }
-            // Otherwise, the member that suspected it first should declare it dead.
+            // The member that raised the suspicion should declare the suspect dead. The others give it time to do so.
             let patience = if suspicion.is_own { Duration::ZERO } else { OVERDUE };
             let limit = self.times.suspicion * (self.slowness + 1) + patience;
             if now.saturating_duration_since(suspicion.since) >= limit {
@@ -514,6 +526,7 @@ impl Swim {
 
     /// Contacts some of the dead members, in turn. They may be behind a partition that has ended.
     fn recontact(&mut self, now: Instant) {
+        // Continue after the member that was contacted last, and wrap around.
         let after = (std::ops::Bound::Excluded(self.recontacted), std::ops::Bound::Unbounded);
         let turn: Vec<_> =
             self.lost.range(after).chain(self.lost.iter()).take(RECONTACTS).map(|(_, lost)| lost.clone()).collect();
@@ -525,7 +538,7 @@ impl Swim {
     }
 }
 
-#[allow(clippy::expect_used, reason = "the numbers stand here")]
+#[allow(clippy::expect_used, reason = "each number is at least 1")]
 fn config(times: &Times, members: usize, slowness: u32, packet_length: usize) -> Config {
     let number = |number: usize| NonZeroUsize::new(number).expect("not zero");
     // If each of `n` members passes a change on to `k` others, all but `n / e^k` of them hear of it.
