@@ -25,7 +25,7 @@ impl LostChildren {
         });
     }
 
-    /// Warns once of the children that the last end has cost.
+    /// Logs the children that were lost when the supervisor last ended, once.
     pub(crate) fn warn(&self) {
         let Some(names) = lock(&self.0).take() else { return };
         tracing::warn!(

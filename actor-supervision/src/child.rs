@@ -28,6 +28,7 @@ pub struct Child<S> {
 /// Makes a child for each start of its supervisor.
 pub(crate) enum Make<S> {
     Alone(Arc<MakeChild<S>>),
+    /// The child gets the references of its siblings.
     Wired(Arc<MakeWired<S>>),
 }
 
@@ -36,8 +37,10 @@ type MakeWired<S> = dyn Fn(Siblings<S>) -> Box<dyn ChildDriver<S>> + Send + Sync
 /// The dispatcher on which a child runs.
 #[derive(Clone)]
 pub(crate) enum Bound {
+    /// The supervisor's dispatcher, if it has one.
     AsSiblings,
     To(Dispatcher),
+    /// No dispatcher, even if the supervisor has one.
     Nowhere,
 }
 

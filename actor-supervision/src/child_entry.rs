@@ -50,6 +50,7 @@ impl<S: ActorSystem> ChildEntry<S> {
         Self { name, spec, driver, waker, state: ChildState::Stopped, started: now, past: None }
     }
 
+    /// Returns the child's name. A child that a factory made is named by its key.
     pub(crate) fn name(&self, key: Key) -> String {
         self.name.as_deref().map_or_else(|| key.to_string(), str::to_owned)
     }

@@ -1,4 +1,4 @@
-//! How a supervisor or an actor group comes to its end.
+//! The stages in which a supervisor or an actor group stops.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub(crate) const AT_ONCE: bool = true;
 /// Records whether a supervisor or an actor group was asked to stop, has stopped what runs below it, and has ended.
 #[derive(Default)]
 pub(crate) struct Lifecycle {
-    /// Set when it has to end, to `true` if at once.
+    /// `None` until a stop is requested. Then `true` if it must end at once, without waiting for its children to stop.
     asked: watch::Sender<Option<bool>>,
     /// `true` when no child or member is left.
     stopped: watch::Sender<bool>,
@@ -23,6 +23,7 @@ pub(crate) struct Lifecycle {
 }
 
 impl Lifecycle {
+    /// Requests a stop. A later graceful request does not weaken one to stop at once.
     pub(crate) fn ask_to_stop(&self, at_once: bool) {
         self.asked.send_modify(|asked| *asked = Some(asked.unwrap_or_default() || at_once));
     }

@@ -11,6 +11,7 @@ pub(crate) type Names = HashMap<Arc<str>, Arc<Named>>;
 
 /// The reference or the handle of a child.
 pub(crate) struct Named {
+    /// An `ActorRef`, a `Tree` or an `ActorGroup`.
     actor: Box<dyn Any + Send + Sync>,
     /// The `ErasedRef` of a child that is one actor.
     erased: Option<Box<dyn Any + Send + Sync>>,

@@ -30,8 +30,10 @@ pub(crate) trait Nestable<S>: Clone + Send + Sync + 'static {
     fn shared(handle: &Self::Handle) -> &Shared<S>;
 }
 
+/// Drives such a child. Each start uses a clone of the builder.
 pub(crate) struct Nested<S, B: Nestable<S>> {
     builder: B,
+    /// The handle from the latest start, and a future that waits for its end.
     running: Option<(B::Handle, BoxFuture<'static, ExitReason>)>,
 }
 

@@ -42,6 +42,7 @@ pub(crate) fn dot(name: &str, children: &[ChildInfo]) -> String {
     out
 }
 
+/// Writes a graph node and everything below it. Returns the node's number, which it takes from `next`.
 fn nodes(name: &str, words: &str, children: &[ChildInfo], next: &mut usize, out: &mut String) -> usize {
     let own = *next;
     *next += 1;

@@ -29,10 +29,11 @@ pub(crate) enum Command<S> {
     Stop(String, oneshot::Sender<Result<(), ChildError>>),
     Restart(String, oneshot::Sender<Result<(), ChildError>>),
     Remove(String, oneshot::Sender<Result<(), ChildError>>),
+    /// Only wakes the supervisor. The request to stop is in its `Lifecycle`.
     End,
 }
 
-/// Children. A child that is a supervisor comes with an interface to its own children.
+/// The reply to `Command::List`. A child that is a supervisor comes with an interface to its own children.
 pub(crate) type Listed = Vec<(ChildInfo, Option<Arc<dyn NestedSupervisor>>)>;
 
 pub(crate) struct Shared<S> {

@@ -25,11 +25,12 @@ pub(crate) struct Shown {
 type Children = BTreeMap<Key, (ChildReport, Option<Weak<dyn NestedSupervisor>>)>;
 
 impl Shown {
+    /// Sets the id and the strategy of the supervisor. Only the first call has an effect.
     pub(crate) fn identify(&self, id: String, strategy: String) {
         let _ = self.about.set((id, strategy));
     }
 
-    /// Updates the report on a child. `below` is set for a supervisor.
+    /// Updates the report on a child. For a child that is a supervisor, `report` also returns that supervisor.
     pub(crate) fn update(&self, key: Key, report: impl FnOnce() -> (ChildReport, Option<Arc<dyn NestedSupervisor>>)) {
         let mut children = lock(&self.children);
         if children.len() < SHOWN_MAX || children.contains_key(&key) {
@@ -43,6 +44,7 @@ impl Shown {
     }
 
     pub(crate) fn describe(&self) -> SupervisorReport {
+        // A copy, so that the lock is not held while nested supervisors describe themselves.
         let children: Vec<_> = lock(&self.children).values().cloned().collect();
         let (id, strategy) = self.about.get().cloned().unwrap_or_default();
         let children = children.into_iter().map(|(child, below)| {

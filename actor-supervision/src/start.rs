@@ -37,6 +37,7 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
         let tree = Tree { shared: engine.shared.clone(), actor: actor.actor_ref() };
         engine.own_actor = Some(Box::new(actor));
         tree.shared.shown.identify(tree.actor.id().to_string(), format!("{strategy:?}"));
+        // Only roots are registered. A nested supervisor appears in the report of its parent.
         if let Some(statistics) = system.statistics()
             && !is_below
         {
@@ -47,7 +48,7 @@ impl<S: SupervisionSystem> SupervisorBuilder<S> {
     }
 }
 
-/// Each child has started before the next one is made.
+/// The plan of a supervisor: each child has started before the next one starts.
 struct OneByOne<S> {
     children: Vec<Child<S>>,
     /// The children from this key on were added after the start.
@@ -74,6 +75,7 @@ impl<S: SupervisionSystem> Plan<S> for OneByOne<S> {
             entered.push((key, name));
         }
         self.first_added = engine.next_key;
+        // References come before any start, so that a wired child can refer to later siblings.
         for (key, _) in &entered {
             engine.reserve(*key);
         }

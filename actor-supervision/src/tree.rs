@@ -206,6 +206,7 @@ impl<S: SupervisionSystem> Tree<S> {
 /// How many children a supervisor starts in one go before it handles other events.
 const STARTS_AT_ONCE: usize = 64;
 
+/// Returns the reference of a child that a factory has made. For a supervisor, that is the actor of its tree.
 fn reference<S: SupervisionSystem, A: Callable + 'static>(new: NewChild) -> Result<ActorRef<A>, ChildError> {
     let NewChild { name, actor, .. } = new;
     let actor = match actor.downcast::<Tree<S>>() {

@@ -85,6 +85,7 @@ impl Listener {
                 inner.waiting.pop_front();
             }
             inner.waiting.push_back(notice);
+            // Only one task delivers at a time, which keeps the notices in order.
             if std::mem::replace(&mut inner.is_delivering, true) {
                 return;
             }

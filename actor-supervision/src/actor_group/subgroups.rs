@@ -31,6 +31,7 @@ impl<S> Subgroups<S> {
             group.ask_to_stop(GRACEFULLY);
         }
         for group in groups.into_iter().rev() {
+            // An error means that the parent was asked to end at once before this group had ended.
             if either(group.lifecycle.ended(), parent.until_asked_at_once()).await.is_err() {
                 group.ask_to_stop(AT_ONCE);
                 group.lifecycle.ended().await;
