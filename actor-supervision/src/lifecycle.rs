@@ -15,7 +15,7 @@ pub(crate) const AT_ONCE: bool = true;
 /// Records whether a supervisor or an actor group was asked to stop, has stopped what runs below it, and has ended.
 #[derive(Default)]
 pub(crate) struct Lifecycle {
-    /// `None` until a stop is requested. Then `true` if it must end at once, without waiting for its children to stop.
+    /// `None` until a stop is requested. Then `true` if it must end at once, without giving its children time to stop.
     asked: watch::Sender<Option<bool>>,
     /// `true` when no child or member is left.
     stopped: watch::Sender<bool>,
