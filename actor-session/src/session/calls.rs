@@ -130,7 +130,7 @@ impl Session {
         let call = &self.for_peer(call);
         let has_deadline = call.timeout < FOR_EVER;
         let deadline = if has_deadline { Some(call.deadline.min(self.latest_deadline(now))) } else { None };
-        // A cast needs two kinds of credit. The first is only checked here, so that it is not lost if the second is missing.
+        // A cast needs two kinds of credit. The first is only checked here, so it is not lost if the second is missing.
         if let Some(payload) = self.writable_at_once(call.instance, &body)
             && self.casts_out.has(1)
             && self.requests_out.take(self.requests_out.cost(cost_length(call, payload)))
