@@ -35,7 +35,9 @@ impl<T, F: FnMut(BoxFuture<'static, T>) + Unpin> Future for HandOver<T, F> {
         // Taken out, so that a future which has ended or panicked is not handed over.
         let Some(mut future) = self.0.take() else { return Poll::Pending };
         let polled = future.as_mut().poll(cx);
-        self.0 = polled.is_pending().then_some(future);
+        if polled.is_pending() {
+            self.0 = Some(future);
+        }
         polled
     }
 }

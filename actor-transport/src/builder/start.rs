@@ -104,7 +104,8 @@ impl NodeBuilder {
         let membership = joined.as_ref().map(|joined| joined.membership.clone());
         let cluster = ClusterState::new(id, node.name.clone(), addresses[guest_addresses..].to_vec(), joined);
         node.connector.guest_addresses = guest_addresses;
-        (node.connector.transports, node.connector.service_names) = (transports, Some(cluster.service_names()));
+        node.connector.transports = transports;
+        node.connector.service_names = Some(cluster.service_names());
         let inner = Inner::new(id, addresses, node, runtimes, extensions(cluster));
         crate::node::watchdog::watch(&inner);
         #[cfg(feature = "entities")]

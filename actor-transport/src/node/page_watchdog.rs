@@ -14,12 +14,18 @@ static WATCHED: Mutex<Vec<(usize, [Arc<()>; 2])>> = Mutex::new(Vec::new());
 pub(crate) fn watch(inner: &Arc<Inner>) {
     let step = |end: fn(Arc<Inner>)| {
         let inner = Arc::downgrade(inner);
-        after_panic(Box::new(move || inner.upgrade().into_iter().for_each(end)))
+        after_panic(Box::new(move || {
+            if let Some(inner) = inner.upgrade() {
+                end(inner);
+            }
+        }))
     };
     // The connections come first, because the panic may have left an actor unusable.
     let fail_calls = step(|inner| {
         let why = CloseReason::Abandoned { why: "the page has panicked, or a method has thrown an exception" };
-        inner.peers.close().iter().for_each(|link| link.close(&why));
+        for link in &inner.peers.close() {
+            link.close(&why);
+        }
     });
     let steps = [fail_calls, step(|inner| inner.close())];
     lock(&WATCHED).push((Arc::as_ptr(inner).addr(), steps));

@@ -68,8 +68,11 @@ impl Runtimes {
     pub(super) fn drop_on_io(&self, future: BoxFuture<'static, ()>) {
         // No runtime can be entered while the thread's locals are being destroyed.
         #[cfg(not(target_family = "wasm"))]
-        let _entered =
-            (!Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed())).then(|| self.io.enter());
+        let _entered = if Handle::try_current().is_err_and(|error| error.is_thread_local_destroyed()) {
+            None
+        } else {
+            Some(self.io.enter())
+        };
         drop(future);
     }
 
@@ -109,7 +112,7 @@ impl Runtimes {
         if is_on_runtime && runtime::try_id().is_some() {
             return Box::pin(runtime::sleep_until_or_end(deadline.into()));
         }
-        let _runtime = (!is_on_runtime).then(|| self.actors.enter());
+        let _runtime = if is_on_runtime { None } else { Some(self.actors.enter()) };
         let sleep = runtime::sleep_until_or_end(deadline.into());
         let stalls = self.stalls.clone();
         Box::pin(async move {
@@ -160,7 +163,7 @@ impl Runtimes {
     pub(crate) async fn with_runtime<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|cx| {
-            let _runtime = Handle::try_current().is_err().then(|| self.actors.enter());
+            let _runtime = if Handle::try_current().is_ok() { None } else { Some(self.actors.enter()) };
             work.as_mut().poll(cx)
         })
         .await

@@ -49,7 +49,8 @@ impl Inner {
             Box::pin(async move { node.inner.runtimes.with_timers(node.inner.shut_down_in_stages(actors)).await });
         if self.is_called_by_own_actor() {
             // The shutdown waits for this method, and for its actor's hook.
-            return drop(self.runtimes.run(stages));
+            drop(self.runtimes.run(stages));
+            return;
         }
         // If the caller drops the shutdown, a task finishes it, on the runtime to which its timers belong. The shutdown
         // itself drops a task that belongs to one of the node's actors.
@@ -99,7 +100,9 @@ impl Inner {
         let mut ended = Some(self.last_ends(ending));
         // After the goodbye, watchers and linked actors would take these ends for the loss of the node.
         let watching: Vec<_> = relayed.iter().chain(&direct).filter(|link| link.watches.is_serving()).collect();
-        if let Some(ended) = ended.take_if(|_| !watching.is_empty()) {
+        if !watching.is_empty()
+            && let Some(ended) = ended.take()
+        {
             ended.await;
         }
         for link in watching {
@@ -165,7 +168,10 @@ impl Inner {
         // Streams end before the actors do, which may feed them. Entities need not wait for that to move on.
         self.drain(deadline, actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
         // Otherwise the end of an actor could look like the end of its stream.
-        self.peers.links().iter().for_each(|link| link.with(|session| session.cut_streams(true)));
+        let spares_endless = true;
+        for link in &self.peers.links() {
+            link.with(|session| session.cut_streams(spares_endless));
+        }
         actors.run_hooks(&NodeSteps { inner: self, is_saved }, deadline).await
     }
 
@@ -210,7 +216,9 @@ impl Inner {
             let mut links = self.stop_all();
             // Relayed links go first, because they need the others.
             sort_by_key(&mut links, |link| !link.is_relayed());
-            links.iter().for_each(|link| link.say_goodbye(Goodbye::Done));
+            for link in &links {
+                link.say_goodbye(Goodbye::Done);
+            }
             self.connector.listening.free_addresses(&links);
         } else {
             // A shutdown may still be saying goodbye.
@@ -223,7 +231,9 @@ impl Inner {
         self.state.store(NodeStage::Closed as u8, Ordering::Release);
         self.closed.notify_waiters();
         watchdog::forget(self);
-        self.extensions.iter().for_each(|extension| extension.closed());
+        for extension in self.extensions.iter() {
+            extension.closed();
+        }
         self.kept.close();
         self.lent.close();
         for actor in self.actors.all() {

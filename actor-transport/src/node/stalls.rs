@@ -49,7 +49,9 @@ impl Stalls {
         let poll = |cx: &mut Context<'_>| {
             let earlier = lock(&self.backstops).insert(key, cx.waker().clone());
             wake_watchdog();
-            if mem::replace(&mut is_listed, true) && earlier.is_none() { Poll::Ready(()) } else { Poll::Pending }
+            let has_expired = is_listed && earlier.is_none();
+            is_listed = true;
+            if has_expired { Poll::Ready(()) } else { Poll::Pending }
         };
         poll_fn(poll).await;
     }
@@ -66,6 +68,8 @@ impl Stalls {
             let later = waiting.split_off(&(now, u64::MAX));
             mem::replace(waiting, later)
         };
-        expired.into_values().for_each(Waker::wake);
+        for waker in expired.into_values() {
+            waker.wake();
+        }
     }
 }

@@ -23,7 +23,11 @@ pub(crate) fn watch(inner: &Arc<Inner>) {
     if inner.runtimes.own.is_some() {
         runtimes.push(&inner.runtimes.actors);
     }
-    let take_over_readers = || takeover::take_blocked().for_each(reader::take_over);
+    let take_over_readers = || {
+        for blocked in takeover::take_blocked() {
+            reader::take_over(blocked);
+        }
+    };
     watchdog::watch(Arc::<Inner>::downgrade(inner), &runtimes, Some(take_over_readers));
 }
 
@@ -43,7 +47,8 @@ impl Watched for Inner {
             deadline.saturating_duration_since(now())
         });
         if rounds.has_stalled {
-            stand_in(&self, &self.runtimes.actors, true);
+            let has_spare = true;
+            stand_in(&self, &self.runtimes.actors, has_spare);
         }
         Finding { is_busy: rounds.is_busy, is_needed: self.peers.has_links(), next_deadline }
     }
@@ -80,6 +85,8 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
         if runtime.id() == inner.runtimes.actors.id() {
             run_ready_actors(&Node::without_guard(inner.clone()));
         }
-        links.iter().for_each(writer::remind);
+        for link in &links {
+            writer::remind(link);
+        }
     }
 }

@@ -50,12 +50,19 @@ impl GatewayCounters {
     }
 
     pub fn count_refusal(&self, reason: &str) {
-        lock(&self.refusals).iter_mut().filter(|(known, _)| *known == reason).for_each(|(_, count)| *count += 1);
+        for (known, count) in lock(&self.refusals).iter_mut() {
+            if *known == reason {
+                *count += 1;
+            }
+        }
     }
 
     /// Returns `None` if the node has never had a gateway.
     pub fn report(&self) -> Option<GatewayReport> {
-        self.has_started.load(Relaxed).then(|| GatewayReport {
+        if !self.has_started.load(Relaxed) {
+            return None;
+        }
+        Some(GatewayReport {
             sockets: self.sockets.load(Relaxed),
             subscribers: self.subscribers.load(Relaxed),
             refusals: lock(&self.refusals).iter().map(|(reason, count)| ((*reason).into(), *count)).collect(),

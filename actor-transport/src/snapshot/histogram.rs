@@ -63,7 +63,7 @@ impl Histogram {
     #[must_use]
     pub fn mean(&self) -> Option<f64> {
         let count = self.count();
-        (count > 0).then(|| self.sum_seconds / count as f64)
+        if count > 0 { Some(self.sum_seconds / count as f64) } else { None }
     }
 }
 

@@ -54,7 +54,10 @@ pub fn warn_of_few_files() {
 
 /// Returns the number of open files. Linux reports it as the size of this folder, from version 6.2 on.
 fn count_open() -> Option<u64> {
-    let folder = cfg!(target_os = "linux").then(|| std::fs::metadata("/proc/self/fd").ok())??;
+    if !cfg!(target_os = "linux") {
+        return None;
+    }
+    let folder = std::fs::metadata("/proc/self/fd").ok()?;
     Some(folder.len()).filter(|count| *count > 0)
 }
 
@@ -72,7 +75,8 @@ fn lowest_free() -> Option<u64> {
     const TOO_MANY_FILES: i32 = 24;
     match std::io::stderr().as_fd().try_clone_to_owned() {
         Ok(copy) => copy.as_raw_fd().try_into().ok(),
-        Err(error) => (error.raw_os_error() == Some(TOO_MANY_FILES)).then_some(u64::MAX),
+        Err(error) if error.raw_os_error() == Some(TOO_MANY_FILES) => Some(u64::MAX),
+        Err(_) => None,
     }
 }
 

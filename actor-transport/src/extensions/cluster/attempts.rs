@@ -88,7 +88,8 @@ impl Attempts {
             match results.connections.get(address) {
                 Some(Err(SystemError::Unauthorized { why })) => {
                     let message = format!("a contact refuses this node, or is refused by it: {why}");
-                    refusals.push((Problem::new(ProblemKind::Refused, is_alone, message), true));
+                    let is_due = true;
+                    refusals.push((Problem::new(ProblemKind::Refused, is_alone, message), is_due));
                 }
                 Some(Err(error)) => failed.push(error.to_string()),
                 Some(Ok(())) => pending.push(format!("{address} answers, but not as a member of a cluster")),
@@ -108,8 +109,9 @@ impl Attempts {
 
         let is_first = !own.is_empty();
         let is_waiting = !pending.is_empty();
-        let blocks = !is_first || is_waiting && age < JOIN_TIME;
-        let is_due = age >= if is_first || is_waiting { PATIENCE } else { JOIN_TIME };
+        let blocks = !is_first || (is_waiting && age < JOIN_TIME);
+        let patience = if is_first || is_waiting { PATIENCE } else { JOIN_TIME };
+        let is_due = age >= patience;
         let causes: Vec<_> = failed.into_iter().chain(pending).take(CAUSES_MAX).collect();
         if causes.is_empty() || !(blocks || is_due) {
             return Vec::new();

@@ -76,8 +76,8 @@ impl Cluster {
         let has_ended = matches!(met, Some(None));
         met.flatten().ok_or_else(|| {
             let view = self.view();
-            let contact_failure =
-                board(&self.inner).attempts.latest_failure().filter(|_| view.others().next().is_none());
+            let is_alone = view.others().next().is_none();
+            let contact_failure = if is_alone { board(&self.inner).attempts.latest_failure() } else { None };
             WaitError { view, time, has_ended, contact_failure }
         })
     }

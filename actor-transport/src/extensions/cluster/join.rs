@@ -149,7 +149,10 @@ impl Extension for ClusterState {
     }
 
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
-        let inner = matches!(step, ShutdownStep::Leave).then(|| inner.clone())?;
+        if !matches!(step, ShutdownStep::Leave) {
+            return None;
+        }
+        let inner = inner.clone();
         Some(Box::pin(async move { Self::of(&inner).leave(&inner).await }))
     }
 

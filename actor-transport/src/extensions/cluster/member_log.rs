@@ -29,8 +29,13 @@ pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
     if is_member {
         let events = ClusterEvents::new(board(inner).views());
         inner.clone().run_until_closed(|inner| {
-            let (join_lines, unreachable_lines) = Default::default();
-            MemberLog { inner, doubtful: HashMap::new(), join_lines, unreachable_lines }.run(events)
+            let log = MemberLog {
+                inner,
+                doubtful: HashMap::new(),
+                join_lines: LogLimit::default(),
+                unreachable_lines: LogLimit::default(),
+            };
+            log.run(events)
         });
     }
 }
@@ -82,12 +87,14 @@ impl MemberLog {
         let due: Vec<_> = self.doubtful.extract_if(|_, (_, at)| *at <= now).collect();
         for (id, (member, _)) in due {
             let is_gone = matches!(member.state(), MemberState::Dead | MemberState::Replaced);
-            self.log(view.departure_of(id).filter(|_| is_gone).unwrap_or(&member));
+            let departure = if is_gone { view.departure_of(id) } else { None };
+            self.log(departure.unwrap_or(&member));
         }
-        for (problem, _) in
-            ClusterState::of(&self.inner).join_findings(&self.inner).into_iter().filter(|(_, is_due)| *is_due)
-        {
-            let subject = (problem.kind == ProblemKind::Refused).then_some(&problem.message);
+        for (problem, is_due) in ClusterState::of(&self.inner).join_findings(&self.inner) {
+            if !is_due {
+                continue;
+            }
+            let subject = if problem.kind == ProblemKind::Refused { Some(&problem.message) } else { None };
             if self.join_lines.admit(subject).is_some() {
                 tracing::warn!(node = %board(&self.inner).own().short_name(), ready = !problem.blocks_readiness, "{problem}");
             }

@@ -83,7 +83,8 @@ impl MembershipQueue {
         }
         let of_peer = state.by_peer.get(&from).copied().unwrap_or(0);
         if of_peer >= limits.system_messages_per_peer_max || state.messages.len() >= limits.system_messages_max {
-            if !std::mem::replace(&mut state.has_dropped, true) {
+            if !state.has_dropped {
+                state.has_dropped = true;
                 drop(state);
                 tracing::warn!(
                     "dropping messages of the membership \
@@ -124,7 +125,9 @@ impl MembershipQueue {
         let is_read = |state: &QueueState| state.stage == QueueStage::Read;
         {
             let mut state = lock(&self.state);
-            state.wants_to_leave |= is_read(&state);
+            if is_read(&state) {
+                state.wants_to_leave = true;
+            }
         }
         self.arrived.notify_one();
         wait_for(&self.left, || (!is_read(&lock(&self.state))).then_some(())).await;

@@ -26,8 +26,11 @@ pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
 
 /// Returns the loaded entities whose keys contain a text, and those with this key that would run here.
 pub(crate) fn find_entities(inner: &Inner, text: &str, limit: usize) -> Vec<EntitySnapshot> {
+    if limit == 0 {
+        return Vec::new();
+    }
     let mut found = Vec::new();
-    for hosted in Entities::of(inner).hosts().iter().filter(|_| limit > 0) {
+    for hosted in &*Entities::of(inner).hosts() {
         let id = EntityId::new(hosted.host.kind(), text);
         let loaded = hosted.host.search(text, limit);
         let is_loaded = loaded.first().is_some_and(|entity| entity.id == id);

@@ -47,7 +47,9 @@ pub(crate) fn name_entities(
         }
     };
     if appends {
-        entities.iter().for_each(|(node, id)| names.insert(*node, &table_name(id)));
+        for (node, id) in &entities {
+            names.insert(*node, &table_name(id));
+        }
     } else if entities.len() > INTRODUCTIONS_MAX {
         let peer = link.peer();
         return Err(format!(

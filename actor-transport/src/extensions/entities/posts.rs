@@ -54,7 +54,10 @@ impl EntitySystem for Node {
     }
 
     fn address_of(&self, id: &ActorId) -> Option<PostAddress> {
-        let entity = id.is_entity().then(|| Entities::of(&self.inner).id_of(id.node()))??;
+        if !id.is_entity() {
+            return None;
+        }
+        let entity = Entities::of(&self.inner).id_of(id.node())?;
         Some(PostAddress::entity(entity.kind(), entity.key()))
     }
 
@@ -71,7 +74,10 @@ impl EntitySystem for Node {
         let refusal = passing.map(|what| format!("a post cannot contain {what}, which ends with its process").into());
         // Release 0.1.2 may receive the post, or load it. A long one travels in parts.
         body.adapt_to(Reads::ByteLists);
-        failed.or(refusal).map_or_else(|| Ok(body.into_bytes()), Err)
+        match failed.or(refusal) {
+            Some(why) => Err(why),
+            None => Ok(body.into_bytes()),
+        }
     }
 }
 
@@ -170,18 +176,25 @@ fn run(
     let is_moved = |(method, _): &(&MethodInfo, _)| last_segments(method.name()).eq(last_segments(&signature.name()));
     let found = actor.method_and_types(signature.hash).or_else(|| {
         let mut moved = actor.methods().into_iter().filter(is_moved);
-        moved.next().filter(|_| moved.next().is_none())
+        let first = moved.next()?;
+        let is_ambiguous = moved.next().is_some();
+        if is_ambiguous { None } else { Some(first) }
     });
     let (method, types) = found.ok_or_else(|| SystemError::UnknownMethod { method: signature.name().into() })?;
-    link.map_or(Ok(()), |link| link.may_use(method))?;
+    if let Some(link) = link {
+        link.may_use(method)?;
+    }
     let context = inner.decode_context();
     let names = NameTable::at_end_of(bytes);
     // A post that was stored by another version is read like a call of a peer with that version.
-    let written = signature.written_for(types, &context)?;
+    let mut written = signature.written_for(types, &context)?;
     let own = Signature::of(method, types, &context);
     let mut decoder = NodeDecoder::new(bytes.clone(), Vec::new(), context);
     // With a structure, even an empty one, the decoder accepts the names behind the arguments.
-    decoder.set_written(written.or_else(|| names.is_some().then(Arc::default)));
+    if written.is_none() && names.is_some() {
+        written = Some(Arc::default());
+    }
+    decoder.set_written(written);
     let mut call = IncomingCall::new(Delivery::TIME_MAX);
     if method.uses_context() {
         let peer = link.and_then(|link| link.caller()?.peer().cloned());

@@ -55,7 +55,10 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
         let link = inner.link_by_id(member).ok()?;
         let due = (kind.to_owned(), keys);
         // A member that gets nothing reads the store itself.
-        link.features().filter(|features| features & REMINDERS != 0)?;
+        let features = link.features()?;
+        if features & REMINDERS == 0 {
+            return None;
+        }
         Some(Box::pin(async move {
             let _ = REMIND.ask_within(&link, &due, ANSWER_TIME_MAX).await;
         }) as BoxFuture<'static, ()>)
@@ -74,15 +77,15 @@ pub(crate) fn remind(link: &Arc<Link>, (kind, keys): (String, Vec<String>), repl
     // If several members take the reader's place at once, one of them must go on.
     let reads_for_all = link.peer() > link.inner.id || reminder_reader(&link.inner, kind) == Some(link.peer());
     let ids = keys.iter().map(|key| EntityId::new(kind, key));
-    match Entities::of(&link.inner).host(kind).filter(|_| is_host) {
-        Some(host) => {
+    match Entities::of(&link.inner).host(kind) {
+        Some(host) if is_host => {
             let called = host.call_reminders(ids.collect(), reads_for_all);
             reply.later(async move {
                 called.await;
                 Ok(())
             });
         }
-        None => reply
+        _ => reply
             .send(Err(SystemError::Unauthorized { why: "only members that host a type share its reminders".into() })),
     }
 }

@@ -32,13 +32,13 @@ pub(crate) fn set_has_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
     let moves = &Entities::of(inner).moves;
     if has_store {
         if moves.has_store_again(inner.id, kind) {
-            tell_of_store(inner, kind, true);
+            tell_of_store(inner, kind, has_store);
         }
     } else if moves.has_lost_store(inner.id, kind, None) {
         let kind = kind.to_owned();
         inner.clone().run_until_closed(|inner| async move {
             while Entities::of(&inner).moves.lacks_store(inner.id, &kind) {
-                tell_of_store(&inner, &kind, false);
+                tell_of_store(&inner, &kind, has_store);
                 sleep(REPEAT_PERIOD).await;
             }
         });

@@ -91,9 +91,9 @@ impl StoredEntities {
         let pages = stream::try_unfold((self.clone(), Some(first)), |(entities, request)| async move {
             let Some(request) = request else { return Ok::<_, SystemError>(None) };
             let KeyPage { keys, has_more } = KEYS.send(&entities.inner, &entities.kind, "", request.clone()).await?;
-            let after = keys.last().filter(|_| has_more).cloned();
+            let after = if has_more { keys.last().cloned() } else { None };
             let limit = request.limit.saturating_mul(4);
-            let next = after.is_some().then_some(Keys { after, limit, ..request });
+            let next = if after.is_some() { Some(Keys { after, limit, ..request }) } else { None };
             Ok(Some((stream::iter(keys.into_iter().map(Ok::<_, SystemError>)), (entities, next))))
         });
         Streaming::from_results(pages.try_flatten())

@@ -20,6 +20,10 @@ const STRANGER_TIME: Duration = Duration::from_secs(600);
 /// By this time after its start, a node knows the members of its cluster and the kinds in its stores.
 const SETTLING_TIME: Duration = Duration::from_secs(10);
 
+/// Names for the `blocks_readiness` of `Problem::new`.
+const BLOCKS_READINESS: bool = true;
+const STAYS_READY: bool = false;
+
 pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
     let mut problems = unclaimed_states(inner);
     for hosted in &*Entities::of(inner).hosts() {
@@ -27,23 +31,31 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
         let report = hosted.host.store_report();
         if let Some(error) = report.outage {
             let message = format!("the store of {kind} does not work: {error}");
-            problems.push(Problem::new(ProblemKind::StoreDown, true, message));
+            problems.push(Problem::new(ProblemKind::StoreDown, BLOCKS_READINESS, message));
         }
         if let Some(damage) = report.damage {
-            problems.push(Problem::new(ProblemKind::StoreDamaged, false, format!("the store of {kind}: {damage}")));
+            problems.push(Problem::new(
+                ProblemKind::StoreDamaged,
+                STAYS_READY,
+                format!("the store of {kind}: {damage}"),
+            ));
         }
         if let [first, others @ ..] = &*report.failing_posts {
             let more = if others.is_empty() { String::new() } else { format!(" (and at least {} more)", others.len()) };
-            problems.push(Problem::new(ProblemKind::FailingPost, false, format!("{}{more}", describe_post(first))));
+            problems.push(Problem::new(
+                ProblemKind::FailingPost,
+                STAYS_READY,
+                format!("{}{more}", describe_post(first)),
+            ));
         }
         if let Some((count, id, name)) = report.unhandled_reminders {
             let message = format!(
                 "{kind} has no method under `#[on_reminder]`, so the reminders of {count} entities wait, such as `{name}` of {id}"
             );
-            problems.push(Problem::new(ProblemKind::UnhandledReminder, false, message));
+            problems.push(Problem::new(ProblemKind::UnhandledReminder, STAYS_READY, message));
         }
         for (id, why) in report.unreadable {
-            problems.push(Problem::new(ProblemKind::UnreadableState, false, format!("entity {id}: {why}")));
+            problems.push(Problem::new(ProblemKind::UnreadableState, STAYS_READY, format!("entity {id}: {why}")));
         }
     }
     for (kind, (owner, at)) in &*lock(&Entities::of(inner).strangers) {
@@ -79,7 +91,7 @@ fn unclaimed_states(inner: &Inner) -> Vec<Problem> {
             None => format!("a type that was renamed finds them with `#[distributed_actor(name = \"{kind}\")]`"),
         };
         let message = format!("the store has states of `{kind}`, but no member hosts a type of that name; {advice}");
-        Problem::new(ProblemKind::UnclaimedStates, false, message)
+        Problem::new(ProblemKind::UnclaimedStates, STAYS_READY, message)
     };
     kinds.iter().map(problem).collect()
 }
@@ -116,5 +128,5 @@ fn shared_store(kind: &str, owner: NodeId) -> Problem {
          reads may be stale; give each cluster a store of its own",
         short_id(owner)
     );
-    Problem::new(ProblemKind::SharedStore, false, message)
+    Problem::new(ProblemKind::SharedStore, STAYS_READY, message)
 }

@@ -52,7 +52,7 @@ impl Node {
     #[must_use]
     pub fn registered(&self, name: &str) -> Option<NamedActor> {
         let (id, actor) = self.inner.kept.actor(name)?;
-        (!actor.is_local_only()).then(|| self.local_actor(id, actor))
+        if actor.is_local_only() { None } else { Some(self.local_actor(id, actor)) }
     }
 
     /// Returns the actor of a reference, which may live on another node.
@@ -128,12 +128,15 @@ impl NamedActor {
         judge: Option<ErrorJudge>,
     ) -> EncodedCall {
         let (mut encoded, mut handler) = EncodedCall::new(&self.inner, method);
-        (handler.is_json, handler.wants_names, handler.judge) = (json.is_some(), self.wants_names, judge.map(Box::new));
+        handler.is_json = json.is_some();
+        handler.wants_names = self.wants_names;
+        handler.judge = judge.map(Box::new);
         if self.inner.stage() != NodeStage::Running {
             handler.on_failure(SystemError::ShuttingDown);
             return encoded;
         }
-        if let (Way::Reference(actor), Some(forms)) = (&self.way, json)
+        if let Way::Reference(actor) = &self.way
+            && let Some(forms) = json
             && takes_json(&self.inner, (&self.id, method), &arguments, &call)
         {
             let passing = call_in_json(actor.clone(), arguments.body, call, forms, handler);

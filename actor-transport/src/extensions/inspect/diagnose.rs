@@ -58,10 +58,13 @@ pub(crate) async fn diagnose(inner: &Inner, request: &SnapshotRequest) -> Diagno
         }
     }
     #[cfg(feature = "entities")]
-    let (stores, entities) =
-        (listing::stores(inner), listing::find_entities(inner, &request.search, request.listed_max()));
+    let stores = listing::stores(inner);
+    #[cfg(feature = "entities")]
+    let entities = listing::find_entities(inner, &request.search, request.listed_max());
     #[cfg(not(feature = "entities"))]
-    let (stores, entities) = (Vec::new(), Vec::new());
+    let stores = Vec::new();
+    #[cfg(not(feature = "entities"))]
+    let entities = Vec::new();
     let describe = |member: &Member| DeadMember {
         node: member.id().to_string(),
         name: member.name().into(),

@@ -50,7 +50,8 @@ impl Node {
 
 pub(super) fn problems(inner: &Inner) -> Vec<Problem> {
     if inner.stage() != NodeStage::Running {
-        return vec![Problem::new(ProblemKind::ShuttingDown, true, ProblemKind::ShuttingDown.summary())];
+        let blocks_readiness = true;
+        return vec![Problem::new(ProblemKind::ShuttingDown, blocks_readiness, ProblemKind::ShuttingDown.summary())];
     }
     let mut problems = ClusterState::of(inner).problems(inner);
     #[cfg(feature = "entities")]

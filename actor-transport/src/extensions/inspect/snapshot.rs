@@ -59,7 +59,9 @@ impl Node {
     #[must_use]
     pub fn snapshot(&self, request: &SnapshotRequest) -> NodeSnapshot {
         let mut census = Census::new(&self.inner, request);
-        self.inner.actors.steps().flatten().for_each(|(instance, actor)| census.look(instance, &actor));
+        for (instance, actor) in self.inner.actors.steps().flatten() {
+            census.look(instance, &actor);
+        }
         describe(&self.inner, census)
     }
 
@@ -93,7 +95,9 @@ impl Node {
 pub(crate) async fn snapshot_in_steps(inner: &Inner, request: &SnapshotRequest) -> NodeSnapshot {
     let mut census = Census::new(inner, request);
     for actors in inner.actors.steps() {
-        actors.iter().for_each(|(instance, actor)| census.look(*instance, actor));
+        for (instance, actor) in &actors {
+            census.look(*instance, actor);
+        }
         yield_now().await;
     }
     describe(inner, census)

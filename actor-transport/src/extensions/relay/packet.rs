@@ -57,7 +57,8 @@ impl Payload for Hops {
     }
 
     fn read(body: &Bytes) -> Result<Self, CodecError> {
-        (!body.is_empty()).then(|| Postcard::read_own(body)).transpose().map(Self)
+        let route = if body.is_empty() { None } else { Some(Postcard::read_own(body)?) };
+        Ok(Self(route))
     }
 }
 

@@ -46,8 +46,10 @@ pub(crate) struct Spawning {
 
 impl Extension for Spawning {
     fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
-        let constructors =
-            (instance == NODE_INSTANCE).then(|| self.constructors.get_or_init(Constructors::of_this_binary))?;
+        if instance != NODE_INSTANCE {
+            return None;
+        }
+        let constructors = self.constructors.get_or_init(Constructors::of_this_binary);
         Some(constructors.find(inner.id, method).map(|constructor| ExtensionMethod {
             info: constructor.entry.info(),
             types: constructor.entry.types(),
@@ -56,12 +58,17 @@ impl Extension for Spawning {
     }
 
     fn depends_on(&self, link: &Link) -> bool {
-        !lock(&self.places).orphans(link.peer(), false).is_empty()
+        let has_ended = false;
+        !lock(&self.places).orphans(link.peer(), has_ended).is_empty()
     }
 
     fn peer_lost(&self, link: &Link, why: &CloseReason) {
         let orphans = lock(&self.places).orphans(link.peer(), why.has_peer_ended());
-        orphans.into_iter().filter_map(|instance| link.inner.actors.get(instance)).for_each(|actor| actor.stop());
+        for instance in orphans {
+            if let Some(actor) = link.inner.actors.get(instance) {
+                actor.stop();
+            }
+        }
     }
 }
 

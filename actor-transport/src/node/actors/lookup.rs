@@ -33,7 +33,8 @@ impl Payload for Sought {
 
     fn read(body: &Bytes) -> Result<Self, CodecError> {
         let (name, rest) = Postcard::take_own(body)?;
-        Ok(Self(name, (!rest.is_empty()).then(|| Postcard::read_own(rest)).transpose()?))
+        let methods = if rest.is_empty() { None } else { Some(Postcard::read_own(rest)?) };
+        Ok(Self(name, methods))
     }
 }
 

@@ -127,7 +127,10 @@ impl Actors {
     pub(crate) fn started(&self) -> BTreeMap<&'static str, u64> {
         let mut all = BTreeMap::new();
         for part in &self.shards {
-            lock(part).started.iter().for_each(|(name, count)| *all.entry(*name).or_default() += count);
+            let part = lock(part);
+            for (name, count) in &part.started {
+                *all.entry(*name).or_default() += count;
+            }
         }
         all
     }
@@ -147,7 +150,10 @@ impl Actors {
 
     pub(crate) fn get(&self, instance: u64) -> Option<AnyLocal<Node>> {
         let weak = self.part(instance).actors.get(&instance).cloned();
-        weak.map_or_else(|| self.kept.by_name_number(instance), |weak| weak.upgrade())
+        match weak {
+            Some(weak) => weak.upgrade(),
+            None => self.kept.by_name_number(instance),
+        }
     }
 
     pub(crate) fn contains(&self, instance: u64) -> bool {

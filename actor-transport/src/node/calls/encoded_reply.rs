@@ -52,6 +52,10 @@ pub(crate) enum ReplyTo {
 
 const NO_JSON: &str = "it contains a reference to an actor or a stream, which JSON cannot carry";
 
+/// Names for the `is_json` of `EncodedReply::encode`.
+const AS_JSON: bool = true;
+const AS_BINARY: bool = false;
+
 impl EncodedReply {
     pub(crate) fn new(inner: &Arc<Inner>, method: &'static MethodInfo, to: ReplyTo) -> Self {
         Self { inner: inner.clone(), method, to: Some(to), is_json: false, wants_names: None, judge: None }
@@ -81,13 +85,17 @@ impl EncodedReply {
     fn encode_error(&self, Thrown { encodable, error, class }: Thrown<'_>) -> Result<Encoded, SystemError> {
         let mut encoded = self.encode(encodable, self.is_json)?;
         if let Some(ReplyTo::Caller(_)) = self.to {
-            let json =
-                if self.is_json { encoded.body.clone() } else { self.encode(encodable, true).unwrap_or_default().body };
+            let json = if self.is_json {
+                encoded.body.clone()
+            } else {
+                self.encode(encodable, AS_JSON).unwrap_or_default().body
+            };
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
             encoded.report = Some(Box::new(ErrorReport { json, verdict, class }));
         } else if let Some(ReplyTo::Gateway(_)) = self.to {
             // The gateway chooses the status by the error itself, which its JSON may not give back.
-            let json = std::mem::replace(&mut encoded.body, self.encode(encodable, false).unwrap_or_default().body);
+            let binary = self.encode(encodable, AS_BINARY).unwrap_or_default().body;
+            let json = std::mem::replace(&mut encoded.body, binary);
             encoded.report = Some(Box::new(ErrorReport { json, verdict: None, class }));
         }
         Ok(encoded)
@@ -135,7 +143,9 @@ impl Drop for EncodedReply {
 impl Encoded {
     /// Takes the streams out of a message that was just encoded.
     pub(crate) fn departing(body: EncodeBuffer, passed: Option<Vec<Passed>>) -> Self {
-        Self::departing_as(body, passed, false, false)
+        let is_json = false;
+        let is_for_gateway = false;
+        Self::departing_as(body, passed, is_json, is_for_gateway)
     }
 
     fn departing_as(body: EncodeBuffer, passed: Option<Vec<Passed>>, is_json: bool, is_for_gateway: bool) -> Self {

@@ -23,7 +23,8 @@ use crate::node::{Inner, Node, runtimes::before, system::NodeHandler};
 
 /// Passes a request to an actor of this node, or fails it with the reason why there is none.
 pub(crate) fn run_here(inner: &Arc<Inner>, actor: Result<AnyLocal<Node>, SystemError>, request: Request) -> Replying {
-    let (inner, Request { target, method, header, arguments, is_one_way, .. }) = (inner.clone(), request);
+    let inner = inner.clone();
+    let Request { target, method, header, arguments, is_one_way, .. } = request;
     Box::pin(async move {
         arguments.check(method.name())?;
         if header.is_json() {

@@ -60,16 +60,19 @@ pub(super) fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -
 }
 
 pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
+    let is_thrown = result.is_err();
     match result {
-        Ok(Encoded { body, streams, .. }) => reply.answer(false, |out| {
+        Ok(Encoded { body, streams, .. }) => reply.answer(is_thrown, |out| {
             out.put_bytes(body);
             // The value has the positions of its streams already.
-            streams.into_iter().for_each(|items| drop(Departing::depart(Box::new(JsonItems(items)))));
+            for items in streams {
+                drop(Departing::depart(Box::new(JsonItems(items))));
+            }
             Ok(())
         }),
         Err(CallError::Actor(Encoded { body, report: Some(report), .. })) => {
             reply.count_failure(report.class, &|| format!("an error of type {}", report.class.name()));
-            reply.answer(true, |out| {
+            reply.answer(is_thrown, |out| {
                 out.put_bytes(report.json);
                 out.put_bytes(body);
                 Ok(())

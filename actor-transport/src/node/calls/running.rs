@@ -35,7 +35,7 @@ impl Running {
 
     pub(crate) fn get(&self, key: InboundKey) -> Option<&CancelToken> {
         let (known, token) = self.slots.get(key.slot())?.as_ref()?;
-        (*known == key).then_some(token)
+        if *known == key { Some(token) } else { None }
     }
 
     pub(crate) fn count(&self) -> usize {

@@ -48,7 +48,9 @@ impl Advertised {
             let count = |others: &[Address]| others.iter().filter(|other| other.scheme() == listener.scheme()).count();
             let (before, rest) = listeners.split_at(place);
             let own = self.0.iter().filter(|address| leads_to(address, listener, listeners)).skip(count(before));
-            for address in own.take(if count(rest) == 1 { usize::MAX } else { 1 }) {
+            let is_last = count(rest) == 1;
+            let own_max = if is_last { usize::MAX } else { 1 };
+            for address in own.take(own_max) {
                 announced.push(match (address.server().1, listener.server().1) {
                     (Some(0), Some(port)) => (place, address.with_port(port)?),
                     _ => (place, address.clone()),
@@ -61,9 +63,12 @@ impl Advertised {
 
 /// Returns `true` if an advertised address can stand for a listener. A proxy may end TLS in front of a `ws` listener.
 fn leads_to(address: &Address, listener: &Address, listeners: &[Address]) -> bool {
-    address.scheme() == listener.scheme()
-        || (address.scheme(), listener.scheme()) == ("wss", "ws")
-            && listeners.iter().all(|listener| listener.scheme() != "wss")
+    if address.scheme() == listener.scheme() {
+        return true;
+    }
+    address.scheme() == "wss"
+        && listener.scheme() == "ws"
+        && listeners.iter().all(|listener| listener.scheme() != "wss")
 }
 
 /// Removes the addresses that mean something else at the other end of a connection. Between two machines, these are

@@ -125,10 +125,13 @@ impl CatchingUp {
             let mut waiting = lock(&self.waiting);
             let requests = mem::take(&mut waiting.by_number);
             if requests.is_empty() {
-                return self.is_behind.store(false, Ordering::Relaxed);
+                self.is_behind.store(false, Ordering::Relaxed);
+                return;
             }
             drop(waiting);
-            requests.into_values().for_each(|send| send());
+            for send in requests.into_values() {
+                send();
+            }
         }
     }
 }

@@ -30,10 +30,12 @@ impl Crossings {
     pub(super) fn open_hello(&self) -> Option<OpenHello> {
         let is_open = self.0.send_if_modified(|state| {
             let is_safe = state.admitted_at.is_none_or(|at| now().saturating_duration_since(at) > CROSSING_TIME_MAX);
-            state.open_hellos += usize::from(is_safe);
+            if is_safe {
+                state.open_hellos += 1;
+            }
             is_safe
         });
-        is_open.then(|| OpenHello(self.0.clone()))
+        if is_open { Some(OpenHello(self.0.clone())) } else { None }
     }
 
     /// Waits until this node can decide on a dialer with a larger id.

@@ -44,7 +44,8 @@ impl Listening {
         let tasks = mem::take(&mut *lock(&self.tasks));
         for (task, accepting) in tasks {
             // The hook for refused connections may close the node on that task, which then holds the lock.
-            let accepting = accepting.upgrade().filter(|_| try_id() != Some(task.id()));
+            let is_this_task = try_id() == Some(task.id());
+            let accepting = if is_this_task { None } else { accepting.upgrade() };
             let accepting = accepting.and_then(|accepting| lock(&accepting).take());
             task.abort();
             if let Some(accepting) = accepting {

@@ -39,7 +39,8 @@ impl Tokens {
 
     /// Returns the token with this tag, unless its session goes on.
     pub(super) fn lost(&self, tag: u64) -> Option<SessionToken> {
-        (!lock(&self.in_use).contains(&tag)).then(|| self.token_of(tag))
+        let in_use = lock(&self.in_use);
+        if in_use.contains(&tag) { None } else { Some(self.token_of(tag)) }
     }
 
     fn token_of(&self, tag: u64) -> SessionToken {

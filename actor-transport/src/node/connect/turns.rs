@@ -167,7 +167,9 @@ impl Drop for Turn {
         visitors.having.retain(|(number, _)| *number != self.number);
         visitors.waiting.retain(|(number, _)| *number != self.number);
         let had = having > visitors.having.len();
-        state.having -= usize::from(had);
+        if had {
+            state.having -= 1;
+        }
         state.waiting -= waiting - visitors.waiting.len();
         if visitors.having.is_empty() && visitors.waiting.is_empty() {
             state.addresses.remove(&self.remote);

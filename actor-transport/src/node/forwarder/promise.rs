@@ -56,14 +56,17 @@ impl Link {
     fn promise_end(&self, is_arriving: bool) -> Option<Instant> {
         let promise = self.state::<Promise>();
         let end = &mut *lock(&promise.0);
-        *end = end.map(|end| if is_arriving { end.max(later(now(), TRUST_TIME)) } else { end });
+        if is_arriving && let Some(until) = *end {
+            *end = Some(until.max(later(now(), TRUST_TIME)));
+        }
         *end
     }
 }
 
 /// Waits until no peer sends promised messages any more.
 pub(crate) async fn await_promises(inner: &Inner) {
-    let promised = inner.peers.links().into_iter().filter(|link| link.is_promised(false));
+    let is_arriving = false;
+    let promised = inner.peers.links().into_iter().filter(|link| link.is_promised(is_arriving));
     let tasks: Vec<_> = promised.map(|link| inner.runtimes.serve(Box::pin(keep_promise(link)))).collect();
     for task in tasks {
         drop(task.await);
@@ -83,18 +86,23 @@ async fn keep_promise(link: Arc<Link>) {
         let is_outdated = |end: &mut Instant| latest_data > later(latest_cast.max(*end), inner.limits.silence_max);
         lock(&link.state::<Promise>().0).take_if(is_outdated);
     }
-    let mut asked_at = None;
+    let mut asked_at: Option<Instant> = None;
     let mut is_first = true;
-    while let Some(end) = link.promise_end(has_part()).filter(|_| !link.is_closed()) {
+    while let Some(end) = link.promise_end(has_part())
+        && !link.is_closed()
+    {
         if now() < end {
             sleep_until(end.min(later(now(), ARRIVAL_POLL)).into()).await;
         } else if asked_at.is_some_and(|asked_at| asked_at >= end) {
             lock(&link.state::<Promise>().0).take_if(|latest| *latest == end);
         } else {
-            let begun = *asked_at.insert(now());
+            let begun = now();
+            asked_at = Some(begun);
             link.round_trip().await;
             // On a slow line, the peer may have got this node's answer only now.
-            link.promise_end(std::mem::take(&mut is_first) && now() > later(begun, RENEWAL_TIME));
+            let may_be_arriving = is_first && now() > later(begun, RENEWAL_TIME);
+            is_first = false;
+            link.promise_end(may_be_arriving);
         }
     }
 }

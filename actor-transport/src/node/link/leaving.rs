@@ -41,14 +41,18 @@ impl Link {
 /// Keeps asking the peers to confirm what they have received, so that a slow call leaves nothing in doubt.
 pub(crate) async fn ask_for_receipts(inner: &Inner) {
     loop {
-        inner.peers.links().iter().for_each(|link| link.with(Session::ask_for_receipt));
+        for link in &inner.peers.links() {
+            link.with(Session::ask_for_receipt);
+        }
         sleep(RECEIPT_POLL).await;
     }
 }
 
 /// Accepts no more messages, and waits until the peers have received the others, or until `deadline`.
 pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant) {
-    links.iter().for_each(|link| link.with(Session::finish_sending));
+    for link in links {
+        link.with(Session::finish_sending);
+    }
     let mut pending = links.to_vec();
     loop {
         pending.retain(|link| !link.is_closed() && !link.with(has_finished));
@@ -57,7 +61,10 @@ pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant) {
         }
         sleep(RECEIPT_POLL).await;
     }
-    pending.iter().for_each(|link| link.with(|session| session.cut_streams(false)));
+    let spares_endless = false;
+    for link in &pending {
+        link.with(|session| session.cut_streams(spares_endless));
+    }
 }
 
 fn has_finished(session: &mut Session) -> bool {
@@ -65,7 +72,8 @@ fn has_finished(session: &mut Session) -> bool {
         return false;
     }
     // Otherwise a busy subscription would always have more to deliver.
-    session.cut_streams(false);
+    let spares_endless = false;
+    session.cut_streams(spares_endless);
     session.ask_for_receipt();
     session.has_delivered()
 }
@@ -76,15 +84,17 @@ fn has_finished(session: &mut Session) -> bool {
 /// unread data, which would reset its connection and could destroy the goodbye.
 pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
     let _ = timeout(GOODBYE_TIME, async {
+        let only_if_idle = true;
         for link in links {
-            while !link.is_closed() && !link.leave(true) {
+            while !link.is_closed() && !link.leave(only_if_idle) {
                 sleep(GOODBYE_POLL).await;
             }
         }
     })
     .await;
+    let only_if_idle = false;
     for link in links {
-        link.leave(false);
+        link.leave(only_if_idle);
     }
     let deadline = deadline.max(later(now(), GOODBYE_TIME));
     let received = || links.iter().map(|link| link.session.peek(Session::stats).bytes_in).sum::<u64>();
@@ -113,9 +123,14 @@ pub(crate) async fn await_reports(inner: &Inner) {
     let left = || Arc::strong_count(&inner.deliveries) - 1;
     let mut least = usize::MAX;
     let mut deadline = now();
-    while let count @ 1.. = left() {
+    loop {
+        let count = left();
+        if count == 0 {
+            break;
+        }
         if count < least {
-            (least, deadline) = (count, later(now(), REPORT_TIME_MAX));
+            least = count;
+            deadline = later(now(), REPORT_TIME_MAX);
         } else if now() >= deadline {
             break;
         }

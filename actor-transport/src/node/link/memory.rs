@@ -53,7 +53,7 @@ impl Share {
         let held = self.held.load(Ordering::Relaxed).saturating_add(bytes);
         let taken = self.memory.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| {
             let used = used.saturating_add(bytes);
-            self.memory.allows(held, used).then_some(used)
+            if self.memory.allows(held, used) { Some(used) } else { None }
         });
         if taken.is_ok() {
             self.change_held(bytes);
@@ -104,10 +104,12 @@ impl Share {
 
     fn change_held(&self, change: u64) {
         let before = self.held.fetch_add(change, Ordering::Relaxed);
-        match (before > SMALL, before.wrapping_add(change) > SMALL) {
-            (false, true) => drop(self.memory.holders.fetch_add(1, Ordering::Relaxed)),
-            (true, false) => drop(self.memory.holders.fetch_sub(1, Ordering::Relaxed)),
-            _ => {}
+        let was_holder = before > SMALL;
+        let is_holder = before.wrapping_add(change) > SMALL;
+        if is_holder && !was_holder {
+            self.memory.holders.fetch_add(1, Ordering::Relaxed);
+        } else if was_holder && !is_holder {
+            self.memory.holders.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::{
     future::poll_fn,
-    mem,
     sync::Arc,
     task::{Poll, Waker},
     time::Duration,
@@ -29,9 +28,17 @@ use crate::{
 /// including new ones, wait for it.
 const TURN_TIME_MAX: Duration = Duration::from_micros(200);
 
+/// Why a task begins to read.
+#[derive(Clone, Copy, PartialEq)]
+enum ReaderStart {
+    NewConnection,
+    /// The former task was blocked while it served calls, so this one serves the rest of them first.
+    Takeover,
+}
+
 pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
     link.set_receiver(receiver);
-    spawn(ReaderState::new(link, rest, carries), false);
+    spawn(ReaderState::new(link, rest, carries), ReaderStart::NewConnection);
 }
 
 /// Goes on reading in a new task, because a method blocks the thread of the old one.
@@ -40,19 +47,20 @@ pub(crate) fn take_over(mut reader: Box<ReaderState>) {
     link.inner.runtimes.stalls.reader_blocked();
     link.session_order.end_round();
     reader.budget.spend();
-    spawn(reader, true);
+    spawn(reader, ReaderStart::Takeover);
 }
 
-fn spawn(reader: Box<ReaderState>, is_serving: bool) {
+fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
     let link = reader.guard.link.clone();
     let task = link.inner.runtimes.serve(Box::pin(async move {
-        read(reader, is_serving).await;
+        read(reader, start).await;
     }));
     link.set_reader(task.abort_handle());
 }
 
-/// Reads until the link ends, or until another task takes over. `is_serving` is `true` if this task has taken over.
-async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> {
+/// Reads until the link ends, or until another task takes over.
+async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
+    let mut is_serving = start == ReaderStart::Takeover;
     let link = &reader.guard.link.clone();
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();
@@ -65,7 +73,8 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
     loop {
         if is_serving || !reader.incoming().bytes.is_empty() {
             let mut taken;
-            (reader, taken) = if mem::take(&mut is_serving) { serve_turn(link, reader)? } else { take(link, reader)? };
+            (reader, taken) = if is_serving { serve_turn(link, reader)? } else { take(link, reader)? };
+            is_serving = false;
             let news = &mut reader.news;
             // Also wake callers whose replies came before an invalid frame.
             if !news.is_empty() {
@@ -100,14 +109,14 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
         if stream.is_none() {
             looked = 0;
         }
-        if let Some(waits) = streams.bulk.iter().skip(looked).position(|bulk| bulk.waits) {
-            *stream = Some(looked + waits);
-            looked += waits + 1;
+        if let Some(offset) = streams.bulk.iter().skip(looked).position(|bulk| bulk.waits) {
+            *stream = Some(looked + offset);
+            looked += offset + 1;
             continue;
         }
         looked = streams.bulk.len();
         let mut waits = false;
-        let received = poll_fn(|cx| {
+        let (received_on, received) = poll_fn(|cx| {
             let received = streams.poll_receive(cx);
             if received.is_pending() {
                 link.session.send_chunks(news);
@@ -116,17 +125,18 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
             received
         })
         .await;
-        *stream = received.0;
+        *stream = received_on;
         // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
         // processed.
-        if mem::take(&mut has_woken) && !waits {
+        if has_woken && !waits {
             yield_now().await;
             waits = true;
         }
+        has_woken = false;
         if waits {
             turn = TimeSlice::begin();
         }
-        let why = match received.1 {
+        let why = match received {
             Ok(0) if streams.get(*stream).bytes.is_empty() => CloseReason::EndOfStream,
             Ok(0) => CloseReason::Truncated,
             Ok(_) => continue,
@@ -150,7 +160,8 @@ async fn read(mut reader: Box<ReaderState>, mut is_serving: bool) -> Option<()> 
 /// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
 fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {
     let ReaderState { inputs, stream, serving, budget, news, .. } = &mut *reader;
-    let (stream, incoming) = (*stream, inputs.get(*stream));
+    let stream = *stream;
+    let incoming = inputs.get(stream);
     *budget = Budget::new();
     link.has_arrived(budget.arrived);
     let received = link.session.receive(news, |session| {
@@ -202,7 +213,8 @@ fn serve_turn(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
 async fn wake(link: &Link, callers: &mut Vec<Waker>) {
     if let [caller] = &mut callers[..] {
         caller.wake_by_ref();
-        return callers.clear();
+        callers.clear();
+        return;
     }
     link.session.set_reader(ReaderStage::Waking);
     poll_fn(|cx| {
@@ -213,7 +225,9 @@ async fn wake(link: &Link, callers: &mut Vec<Waker>) {
         if link.inner.runtimes.has_workers {
             wake_later(callers.drain(..).rev());
         } else {
-            callers.drain(..).for_each(Waker::wake);
+            for caller in callers.drain(..) {
+                caller.wake();
+            }
         }
         Poll::Pending
     })

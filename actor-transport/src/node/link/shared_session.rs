@@ -121,16 +121,23 @@ impl SharedSession {
         }
         news.has_chunks_due = state.session.has_chunks_due();
         news.has_chunks_late = state.session.has_chunks_late();
-        // The reader answers a ping itself, because waking the writer costs more.
-        let otherwise = if state.session.is_quiet() { SentBy::ThisTask } else { SentBy::Writer };
-        self.unlock(state, if news.has_chunks_due { SentBy::NextOperation } else { otherwise });
+        let sent_by = if news.has_chunks_due {
+            SentBy::NextOperation
+        } else if state.session.is_quiet() {
+            // The reader answers a ping itself, because waking the writer costs more.
+            SentBy::ThisTask
+        } else {
+            SentBy::Writer
+        };
+        self.unlock(state, sent_by);
         result
     }
 
     /// Records what the reader does next. When it goes back to reading, the data that was left to it is sent.
     pub(crate) fn set_reader(&self, stage: ReaderStage) {
         let mut state = self.lock();
-        let has_served = std::mem::replace(&mut state.reader, stage) == ReaderStage::Serving;
+        let has_served = state.reader == ReaderStage::Serving;
+        state.reader = stage;
         if stage == ReaderStage::Reading {
             if has_served {
                 state.session.make_room_for_casts(|| self.inbound.is_plentiful());
@@ -166,16 +173,16 @@ impl SharedSession {
         }
         self.outbound.report(session.unsent_bytes() + *stalled_bytes);
         let is_due = *reader == ReaderStage::Reading && session.wants_transmit();
-        let (sends, wakes_writer) = match sent_by {
-            SentBy::Writer => (false, is_due),
-            SentBy::ThisTask => (is_due, false),
+        let sends = match sent_by {
+            SentBy::Writer | SentBy::NextOperation => false,
+            SentBy::ThisTask => is_due,
             SentBy::LastCaller => {
                 let expected = self.untaken.load(Ordering::Acquire);
                 let is_ready = session.has_enough(expected) || (expected == 0 && session.is_last_caller(*has_replies));
-                (is_ready && *reader != ReaderStage::Serving && !session.timeout_moved(), is_due)
+                is_ready && *reader != ReaderStage::Serving && !session.timeout_moved()
             }
-            SentBy::NextOperation => (false, false),
         };
+        let wakes_writer = is_due && matches!(sent_by, SentBy::Writer | SentBy::LastCaller);
         if session.has_notifications() {
             self.notify(state)
         } else {
@@ -193,7 +200,9 @@ impl SharedSession {
         let mut news = Notifications::default();
         news.take_from(&mut state.session);
         drop(state);
-        self.deliver(&mut news, || ()).drain(..).for_each(Waker::wake);
+        for waker in self.deliver(&mut news, || ()).drain(..) {
+            waker.wake();
+        }
     }
 
     /// Puts the replies into the cells of their callers, and calls `late` for each caller that has given up. Returns
@@ -237,7 +246,11 @@ impl SharedSession {
     #[inline(never)]
     pub(crate) fn flush_now(&self) {
         let cx = &mut Context::from_waker(Waker::noop());
-        if !self.outbox.try_lock().is_ok_and(|mut outbox| matches!(self.flush(&mut outbox, cx), Flushed::Done)) {
+        let is_done = match self.outbox.try_lock() {
+            Ok(mut outbox) => matches!(self.flush(&mut outbox, cx), Flushed::Done),
+            Err(_) => false,
+        };
+        if !is_done {
             self.writer.notify_one();
         }
     }
@@ -250,7 +263,8 @@ impl SharedSession {
     fn flush(&self, outbox: &mut Outbox, cx: &mut Context<'_>) -> Flushed {
         let flushed = outbox.flush(cx, |outbox| self.fill(outbox));
         let stalled_bytes = if matches!(flushed, Flushed::Done) { 0 } else { outbox.len() };
-        if std::mem::replace(&mut outbox.stalled_bytes, stalled_bytes) != stalled_bytes {
+        if outbox.stalled_bytes != stalled_bytes {
+            outbox.stalled_bytes = stalled_bytes;
             let mut state = self.lock();
             state.stalled_bytes = stalled_bytes as u64;
             self.unlock(state, SentBy::NextOperation);
@@ -271,7 +285,9 @@ impl SharedSession {
             // The writer may sleep until the old deadline.
             self.writer.notify_one();
         }
-        *has_replies &= self.untaken.load(Ordering::Acquire) > 0;
+        if self.untaken.load(Ordering::Acquire) == 0 {
+            *has_replies = false;
+        }
         // Only large messages, and others queued behind them, need the current time.
         let now = if session.has_lanes() { now() } else { self.begun };
         session.transmit_all(now, WRITE_LENGTH, &mut outbox.main, &mut outbox.bulk);
@@ -300,7 +316,9 @@ impl SharedSession {
     fn lock_contended(&self) -> MutexGuard<'_, SessionState> {
         #[cfg(not(loom))]
         for pauses in [4, 8, 16, 32, 64] {
-            (0..pauses).for_each(|_| std::hint::spin_loop());
+            for _ in 0..pauses {
+                std::hint::spin_loop();
+            }
             if let Ok(state) = self.state.try_lock() {
                 return state;
             }
@@ -367,7 +385,10 @@ impl Outbox {
                 has_more = fill(self);
             }
             let is_sent = self.main.is_empty() && !self.has_pending && self.bulk.iter().all(VecDeque::is_empty);
-            let Some(sender) = self.sender.as_mut().filter(|_| !is_sent) else { return Flushed::Done };
+            if is_sent {
+                return Flushed::Done;
+            }
+            let Some(sender) = self.sender.as_mut() else { return Flushed::Done };
             let mut has_sent = false;
             let mut stalled = None;
             let batches = iter::once(&mut self.main).chain(&mut self.bulk);
@@ -382,7 +403,9 @@ impl Outbox {
                     None => sender.poll_send(cx, batch),
                     Some(bulk) => sender.poll_send_bulk(cx, bulk, batch),
                 };
-                *taken += u64::from(front(batch) != before);
+                if front(batch) != before {
+                    *taken += 1;
+                }
                 *is_pending = polled.is_pending();
                 match polled {
                     Poll::Ready(Ok(())) => has_sent = true,
@@ -403,7 +426,10 @@ impl Outbox {
 
     /// Closes the connection. If that fails, the peer learns of the end when the sender is dropped.
     pub(crate) fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        self.sender.as_mut().map_or(Poll::Ready(()), |sender| sender.poll_close(cx).map(drop))
+        match &mut self.sender {
+            Some(sender) => sender.poll_close(cx).map(drop),
+            None => Poll::Ready(()),
+        }
     }
 }
 

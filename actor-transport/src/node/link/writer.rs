@@ -56,7 +56,8 @@ async fn write(guard: LinkGuard, number: u32) {
         // Callers that are ready to run append their calls first, so that one write sends all of them. Without this, a
         // link with 64 calls in flight managed a third of the calls per second.
         let is_complete = link.writer_turns.take_hurry() && !link.session.expects_callers();
-        for _ in 0..if is_timer || is_complete { 0 } else { YIELDS_MAX } {
+        let yields = if is_timer || is_complete { 0 } else { YIELDS_MAX };
+        for _ in 0..yields {
             yield_now().await;
             if !link.session.expects_callers() {
                 break;
@@ -70,7 +71,9 @@ async fn write(guard: LinkGuard, number: u32) {
         tell_ends(link);
         // Read once: if the process is paused during this turn, the next one notices that it is late.
         let began = now();
-        if let (Some((since, _)), Some(planned)) = (&mut stalled, wake_at) {
+        if let Some((since, _)) = &mut stalled
+            && let Some(planned) = wake_at
+        {
             *since = later(*since, began.saturating_duration_since(planned));
         }
         if is_timer && link.session.peek(Session::can_rest) && !is_depended_on(link) {
@@ -152,8 +155,9 @@ fn stall_max(link: &Link) -> Duration {
 /// Returns `true` if this node would lose more than an idle connection, should a short pause of the peer end it.
 fn is_depended_on(link: &Link) -> bool {
     let inner = &link.inner;
+    let is_guest = false;
     // Without an address, this node cannot be reached by a peer that calls it back.
-    let is_called_back = inner.addresses_for(false).is_empty() && inner.lent.has(link.peer());
+    let is_called_back = inner.addresses_for(is_guest).is_empty() && inner.lent.has(link.peer());
     // A connection that the program has made is costly to replace, or cannot be replaced at all.
     is_called_back
         || link.made_by() != MadeBy::Node
@@ -181,7 +185,11 @@ async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) -> WokenBy {
             return Poll::Ready(WokenBy::Timer);
         }
         // If neither work nor time has caused the second poll, the transport is ready again.
-        if stalled && std::mem::replace(&mut polled, true) { Poll::Ready(WokenBy::Transport) } else { Poll::Pending }
+        if stalled && polled {
+            return Poll::Ready(WokenBy::Transport);
+        }
+        polled = true;
+        Poll::Pending
     })
     .await
 }

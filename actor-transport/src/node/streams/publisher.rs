@@ -140,7 +140,9 @@ impl<T> Publisher<T> {
     /// Adds an item to a queue. Returns `false` if the subscription has ended.
     fn push(&self, queue: &Mutex<Queue<T>>, item: (T, Option<PendingChange>), has_woken: &mut bool) -> bool {
         let mut queue = lock(queue);
-        *has_woken |= queue.waker.is_some();
+        if queue.waker.is_some() {
+            *has_woken = true;
+        }
         if queue.items.len() >= self.queue_length_max {
             match self.slow {
                 SlowSubscriber::Skips => drop(queue.items.pop_front()),
@@ -201,8 +203,13 @@ impl<T> Stream for Subscription<T> {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let mut queue = lock(&self.0);
         while let Some((_, change)) = queue.items.front() {
-            let is_saved = ready!(change.as_ref().map_or(Poll::Ready(true), |change| change.poll_saved(cx.waker())));
-            if let (Some((item, _)), true) = (queue.items.pop_front(), is_saved) {
+            let is_saved = match change {
+                Some(change) => ready!(change.poll_saved(cx.waker())),
+                None => true,
+            };
+            if let Some((item, _)) = queue.items.pop_front()
+                && is_saved
+            {
                 return Poll::Ready(Some(Ok(item)));
             }
         }
@@ -214,7 +221,10 @@ impl<T> Stream for Subscription<T> {
                 return Poll::Pending;
             }
             Some(End::Finished) => None,
-            Some(End::FinishedIfSaved(change)) => (!ready!(change.poll_saved(cx.waker()))).then_some(stopped),
+            Some(End::FinishedIfSaved(change)) => {
+                let is_saved = ready!(change.poll_saved(cx.waker()));
+                if is_saved { None } else { Some(stopped) }
+            }
             Some(End::Unloaded) => Some(stopped),
             Some(End::TooSlow) => Some(SystemError::Overloaded { what: "the subscriber was too slow".into() }),
         };

@@ -45,7 +45,10 @@ impl Audience {
     pub(super) fn set_present(&self, are_present: bool) -> bool {
         let mut seats = lock(&self.seats);
         if seats.are_present != are_present {
-            seats.users.keys().for_each(|user| self.feed.count(user, if are_present { 1 } else { -1 }));
+            let change = if are_present { 1 } else { -1 };
+            for user in seats.users.keys() {
+                self.feed.count(user, change);
+            }
         }
         std::mem::replace(&mut seats.are_present, are_present)
     }

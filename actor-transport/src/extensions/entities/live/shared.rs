@@ -117,7 +117,8 @@ impl Node {
             let (values, latest) = channel(None);
             let (statuses, status) = channel(Status::default());
             let feed = visit.feed.clone();
-            let audience = Audience::new(visit.feed.clone(), false);
+            let are_present = false;
+            let audience = Audience::new(visit.feed.clone(), are_present);
             let task =
                 Evaluating { feed, audience: audience.clone(), method, first_check: visit.check, values, statuses };
             self.inner.clone().run_until_closed(|_| async move {
@@ -160,7 +161,9 @@ impl LiveSubscription {
         loop {
             self.latest.changed().await.map_err(|_| SystemError::ShuttingDown)?;
             let next = self.latest.borrow_and_update().clone().unwrap_or(Err(SystemError::ShuttingDown))?;
-            if std::mem::replace(&mut self.last, next.clone()).bytes != next.bytes {
+            let has_changed = self.last.bytes != next.bytes;
+            self.last = next.clone();
+            if has_changed {
                 return Ok(next);
             }
         }
@@ -188,7 +191,8 @@ impl Evaluating {
         let mut pauses = Pauses::OF_CALLS;
         while states.has_changed().is_ok() {
             let state = states.borrow_and_update().clone();
-            let Some(place) = state.place.as_ref().filter(|_| state.checked >= self.first_check) else {
+            let place = if state.checked >= self.first_check { state.place.as_ref() } else { None };
+            let Some(place) = place else {
                 let _ = states.changed().await;
                 continue;
             };
@@ -198,7 +202,9 @@ impl Evaluating {
                 match before(moved.as_mut(), evaluate(place)).await {
                     Some(Ok(value)) => {
                         // A method that refuses users because they are present would have them come and go forever.
-                        if self.audience.set_present(!value.is_error && left_at != version) && value.is_error {
+                        let are_present = !value.is_error && left_at != version;
+                        let were_present = self.audience.set_present(are_present);
+                        if were_present && value.is_error {
                             left_at = version;
                         }
                         self.publish(value);
@@ -211,7 +217,9 @@ impl Evaluating {
                     }
                     None => continue,
                 }
-                (evaluated, visits, pauses) = (version, state.progress.visits, Pauses::OF_CALLS);
+                evaluated = version;
+                visits = state.progress.visits;
+                pauses = Pauses::OF_CALLS;
             }
             self.statuses.send_replace(Status { checked: state.checked, error: None });
             let _ = states.changed().await;
