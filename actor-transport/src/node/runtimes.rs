@@ -76,12 +76,12 @@ impl Runtimes {
         drop(future);
     }
 
-    fn wrapped(&self, task: BoxFuture<'static, ()>) -> Watched {
+    fn wrapped(&self, task: BoxFuture<'static, ()>) -> WatchedTask {
         // The task may be left behind by one that blocks.
         wake_watchdog();
         match &self.wrap_task {
-            Some(wrap) => Watched(wrap(task)),
-            None => Watched(task),
+            Some(wrap) => WatchedTask(wrap(task)),
+            None => WatchedTask(task),
         }
     }
 
@@ -171,9 +171,9 @@ impl Runtimes {
 }
 
 /// A task of a node. Any of its polls may block the thread, so the watchdog must not sleep through it.
-struct Watched(BoxFuture<'static, ()>);
+struct WatchedTask(BoxFuture<'static, ()>);
 
-impl Future for Watched {
+impl Future for WatchedTask {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     constructors::{Constructor, Constructors},
-    places::Places,
+    places::SpawnQuota,
 };
 use crate::{
     node::{
@@ -41,7 +41,7 @@ static REGISTER: Permission = Permission::new("distributed_actor::Node::register
 #[derive(Default)]
 pub(crate) struct Spawning {
     constructors: OnceLock<Constructors>,
-    places: Mutex<Places>,
+    places: Mutex<SpawnQuota>,
 }
 
 impl Extension for Spawning {
@@ -106,7 +106,7 @@ fn prepare(
         REGISTER.check(link)?;
     }
     let mut permit = SpawnPermit::new(link)?;
-    let name = name.map(|name| Reserved::new(&link.inner, name)).transpose()?;
+    let name = name.map(|name| ReservedName::new(&link.inner, name)).transpose()?;
     let link = link.clone();
     Ok(move |actor: AnyLocal<Node>, id: &ActorId| {
         let inner = &link.inner;
@@ -165,12 +165,12 @@ impl Drop for SpawnPermit {
 
 /// A name reserved for an actor that is being spawned. If the name is still unused when this is dropped, it is free
 /// again.
-pub(crate) struct Reserved {
+pub(crate) struct ReservedName {
     inner: Arc<Inner>,
     name: String,
 }
 
-impl Reserved {
+impl ReservedName {
     pub(crate) fn new(inner: &Arc<Inner>, name: String) -> Result<Self, SystemError> {
         inner.kept.reserve(&name)?;
         Ok(Self { inner: inner.clone(), name })
@@ -181,7 +181,7 @@ impl Reserved {
     }
 }
 
-impl Drop for Reserved {
+impl Drop for ReservedName {
     fn drop(&mut self) {
         self.inner.kept.unreserve(&self.name);
     }

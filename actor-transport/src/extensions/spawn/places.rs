@@ -14,7 +14,7 @@ use actor_core::{NodeId, Orphan, SystemError};
 use crate::Limits;
 
 #[derive(Default)]
-pub(super) struct Places {
+pub(super) struct SpawnQuota {
     /// The nodes that have spawned actors here.
     spawners: HashMap<NodeId, Spawner>,
     /// The accounts, by proven name or address.
@@ -40,7 +40,7 @@ struct Spawner {
     actors: BTreeMap<u64, Option<Orphan>>,
 }
 
-impl Places {
+impl SpawnQuota {
     /// Takes a place for an actor that a node wants to spawn. Returns the actor that has to make way, if any.
     ///
     /// # Errors

@@ -7,7 +7,7 @@ use actor_core::{
     RemoteCall, Spawn, SpawnSystem, SystemError,
 };
 
-use super::construct::{Reserved, Wanted};
+use super::construct::{ReservedName, Wanted};
 use crate::{
     extensions::cluster::{Member, Placement},
     node::{
@@ -106,7 +106,7 @@ impl Node {
             NodeStage::Running | NodeStage::Draining => Ok(()),
         };
         unless_closed()?;
-        let name = spawn.name().map(|name| Reserved::new(&self.inner, name.into())).transpose()?;
+        let name = spawn.name().map(|name| ReservedName::new(&self.inner, name.into())).transpose()?;
         let decoder = self.reread(recorded(spawn, NodeEncoder::default())?)?;
         let actor = self.inner.runtimes.with_runtime(spawn.start_here(self, decoder, call)).await?;
         let local = self.inner.local(actor.id())?;

@@ -31,7 +31,7 @@ const ENDED_MAX: usize = 64;
 /// Holds a weak reference to every actor that is ready.
 #[derive(Default)]
 pub(crate) struct Actors {
-    shards: [Mutex<Part>; SHARDS],
+    shards: [Mutex<TablePart>; SHARDS],
     /// The next instance number of each thread, less one. At the end of a block, the thread needs another one.
     next: [ThreadNumber; SHARDS],
     /// The beginning of the next block.
@@ -52,7 +52,7 @@ struct ThreadNumber(AtomicU64);
 /// A part of the table. It shares no cache line with its neighbours, in which other threads work.
 #[repr(align(64))]
 #[derive(Default)]
-struct Part {
+struct TablePart {
     actors: Shard<Node>,
     /// By type, how many actors were added so far. The latest type comes first.
     started: Vec<(&'static str, u64)>,
@@ -65,7 +65,7 @@ struct Part {
     seen_ending: Vec<(Weak<Ending>, Instant)>,
 }
 
-impl Part {
+impl TablePart {
     /// Returns the ends of actors without references that are under way. Those that begin later do not join them.
     fn endings(&mut self) -> &[(Weak<Ending>, Instant)] {
         if let Some(ending) = self.ending.take_if(|ending| Arc::strong_count(ending) > 1) {
@@ -232,7 +232,7 @@ impl Actors {
     }
 
     #[inline(always)]
-    fn part(&self, instance: u64) -> MutexGuard<'_, Part> {
+    fn part(&self, instance: u64) -> MutexGuard<'_, TablePart> {
         #[allow(clippy::indexing_slicing, reason = "the remainder is below the number of shards")]
         let part = &self.shards[(block_of(instance) % SHARDS as u64) as usize];
         lock(part)

@@ -14,7 +14,7 @@ use super::{
     encoded::{EncodedItems, WrittenArguments},
     passing::{Passed, noting, noting_into},
 };
-use crate::node::{Link, link::memory::Share, streams::remote::is_list};
+use crate::node::{Link, link::memory::MemoryShare, streams::remote::is_list};
 
 /// Encodes the arguments of one call.
 #[derive(Default)]
@@ -170,9 +170,9 @@ impl NodeDecoder {
     }
 }
 
-impl DecodeMemory for Share {
+impl DecodeMemory for MemoryShare {
     fn take(&self, bytes: usize) -> bool {
-        let is_taken = Share::take(self, bytes as u64);
+        let is_taken = MemoryShare::take(self, bytes as u64);
         if is_taken {
             TAKEN.set(TAKEN.get() + bytes as u64);
         } else {
@@ -182,7 +182,7 @@ impl DecodeMemory for Share {
     }
 
     fn give_back(&self, bytes: usize) {
-        Share::give_back(self, bytes as u64);
+        MemoryShare::give_back(self, bytes as u64);
         TAKEN.set(TAKEN.get().saturating_sub(bytes as u64));
     }
 }
@@ -245,7 +245,7 @@ impl Drop for NodeDecoder {
 
 /// The memory that the arguments of a call take up, freed on drop.
 struct ArgumentMemory {
-    share: Arc<Share>,
+    share: Arc<MemoryShare>,
     bytes: u64,
 }
 

@@ -63,7 +63,7 @@ impl Turns {
         visitors.waiting.push_back((number, sender));
         let here = visitors.having.len();
         state.waiting += 1;
-        if state.having < self.at_once_max || state.take_from_who_has_more_than(here + 1) {
+        if state.having < self.at_once_max || state.take_from_address_above(here + 1) {
             state.give(remote);
         }
         Turn { turns: self.clone(), remote: remote.to_owned(), number, stage }
@@ -83,7 +83,7 @@ impl Turns {
         stage.send_replace(TurnStage::Lost);
         if had_turn {
             state.having -= 1;
-            state.give_to_somebody();
+            state.give_to_next();
         } else {
             state.waiting -= 1;
         }
@@ -105,7 +105,7 @@ impl Visitors {
 impl TurnQueue {
     /// Ends the oldest turn of the address with the most turns, if it has more than `turns`. Returns `true` if a turn
     /// was ended.
-    fn take_from_who_has_more_than(&mut self, turns: usize) -> bool {
+    fn take_from_address_above(&mut self, turns: usize) -> bool {
         // If two addresses have equally many, the one with the older turn loses it. The choice must not depend on the
         // order of a table.
         let having = self.addresses.values_mut().filter(|visitors| visitors.having.len() > turns);
@@ -129,7 +129,7 @@ impl TurnQueue {
     }
 
     /// Gives a turn to the waiting address that has the fewest.
-    fn give_to_somebody(&mut self) {
+    fn give_to_next(&mut self) {
         if self.waiting == 0 {
             return;
         }
@@ -175,7 +175,7 @@ impl Drop for Turn {
             state.addresses.remove(&self.remote);
         }
         if had {
-            state.give_to_somebody();
+            state.give_to_next();
         }
     }
 }

@@ -35,7 +35,7 @@ const DEPARTURE_POLLS: Pauses = Pauses::new(Duration::from_millis(1), Duration::
 
 /// Until when the peer of a link may send messages. `None` if it has got no promise, or has sent its last one.
 #[derive(Default)]
-struct Promise(Mutex<Option<Instant>>);
+struct PromisedUntil(Mutex<Option<Instant>>);
 
 /// Set while a task holds back the receipt for the peer of a link.
 #[derive(Default)]
@@ -44,7 +44,7 @@ struct HoldsReceipt(AtomicBool);
 impl Link {
     /// Records that the peer was just told where an actor is.
     pub(crate) fn make_promise(&self) {
-        *lock(&self.state::<Promise>().0) = Some(later(now(), PROMISE_TIME));
+        *lock(&self.state::<PromisedUntil>().0) = Some(later(now(), PROMISE_TIME));
     }
 
     /// Returns `true` if the peer may still send messages. If one `is_arriving`, more may follow, with the peer's look-up
@@ -54,7 +54,7 @@ impl Link {
     }
 
     fn promise_end(&self, is_arriving: bool) -> Option<Instant> {
-        let promise = self.state::<Promise>();
+        let promise = self.state::<PromisedUntil>();
         let end = &mut *lock(&promise.0);
         if is_arriving && let Some(until) = *end {
             *end = Some(until.max(later(now(), TRUST_TIME)));
@@ -84,7 +84,7 @@ async fn keep_promise(link: Arc<Link>) {
     let (latest_data, latest_cast) = link.latest_arrivals();
     if !has_part() && link.session.peek(Session::stats).calls_in == 0 {
         let is_outdated = |end: &mut Instant| latest_data > later(latest_cast.max(*end), inner.limits.silence_max);
-        lock(&link.state::<Promise>().0).take_if(is_outdated);
+        lock(&link.state::<PromisedUntil>().0).take_if(is_outdated);
     }
     let mut asked_at: Option<Instant> = None;
     let mut is_first = true;
@@ -94,7 +94,7 @@ async fn keep_promise(link: Arc<Link>) {
         if now() < end {
             sleep_until(end.min(later(now(), ARRIVAL_POLL)).into()).await;
         } else if asked_at.is_some_and(|asked_at| asked_at >= end) {
-            lock(&link.state::<Promise>().0).take_if(|latest| *latest == end);
+            lock(&link.state::<PromisedUntil>().0).take_if(|latest| *latest == end);
         } else {
             let begun = now();
             asked_at = Some(begun);

@@ -23,7 +23,7 @@ pub(crate) struct Memory {
 
 /// One connection's share of the node's memory, freed on drop.
 #[derive(Debug)]
-pub(crate) struct Share {
+pub(crate) struct MemoryShare {
     memory: Arc<Memory>,
     held: AtomicU64,
     /// The part of `held` that the session has reported.
@@ -35,8 +35,8 @@ impl Memory {
         Arc::new(Self { limit, used: AtomicU64::new(0), holders: AtomicU64::new(0) })
     }
 
-    pub(crate) fn share(self: &Arc<Self>) -> Arc<Share> {
-        Arc::new(Share { memory: self.clone(), held: AtomicU64::new(0), reported: AtomicU64::new(0) })
+    pub(crate) fn share(self: &Arc<Self>) -> Arc<MemoryShare> {
+        Arc::new(MemoryShare { memory: self.clone(), held: AtomicU64::new(0), reported: AtomicU64::new(0) })
     }
 
     /// Returns `true` if a connection may hold `held` bytes while all connections together hold `used`.
@@ -47,7 +47,7 @@ impl Memory {
     }
 }
 
-impl Share {
+impl MemoryShare {
     /// Takes `bytes`. Returns `false`, and takes nothing, if the connection may not hold as much.
     pub(crate) fn take(&self, bytes: u64) -> bool {
         let held = self.held.load(Ordering::Relaxed).saturating_add(bytes);
@@ -114,7 +114,7 @@ impl Share {
     }
 }
 
-impl Drop for Share {
+impl Drop for MemoryShare {
     fn drop(&mut self) {
         let held = *self.held.get_mut();
         self.give_back(held);

@@ -23,7 +23,7 @@ use crate::{
 
 pub(crate) struct ReaderState {
     pub(crate) guard: LinkGuard,
-    pub(crate) inputs: Inputs,
+    pub(crate) inputs: InboundStreams,
     /// The stream whose data is being processed.
     pub(crate) stream: ByteStreamId,
     pub(crate) serving: Serving,
@@ -34,11 +34,11 @@ pub(crate) struct ReaderState {
 impl ReaderState {
     /// `rest` is what has arrived behind the handshake.
     pub(crate) fn new(link: &Arc<Link>, rest: BytesMut, carries: Carries) -> Box<Self> {
-        let incoming = |bytes| Incoming { open: true, bytes, waits: false, has_more: false };
+        let incoming = |bytes| InboundStream { open: true, bytes, waits: false, has_more: false };
         let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
         Box::new(Self {
             guard: LinkGuard::new(link, LinkTask::Reader),
-            inputs: Inputs { link: link.clone(), main: incoming(rest), bulk, turn: 0 },
+            inputs: InboundStreams { link: link.clone(), main: incoming(rest), bulk, turn: 0 },
             stream: None,
             serving: Serving::new(link.clone()),
             budget: Budget::new(),
@@ -47,23 +47,23 @@ impl ReaderState {
     }
 
     /// Returns the stream whose data is being processed.
-    pub(crate) fn incoming(&mut self) -> &mut Incoming {
+    pub(crate) fn incoming(&mut self) -> &mut InboundStream {
         self.inputs.get(self.stream)
     }
 }
 
 /// The streams of a connection.
-pub(crate) struct Inputs {
+pub(crate) struct InboundStreams {
     /// Has the receiving half, which is dropped with these inputs at the latest.
     link: Arc<Link>,
-    pub(crate) main: Incoming,
+    pub(crate) main: InboundStream,
     /// The streams for large messages.
-    pub(crate) bulk: Vec<Incoming>,
+    pub(crate) bulk: Vec<InboundStream>,
     /// The stream to look at first. It changes each time, so that all streams make progress.
     turn: usize,
 }
 
-pub(crate) struct Incoming {
+pub(crate) struct InboundStream {
     /// `true` until the stream has ended.
     pub(crate) open: bool,
     /// Data that has arrived, and was not processed yet.
@@ -74,8 +74,8 @@ pub(crate) struct Incoming {
     pub(crate) has_more: bool,
 }
 
-impl Inputs {
-    pub(crate) fn get(&mut self, stream: ByteStreamId) -> &mut Incoming {
+impl InboundStreams {
+    pub(crate) fn get(&mut self, stream: ByteStreamId) -> &mut InboundStream {
         stream.and_then(|stream| self.bulk.get_mut(stream)).unwrap_or(&mut self.main)
     }
 
@@ -102,7 +102,7 @@ impl Inputs {
     }
 }
 
-impl Drop for Inputs {
+impl Drop for InboundStreams {
     fn drop(&mut self) {
         *lock(&self.link.receiver) = None;
     }

@@ -17,13 +17,13 @@ use crate::{waiting::wait_for, weak_table::WeakTable};
 /// anything. From then on, the older ones serve nothing more.
 #[derive(Debug)]
 pub(crate) struct SessionOrder {
-    order: Arc<Order>,
+    order: Arc<PeerSessions>,
     number: u64,
 }
 
 /// The state that all sessions with one peer share.
 #[derive(Debug, Default)]
-pub(crate) struct Order {
+pub(crate) struct PeerSessions {
     next: AtomicU64,
     /// The number of the newest session that has begun.
     newest: AtomicU64,
@@ -39,12 +39,12 @@ pub(crate) struct ServingRound<'a> {
 }
 
 /// The session orders of all peers that have links.
-pub(crate) type SessionOrders = WeakTable<NodeId, Order>;
+pub(crate) type SessionOrders = WeakTable<NodeId, PeerSessions>;
 
 impl SessionOrder {
     /// Returns the position after all earlier sessions with the peer.
     pub(crate) fn next(orders: &SessionOrders, peer: NodeId) -> Self {
-        let order = orders.get_or_add(peer, Order::default);
+        let order = orders.get_or_add(peer, PeerSessions::default);
         let number = order.next.fetch_add(1, SeqCst) + 1;
         Self { order, number }
     }

@@ -22,7 +22,7 @@ use tokio::sync::Notify;
 
 #[cfg(loom)]
 use self::model::Notify;
-use super::memory::Share;
+use super::memory::MemoryShare;
 use crate::{
     TransportError,
     protocol::{CloseReason, Delivery, Session},
@@ -43,9 +43,9 @@ pub(crate) struct SharedSession {
     /// Wakes the writer: there is something to send, or a deadline has moved.
     pub(crate) writer: Notify,
     /// The session's share of the node's memory for received data.
-    pub(crate) inbound: Arc<Share>,
+    pub(crate) inbound: Arc<MemoryShare>,
     /// The session's share of the node's memory for data that waits to be sent.
-    pub(crate) outbound: Arc<Share>,
+    pub(crate) outbound: Arc<MemoryShare>,
     pub(crate) begun: Instant,
 }
 
@@ -81,7 +81,7 @@ pub(crate) enum SentBy {
 }
 
 impl SharedSession {
-    pub(crate) fn new(session: Session, inbound: Arc<Share>, outbound: Arc<Share>) -> Self {
+    pub(crate) fn new(session: Session, inbound: Arc<MemoryShare>, outbound: Arc<MemoryShare>) -> Self {
         let state = SessionState { session, reader: ReaderStage::Reading, has_replies: false, stalled_bytes: 0 };
         Self {
             state: Mutex::new(state),
@@ -335,7 +335,7 @@ pub(crate) struct Outbox {
     pub(crate) main: VecDeque<Bytes>,
     pub(crate) bulk: Vec<VecDeque<Bytes>>,
     /// The progress of each stream.
-    progress: Vec<Progress>,
+    progress: Vec<StreamProgress>,
     /// `true` if a stream is pending.
     has_pending: bool,
     /// The result of [`len`](Self::len) after the last flush.
@@ -343,7 +343,7 @@ pub(crate) struct Outbox {
 }
 
 #[derive(Clone, Default)]
-struct Progress {
+struct StreamProgress {
     /// Counts how often the sender has taken data.
     taken: u64,
     /// `true` if the last poll has returned `Pending`. The sender may then have data to flush, even if the batch is empty.
@@ -364,7 +364,7 @@ pub(crate) enum Flushed {
 impl Outbox {
     pub(crate) fn new(sender: Box<dyn Sender>, bulk_streams: usize) -> Self {
         let bulk = vec![VecDeque::new(); bulk_streams];
-        let progress = vec![Progress::default(); bulk_streams + 1];
+        let progress = vec![StreamProgress::default(); bulk_streams + 1];
         Self { sender: Some(sender), bulk, progress, ..Self::default() }
     }
 
@@ -392,7 +392,7 @@ impl Outbox {
             let mut has_sent = false;
             let mut stalled = None;
             let batches = iter::once(&mut self.main).chain(&mut self.bulk);
-            for ((stream, batch), Progress { taken, is_pending }) in batches.enumerate().zip(&mut self.progress) {
+            for ((stream, batch), StreamProgress { taken, is_pending }) in batches.enumerate().zip(&mut self.progress) {
                 if batch.is_empty() && !*is_pending {
                     continue;
                 }

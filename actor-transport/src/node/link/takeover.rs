@@ -26,16 +26,16 @@ const NOTHING: Offered = ManuallyDrop::new(None);
 thread_local! {
     /// The state of the reader whose call has not begun yet.
     static OFFERED: Cell<Offered> = const { Cell::new(NOTHING) };
-    static SLOT: Arc<Slot> = Slot::of_this_thread();
+    static SLOT: Arc<ReaderSlot> = ReaderSlot::of_this_thread();
 }
 
 /// The slots of all threads that have run a method for a reader.
-static SLOTS: Mutex<Vec<Weak<Slot>>> = Mutex::new(Vec::new());
+static SLOTS: Mutex<Vec<Weak<ReaderSlot>>> = Mutex::new(Vec::new());
 
 /// Aligned, so that the slots of two threads share no cache line.
 #[derive(Default)]
 #[repr(align(64))]
-struct Slot {
+struct ReaderSlot {
     reader: AtomicCell<Offered>,
     /// Counts the beginnings and ends of methods, so it is odd while one runs. Only the slot's thread writes it.
     steps: AtomicU64,
@@ -92,7 +92,7 @@ pub(crate) fn take_blocked() -> impl Iterator<Item = Box<ReaderState>> {
     blocked.into_iter()
 }
 
-impl Slot {
+impl ReaderSlot {
     fn of_this_thread() -> Arc<Self> {
         let slot = Arc::<Self>::default();
         lock(&SLOTS).push(Arc::downgrade(&slot));
