@@ -67,7 +67,7 @@ pub(super) struct TurnEnd<S: ActorSystem> {
 
 /// What an actor has done since other actors of its thread have run.
 #[derive(Clone, Copy)]
-struct Turn<'a> {
+struct TurnProgress<'a> {
     runner: Runner<'a>,
     /// The estimated time.
     nanos: u32,
@@ -77,7 +77,7 @@ struct Turn<'a> {
     has_waited: bool,
 }
 
-impl<'a> Turn<'a> {
+impl<'a> TurnProgress<'a> {
     fn new(runner: Runner<'a>) -> Self {
         Self { runner, nanos: 0, handled: 0, has_waited: false }
     }
@@ -114,7 +114,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Runs the first job, and then the jobs in the mailbox.
     #[inline(always)]
     pub(super) fn work(self: &Arc<Self>, mut state: Box<CellState<S>>, runner: Runner<'_>) -> TurnEnd<S> {
-        let mut turn = Turn::new(runner);
+        let mut turn = TurnProgress::new(runner);
         // Most turns consist of one message that has found a plain actor idle. They skip the loop, which does the same.
         if let Some(Envelope::Message(message)) = state.first
             && self.rare.is_none()
@@ -145,7 +145,7 @@ impl<S: ActorSystem> ActorCell<S> {
         runner: Runner<'_>,
         nanos: u32,
     ) -> TurnEnd<S> {
-        let turn = Turn { nanos, has_waited: true, ..Turn::new(runner) };
+        let turn = TurnProgress { nanos, has_waited: true, ..TurnProgress::new(runner) };
         match end {
             // Conditions are user code, which runs before the next job and may take long.
             JobEnd::DoneAt(ended) if !self.actor_type.has_conditions => self.work_on(state, turn, Some(ended)),
@@ -159,7 +159,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn work_on(
         self: &Arc<Self>,
         mut state: Box<CellState<S>>,
-        mut turn: Turn<'_>,
+        mut turn: TurnProgress<'_>,
         mut time: Option<Instant>,
     ) -> TurnEnd<S> {
         let mut taken = None;
@@ -207,7 +207,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn take_next(
         self: &Arc<Self>,
         mut state: Box<CellState<S>>,
-        turn: &Turn<'_>,
+        turn: &TurnProgress<'_>,
         taken: &mut Taken<S>,
     ) -> ControlFlow<TurnEnd<S>, Box<CellState<S>>> {
         let has_conditions = self.actor_type.has_conditions;
@@ -268,7 +268,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Lets other work run before the next job.
     #[inline(never)]
-    fn pause(&self, state: Box<CellState<S>>, turn: Turn<'_>) -> TurnEnd<S> {
+    fn pause(&self, state: Box<CellState<S>>, turn: TurnProgress<'_>) -> TurnEnd<S> {
         self.mailbox.begins(false);
         if matches!(turn.runner, Runner::Task(_)) && self.dispatcher().is_none() {
             return turn.leaves_jobs(state);
@@ -296,7 +296,7 @@ impl<S: ActorSystem> ActorCell<S> {
         state: Box<CellState<S>>,
         first: Envelope<S>,
         estimate: Estimate,
-        turn: &mut Turn<'_>,
+        turn: &mut TurnProgress<'_>,
         time: Option<Instant>,
     ) -> Ran<S> {
         let is_short = estimate.mode != RunMode::Schedule;
@@ -441,7 +441,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Ends a turn whose last job is pending, or has ended the actor.
     #[inline]
-    fn interrupt(&self, ran: Ran<S>, turn: Turn<'_>) -> TurnEnd<S> {
+    fn interrupt(&self, ran: Ran<S>, turn: TurnProgress<'_>) -> TurnEnd<S> {
         match ran {
             Ok((state, end)) => self.end(state, &end, turn),
             Err(rest) => TurnEnd { nanos: turn.nanos, rest: Some(rest) },
@@ -450,7 +450,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Ends the actor after a job that has ended this way.
     #[cold]
-    fn end(&self, state: Box<CellState<S>>, end: &JobEnd, turn: Turn<'_>) -> TurnEnd<S> {
+    fn end(&self, state: Box<CellState<S>>, end: &JobEnd, turn: TurnProgress<'_>) -> TurnEnd<S> {
         let how = if matches!(end, JobEnd::Panicked) { Terminated::Panicked } else { Terminated::Stopped };
         self.finish(Some(state), how);
         turn.over()
@@ -529,7 +529,7 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Stops the actor in order: refuses further jobs, unless it can get another state, and runs the stop hook first.
     #[inline(never)]
-    fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<S>>, turn: Turn<'_>) -> TurnEnd<S> {
+    fn stop_in_order(self: &Arc<Self>, mut state: Box<CellState<S>>, turn: TurnProgress<'_>) -> TurnEnd<S> {
         if !self.has_on_stop() {
             self.finish(Some(state), Terminated::Stopped);
             return turn.over();

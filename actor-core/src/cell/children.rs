@@ -66,7 +66,7 @@ pub(crate) struct Child<S: ActorSystem> {
 
 /// How far a child is from its end.
 #[derive(PartialEq)]
-enum Stage {
+enum ChildStage {
     Referenced,
     /// It has no references, and ends when its methods have run.
     Abandoned,
@@ -89,7 +89,7 @@ impl<S: ActorSystem> Child<S> {
         }
         let stage = self.stage();
         let shared = self.listeners.as_child();
-        let is_abandoned = stage == Stage::Abandoned;
+        let is_abandoned = stage == ChildStage::Abandoned;
         let was_abandoned = shared.is_abandoned.swap(is_abandoned, Relaxed);
         if is_abandoned
             && !was_abandoned
@@ -98,9 +98,9 @@ impl<S: ActorSystem> Child<S> {
             actor.wake_running();
         }
         let ends = match stage {
-            Stage::Referenced => false,
-            Stage::Abandoned | Stage::Stopping => may_work,
-            Stage::Ending => true,
+            ChildStage::Referenced => false,
+            ChildStage::Abandoned | ChildStage::Stopping => may_work,
+            ChildStage::Ending => true,
         };
         self.is_awaited = ends && !shared.is_blocked();
         true
@@ -111,10 +111,10 @@ impl<S: ActorSystem> Child<S> {
         self.actor.upgrade().is_none_or(|AnyLocal(cell)| !cell.input_calls().has_any.load(Relaxed) && !cell.is_busy())
     }
 
-    fn stage(&self) -> Stage {
-        let Some(AnyLocal(cell)) = self.actor.upgrade() else { return Stage::Ending };
+    fn stage(&self) -> ChildStage {
+        let Some(AnyLocal(cell)) = self.actor.upgrade() else { return ChildStage::Ending };
         if cell.mailbox.has_ended() {
-            return Stage::Ending;
+            return ChildStage::Ending;
         }
         // A method may begin or end meanwhile, and must not hide a reference.
         let before = cell.references_of_activity();
@@ -122,9 +122,9 @@ impl<S: ActorSystem> Child<S> {
         let of_activity = before.min(cell.references_of_activity());
         // One reference is that of this function.
         if references <= 1 + of_activity {
-            return Stage::Abandoned;
+            return ChildStage::Abandoned;
         }
-        if cell.mailbox.takes_input() { Stage::Referenced } else { Stage::Stopping }
+        if cell.mailbox.takes_input() { ChildStage::Referenced } else { ChildStage::Stopping }
     }
 }
 

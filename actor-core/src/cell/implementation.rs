@@ -92,7 +92,7 @@ type AnyStatic = &'static (dyn Any + Send + Sync);
 
 /// The registered implementations by one type of actor.
 #[derive(Default)]
-struct Registered {
+struct ActorImplementations {
     known: Vec<AnyStatic>,
     /// `true` if the actor implements all instances of a generic protocol. Each is added when a reference is converted.
     is_open: bool,
@@ -101,17 +101,17 @@ struct Registered {
 /// Returns the implementations by an actor without generic arguments.
 fn of_plain_type(of: TypeId) -> &'static [AnyStatic] {
     match registered(of) {
-        Some(Registered { is_open: true, .. }) => of_instance(of, |_| ()),
-        Some(Registered { known, .. }) => known,
+        Some(ActorImplementations { is_open: true, .. }) => of_instance(of, |_| ()),
+        Some(ActorImplementations { known, .. }) => known,
         None => &[],
     }
 }
 
 /// Returns the registered implementations by this type of actor, from any crate of this binary.
-fn registered(of: TypeId) -> Option<&'static Registered> {
-    static INDEX: OnceLock<BTreeMap<TypeId, Registered>> = OnceLock::new();
+fn registered(of: TypeId) -> Option<&'static ActorImplementations> {
+    static INDEX: OnceLock<BTreeMap<TypeId, ActorImplementations>> = OnceLock::new();
     let index = INDEX.get_or_init(|| {
-        let mut index = BTreeMap::<_, Registered>::new();
+        let mut index = BTreeMap::<_, ActorImplementations>::new();
         for registered in inventory::iter::<RegisteredImplementation> {
             let of_actor = index.entry((registered.actor)()).or_default();
             of_actor.known.extend(registered.implementation);

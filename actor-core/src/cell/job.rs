@@ -290,7 +290,7 @@ impl<S: ActorSystem> Job<S> {
 
     /// Creates a job that only marks a place in the mailbox. `held` is dropped when no job is left before it.
     pub(crate) fn mark(held: impl Send + Sync + 'static) -> Box<Self> {
-        Self::new(JobHead::of_work(MethodKind::Sync, Arc::new(Mark(held))), ()).meant_as(Purpose::Mark)
+        Self::new(JobHead::of_work(MethodKind::Sync, Arc::new(MailboxMark(held))), ()).meant_as(Purpose::Mark)
     }
 
     /// Creates a job that runs an asynchronous closure. Failures go to `answer`.
@@ -298,7 +298,7 @@ impl<S: ActorSystem> Job<S> {
         begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
         answer: Arc<dyn ReplyReceiver>,
     ) -> Box<Self> {
-        Self::new(JobHead::of_work(MethodKind::Async, answer), Later(Some(begin)))
+        Self::new(JobHead::of_work(MethodKind::Async, answer), AsyncClosure(Some(begin)))
     }
 
     /// Creates such a job without a waiting caller. It is not reported as a dead letter if it does not run.
@@ -328,7 +328,7 @@ impl<A: ?Sized + Callable> Local<A> {
         run: impl FnOnce(&mut A, &A::Context) + Send + 'static,
         answer: Arc<dyn ReplyReceiver>,
     ) -> Box<Job<A::System>> {
-        A::Context::job(self.1, JobHead::of_work(MethodKind::Sync, answer), Now(Some(run)))
+        A::Context::job(self.1, JobHead::of_work(MethodKind::Sync, answer), SyncClosure(Some(run)))
     }
 }
 
@@ -345,9 +345,9 @@ impl<F: Fn(SystemError) + Send + Sync> ReplyReceiver for OnFailure<F> {
     }
 }
 
-struct Mark<T>(T);
+struct MailboxMark<T>(T);
 
-impl<T: Send + Sync> ReplyReceiver for Mark<T> {
+impl<T: Send + Sync> ReplyReceiver for MailboxMark<T> {
     fn begin(&self) -> bool {
         false
     }
@@ -433,9 +433,9 @@ fn share_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
     })
 }
 
-struct Now<F>(Option<F>);
+struct SyncClosure<F>(Option<F>);
 
-impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for Now<F> {
+impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for SyncClosure<F> {
     fn run(&mut self, actor: &mut A, context: &A::Context) {
         if let Some(run) = self.0.take() {
             run(actor, context);
@@ -443,9 +443,9 @@ impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for No
     }
 }
 
-struct Later<F>(Option<F>);
+struct AsyncClosure<F>(Option<F>);
 
-impl<S: ActorSystem, F> AnyWork<S> for Later<F>
+impl<S: ActorSystem, F> AnyWork<S> for AsyncClosure<F>
 where
     F: for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send,
 {

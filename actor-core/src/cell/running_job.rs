@@ -50,7 +50,7 @@ struct JobRecord {
     spans: Option<Box<JobSpans>>,
     /// Set if the time to the job's end or its first await is measured.
     measured: Option<Measured>,
-    time: Time,
+    time: JobTime,
     /// `true` once the job has waited for something.
     has_waited: bool,
     /// Set once the mailbox knows that.
@@ -59,7 +59,7 @@ struct JobRecord {
 
 /// What is known of the time that a job takes.
 #[derive(Default)]
-enum Time {
+enum JobTime {
     #[default]
     Unknown,
     Since(Instant),
@@ -259,7 +259,7 @@ impl RunningJob {
         if let (Some(started), Some(method), Some(record)) = (started, self.frame.method, &mut self.record) {
             let elapsed = now().saturating_duration_since(started);
             cell.measured(method, elapsed);
-            record.time = if let Ok(Poll::Pending) = polled { Time::Since(started) } else { Time::Took(elapsed) };
+            record.time = if let Ok(Poll::Pending) = polled { JobTime::Since(started) } else { JobTime::Took(elapsed) };
         }
         polled
     }
@@ -415,9 +415,9 @@ impl RunningJob {
     #[inline]
     pub(super) fn ends_at(&mut self, end: Instant) {
         if let Some(record) = &mut self.record
-            && let Time::Since(since) = record.time
+            && let JobTime::Since(since) = record.time
         {
-            record.time = Time::Took(end.saturating_duration_since(since));
+            record.time = JobTime::Took(end.saturating_duration_since(since));
         }
     }
 
@@ -436,9 +436,9 @@ impl RunningJob {
     #[inline]
     fn waits(&mut self, system: &impl ActorSystem, began: Option<Instant>) -> Instant {
         let record = self.record.get_or_insert_default();
-        let since = if let Time::Since(since) = record.time { since } else { began.unwrap_or_else(now) };
+        let since = if let JobTime::Since(since) = record.time { since } else { began.unwrap_or_else(now) };
         record.measured = Some(Measured::Always);
-        record.time = Time::Since(since);
+        record.time = JobTime::Since(since);
         if !record.has_waited {
             record.has_waited = true;
             self.set_waiting(system, true);
@@ -465,9 +465,9 @@ impl RunningJob {
         }
         let (Some(method), Some(measured)) = (self.frame.method, record.measured) else { return };
         let elapsed = match record.time {
-            Time::Unknown => return,
-            Time::Since(since) => now().saturating_duration_since(since),
-            Time::Took(elapsed) => elapsed,
+            JobTime::Unknown => return,
+            JobTime::Since(since) => now().saturating_duration_since(since),
+            JobTime::Took(elapsed) => elapsed,
         };
         if record.has_waited && elapsed > cell.system.settings().inline_time_max {
             note_long_wait();

@@ -23,8 +23,8 @@ use crate::{
     system::any_result::{BegunMethod, MethodFuture, MethodOutput, Receive},
 };
 
-type Spare = Vec<Box<dyn Any + Send>>;
-type Ended = ManuallyDrop<Option<Box<dyn Any>>>;
+type SpareStates = Vec<Box<dyn Any + Send>>;
+type EndedFuture = ManuallyDrop<Option<Box<dyn Any>>>;
 
 /// Pieces of memory that a thread keeps, and passes on together.
 const BATCH: usize = 64;
@@ -38,13 +38,13 @@ const FUTURES: usize = 64;
 const FUTURE_LENGTH_MAX: usize = 1024;
 
 thread_local! {
-    static OWN: RefCell<Spare> = const { RefCell::new(Vec::new()) };
+    static OWN: RefCell<SpareStates> = const { RefCell::new(Vec::new()) };
     /// Futures that have ended, and so hold nothing. Each is a `Pin<Box<_>>`. Access is faster without a destructor, so
     /// `FREES_ENDED` frees them.
-    static ENDED: [Cell<Ended>; FUTURES] = const { [const { Cell::new(ManuallyDrop::new(None)) }; FUTURES] };
+    static ENDED: [Cell<EndedFuture>; FUTURES] = const { [const { Cell::new(ManuallyDrop::new(None)) }; FUTURES] };
     static FREES_ENDED: OnDrop<fn()> = const { OnDrop(free_ended) };
 }
-static BATCHES: Mutex<Vec<Spare>> = Mutex::new(Vec::new());
+static BATCHES: Mutex<Vec<SpareStates>> = Mutex::new(Vec::new());
 /// A hint that saves looking there.
 static HAS_BATCHES: AtomicBool = AtomicBool::new(false);
 

@@ -71,7 +71,7 @@ impl<A: DistributedActor> TypedActor<A> {
     #[allow(clippy::question_mark, reason = "`?` adds functions for each actor")]
     fn begin_message(mut state: Held<A::System>, cx: &mut TaskContext<'_>) -> Option<BegunMethod<A::System>> {
         let Some(message) = Self::of(state.actor()).next_message() else { return None };
-        message.open(Begin(state, cx))
+        message.open(BeginAsyncMessage(state, cx))
     }
 
     fn on_stop<'a>(actor: &'a mut dyn AnyActor<A::System>, reason: &'a ExitReason) -> BoxFuture<'a, ()> {
@@ -97,7 +97,7 @@ impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
     fn run_message(&mut self) {
         if let Some(message) = self.next_message() {
             let (actor, context) = self.parts();
-            message.open(Run(actor, context));
+            message.open(RunMessage(actor, context));
         }
     }
 
@@ -182,9 +182,9 @@ impl<A: ?Sized + Callable> Local<A> {
 }
 
 /// Opens a message by running its `fn`.
-struct Run<'a, A: DistributedActor>(&'a mut A, &'a Context<A>);
+struct RunMessage<'a, A: DistributedActor>(&'a mut A, &'a Context<A>);
 
-impl<A: DistributedActor> Open<A> for Run<'_, A> {
+impl<A: DistributedActor> Open<A> for RunMessage<'_, A> {
     type Output = ();
 
     #[inline]
@@ -196,9 +196,9 @@ impl<A: DistributedActor> Open<A> for Run<'_, A> {
 }
 
 /// Opens a message by beginning its `async fn`.
-struct Begin<'a, 'waker, S: ActorSystem>(Held<S>, &'a mut TaskContext<'waker>);
+struct BeginAsyncMessage<'a, 'waker, S: ActorSystem>(Held<S>, &'a mut TaskContext<'waker>);
 
-impl<A: DistributedActor> Open<A> for Begin<'_, '_, A::System> {
+impl<A: DistributedActor> Open<A> for BeginAsyncMessage<'_, '_, A::System> {
     type Output = Option<BegunMethod<A::System>>;
 
     #[inline(always)]

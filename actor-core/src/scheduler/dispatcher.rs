@@ -100,7 +100,7 @@ impl Dispatcher {
         // Created before the thread runs: dropping the strand has to find this flag set.
         let is_brief = false;
         let strand = Strand::new(shared.clone(), is_brief, None);
-        lock(&shared.inbox).is_driven = true;
+        lock(&shared.queue).is_driven = true;
         let driver = runtime.clone();
         thread::Builder::new().name(name).spawn(move || {
             begin();
@@ -164,7 +164,7 @@ impl Dispatcher {
 
     /// Has the strand poll `task`. The task is dropped if there is no strand to poll it.
     pub(crate) fn execute(&self, system: &impl ActorSystem, task: BoxFuture<'static, ()>) {
-        self.add(system, Task::Future(task));
+        self.add(system, StrandWork::Future(task));
     }
 
     /// Has the strand run `ready`.
@@ -175,17 +175,17 @@ impl Dispatcher {
             NEXT.replace(Some(ManuallyDrop::new(ready)));
             return;
         }
-        self.add(system, Task::Ready(ready));
+        self.add(system, StrandWork::Ready(ready));
     }
 
-    fn add(&self, system: &impl ActorSystem, task: Task) {
+    fn add(&self, system: &impl ActorSystem, task: StrandWork) {
         let shared = &self.0.shared;
         let (driver, waker) = {
-            let mut inbox = lock(&shared.inbox);
-            inbox.tasks.push_back(task);
-            let needs_driver = !inbox.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
+            let mut queue = lock(&shared.queue);
+            queue.tasks.push_back(task);
+            let needs_driver = !queue.is_driven && !matches!(self.0.host, DispatcherHost::Thread(_));
             let driver = if needs_driver {
-                inbox.is_driven = true;
+                queue.is_driven = true;
                 let is_brief = matches!(self.0.host, DispatcherHost::Pool(..));
                 let is_on_system = matches!(self.0.host, DispatcherHost::System);
                 let pool = if is_on_system { system.settings().pool.clone() } else { None };
@@ -193,7 +193,7 @@ impl Dispatcher {
             } else {
                 None
             };
-            (driver, inbox.waker.take())
+            (driver, queue.waker.take())
         };
         wake(waker);
         match (&self.0.host, driver) {
@@ -204,7 +204,7 @@ impl Dispatcher {
                 let driver = runtime.clone();
                 drop(runtime.spawn_blocking(move || strand.drive(&driver)));
             }
-            (DispatcherHost::Thread(_), _) if !lock(&shared.inbox).is_driven => shared.abandon(),
+            (DispatcherHost::Thread(_), _) if !lock(&shared.queue).is_driven => shared.abandon(),
             _ => {}
         }
     }
@@ -257,14 +257,14 @@ impl Drop for DispatcherHandle {
         if let DispatcherHost::Thread(guard) | DispatcherHost::Pool(_, guard) = &self.host {
             guard.abort();
         }
-        self.shared.change(|inbox| inbox.is_left = true);
+        self.shared.change(|queue| queue.is_left = true);
     }
 }
 
 /// Has the dispatcher end with `runtime`. Only a task notices that its runtime has been shut down.
 fn close_with(runtime: &Handle, shared: &Arc<DispatcherState>) -> AbortHandle {
     let shared = shared.clone();
-    let close = OnDrop(move || shared.change(|inbox| inbox.is_over = true));
+    let close = OnDrop(move || shared.change(|queue| queue.is_over = true));
     let guard = runtime.spawn(async move {
         let _close = close;
         std::future::pending::<()>().await;
@@ -288,21 +288,21 @@ impl Drop for Entered<'_> {
 /// Shared by the strand and the threads that give it tasks.
 #[derive(Default)]
 struct DispatcherState {
-    inbox: Mutex<Inbox>,
+    queue: Mutex<StrandQueue>,
     /// Held while an actor runs: by the strand while it is polled, or by another thread for the time of one short
     /// method.
     turn: Mutex<()>,
 }
 
-enum Task {
+enum StrandWork {
     Ready(Box<dyn Ready>),
     Future(BoxFuture<'static, ()>),
 }
 
 #[derive(Default)]
-struct Inbox {
+struct StrandQueue {
     /// Actors that are ready, and methods that wait for something.
-    tasks: VecDeque<Task>,
+    tasks: VecDeque<StrandWork>,
     /// The waker of the strand, while it waits.
     waker: Option<Waker>,
     /// `true` while there is a strand.
@@ -320,11 +320,11 @@ impl DispatcherState {
         Some(Entered { outer: CURRENT.replace(self.address()), _turn: Some(turn) })
     }
 
-    fn change(&self, change: impl FnOnce(&mut Inbox)) {
+    fn change(&self, change: impl FnOnce(&mut StrandQueue)) {
         let waker = {
-            let mut inbox = lock(&self.inbox);
-            change(&mut inbox);
-            inbox.waker.take()
+            let mut queue = lock(&self.queue);
+            change(&mut queue);
+            queue.waker.take()
         };
         wake(waker);
     }
@@ -333,10 +333,10 @@ impl DispatcherState {
     fn abandon(&self) {
         loop {
             // One after the other, without the lock: dropping a task may add another one.
-            let task = lock(&self.inbox).tasks.pop_front();
+            let task = lock(&self.queue).tasks.pop_front();
             match task {
-                Some(Task::Ready(ready)) => abandon(ready),
-                Some(Task::Future(task)) => drop(task),
+                Some(StrandWork::Ready(ready)) => abandon(ready),
+                Some(StrandWork::Future(task)) => drop(task),
                 None => return,
             }
         }
@@ -370,10 +370,10 @@ impl Strand {
     /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
     fn drive(mut self, runtime: &Handle) {
         let _runtime = runtime.enter();
-        let alarm = Arc::<Alarm>::default();
-        let waker = Waker::from(alarm.clone());
+        let thread_waker = Arc::<ThreadWaker>::default();
+        let waker = Waker::from(thread_waker.clone());
         while Pin::new(&mut self).poll(&mut TaskContext::from_waker(&waker)).is_pending() {
-            alarm.wait();
+            thread_waker.wait();
         }
         // The locals of pending methods may need the runtime when they are dropped.
         drop(self);
@@ -382,10 +382,10 @@ impl Strand {
     /// Polls the next activity that has something to do. Returns its estimated nanoseconds, or `None` if there is none.
     fn poll_one(&mut self) -> Option<u32> {
         let woken = if self.woken_first { self.activities.next_woken() } else { None };
-        let task = if woken.is_none() { lock(&self.shared.inbox).tasks.pop_front() } else { None };
+        let task = if woken.is_none() { lock(&self.shared.queue).tasks.pop_front() } else { None };
         let (mut task, place, waker) = match task {
-            Some(Task::Ready(ready)) => return Some(self.run_chain(ready)),
-            Some(Task::Future(task)) => {
+            Some(StrandWork::Ready(ready)) => return Some(self.run_chain(ready)),
+            Some(StrandWork::Future(task)) => {
                 let (place, waker) = self.activities.reserve();
                 (task, place, waker)
             }
@@ -448,25 +448,25 @@ impl Future for Strand {
             return Poll::Pending;
         };
         // Messages between its own actors must not wake the strand: it decides below how to go on.
-        let _waker = lock(&shared.inbox).waker.take();
+        let _waker = lock(&shared.queue).waker.take();
         begin_to_run(this.pool.as_deref());
         as_method(|| this.run());
         let is_woken = this.activities.listen(cx.waker()) > 0;
         let is_given = {
             // Dropped after the lock.
             let _replaced;
-            let mut inbox = lock(&this.shared.inbox);
-            let is_empty = inbox.tasks.is_empty();
-            if is_empty && this.activities.len() == 0 && (inbox.is_left || this.is_brief) {
+            let mut queue = lock(&this.shared.queue);
+            let is_empty = queue.tasks.is_empty();
+            if is_empty && this.activities.len() == 0 && (queue.is_left || this.is_brief) {
                 // From here on, another strand may run.
-                inbox.is_driven = false;
+                queue.is_driven = false;
                 this.has_ended = true;
                 return Poll::Ready(());
             }
-            if inbox.is_over {
+            if queue.is_over {
                 return Poll::Ready(());
             }
-            _replaced = inbox.waker.replace(cx.waker().clone());
+            _replaced = queue.waker.replace(cx.waker().clone());
             !is_empty
         };
         if is_woken || is_given {
@@ -487,26 +487,26 @@ impl Drop for Strand {
         let turn = if has_turn { None } else { Some(lock(&self.shared.turn)) };
         let _entered = Entered { outer: CURRENT.replace(self.shared.address()), _turn: turn };
         self.activities = FutureSet::new();
-        lock(&self.shared.inbox).is_driven = false;
+        lock(&self.shared.queue).is_driven = false;
         self.shared.abandon();
     }
 }
 
 /// Wakes the thread that drives a strand. It does not park the thread, because methods may use its unpark token.
 #[derive(Default)]
-struct Alarm {
+struct ThreadWaker {
     is_set: Mutex<bool>,
     changed: Condvar,
 }
 
-impl Alarm {
+impl ThreadWaker {
     fn wait(&self) {
         let woken = self.changed.wait_while(lock(&self.is_set), |is_set| !*is_set);
         *woken.unwrap_or_else(PoisonError::into_inner) = false;
     }
 }
 
-impl Wake for Alarm {
+impl Wake for ThreadWaker {
     fn wake(self: Arc<Self>) {
         *lock(&self.is_set) = true;
         self.changed.notify_one();

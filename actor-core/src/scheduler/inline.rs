@@ -37,18 +37,18 @@ const CALLERS: usize = 512;
 /// Spreads all bits of a number to the upper ones, which give an index.
 const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
 
-struct Thread {
+struct InlineThread {
     /// The runtime whose tasks this thread has run last.
     runtime: Cell<Option<Id>>,
     /// No method begins on its caller's task below this address of the stack, which grows downwards.
     floor: Cell<usize>,
     /// Callers that are tasks of `runtime`, and have entered no other one.
-    callers: [Cell<Caller>; CALLERS],
+    callers: [Cell<CallSite>; CALLERS],
 }
 
 /// Where a call is made.
 #[derive(Clone, Copy, PartialEq)]
-struct Caller {
+struct CallSite {
     /// `None` in `block_on`.
     task: Option<TaskId>,
     /// An address of the stack, which is never 0.
@@ -56,11 +56,11 @@ struct Caller {
 }
 
 thread_local! {
-    static THREAD: Thread = const {
-        Thread {
+    static THREAD: InlineThread = const {
+        InlineThread {
             runtime: Cell::new(None),
             floor: Cell::new(0),
-            callers: [const { Cell::new(Caller::NONE) }; CALLERS],
+            callers: [const { Cell::new(CallSite::NONE) }; CALLERS],
         }
     };
 }
@@ -72,7 +72,7 @@ pub(crate) fn may_run_inline(settings: &Settings) -> bool {
     if IN_PAGE || !settings.run_on_callers {
         return false;
     }
-    let caller = Caller { task: runtime::try_id(), depth: stack_address() };
+    let caller = CallSite { task: runtime::try_id(), depth: stack_address() };
     // A system without a pool runs its actors on the runtime of their callers.
     if let Some(pool) = &settings.pool {
         let own = THREAD.with(|thread| thread.runtime.get());
@@ -105,19 +105,19 @@ pub(crate) fn begin_to_run(pool: Option<&Pool>) {
     });
 }
 
-impl Thread {
+impl InlineThread {
     #[inline]
     fn set_runtime(&self, runtime: Option<Id>) {
         if self.runtime.replace(runtime) != runtime {
             for caller in &self.callers {
-                caller.set(Caller::NONE);
+                caller.set(CallSite::NONE);
             }
         }
     }
 
     /// Returns `true` if methods may run for this caller, and then remembers it.
     #[cold]
-    fn qualifies(&self, settings: &Settings, caller: Caller) -> bool {
+    fn qualifies(&self, settings: &Settings, caller: CallSite) -> bool {
         if caller.depth < self.floor.get() {
             return false;
         }
@@ -141,7 +141,7 @@ impl Thread {
     }
 }
 
-impl Caller {
+impl CallSite {
     const NONE: Self = Self { task: None, depth: 0 };
 
     #[inline(always)]
@@ -179,14 +179,14 @@ impl Hasher for Sum {
 ///
 /// Only a worker puts off the wake of a task that yields.
 pub(super) fn is_worker() -> bool {
-    struct Woken(AtomicBool);
-    impl Wake for Woken {
+    struct WakeFlag(AtomicBool);
+    impl Wake for WakeFlag {
         fn wake(self: Arc<Self>) {
             self.0.store(true, Relaxed);
         }
     }
     thread_local! {
-        static WOKEN: Arc<Woken> = Arc::new(Woken(AtomicBool::new(false)));
+        static WOKEN: Arc<WakeFlag> = Arc::new(WakeFlag(AtomicBool::new(false)));
     }
     let is_put_off = WOKEN.try_with(|woken| {
         woken.0.store(false, Relaxed);

@@ -54,10 +54,10 @@ struct NextTick {
 /// Aligned, so that the lists of two threads share no line of the processor's cache.
 #[derive(Default)]
 #[repr(align(64))]
-struct ThreadList(Mutex<Entries>);
+struct ThreadList(Mutex<TickEntries>);
 
 #[derive(Default)]
-struct Entries {
+struct TickEntries {
     /// The time of their tick. `None` while no tick knows of this list.
     due: Option<Instant>,
     listed: Vec<Arc<dyn Listed>>,
@@ -90,7 +90,7 @@ impl Ticker {
         &self,
         system: &impl ActorSystem,
         list: &Arc<ThreadList>,
-        mut entries: MutexGuard<'_, Entries>,
+        mut entries: MutexGuard<'_, TickEntries>,
         due: Instant,
     ) {
         let mut next = lock(&self.next);
@@ -127,7 +127,7 @@ impl Default for Ticker {
     }
 }
 
-impl Entries {
+impl TickEntries {
     /// Removes ended entries one by one, so that the next call reuses their memory.
     #[inline]
     fn push(&mut self, entry: Arc<dyn Listed>) {

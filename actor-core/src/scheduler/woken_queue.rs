@@ -12,10 +12,10 @@ use crate::cell::sync::{AtomicBool, Mutex, Ordering, lock};
 
 /// The keys of the futures that one task has to poll.
 #[derive(Debug, Default)]
-pub struct WokenQueue(Mutex<Woken>);
+pub struct WokenQueue(Mutex<WokenKeys>);
 
 #[derive(Debug, Default)]
-struct Woken {
+struct WokenKeys {
     /// In the order of their wakes, each once.
     keys: VecDeque<u64>,
     /// Woken when a future is. Taken at the first wake, since one is enough.
