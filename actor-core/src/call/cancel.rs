@@ -137,10 +137,11 @@ impl Latch {
 
     /// Returns `true` if the flag is set. Otherwise `waker` is woken when it is.
     pub(crate) fn poll(&self, waker: &Waker) -> bool {
-        self.is_set() || {
-            store_waker(&mut lock(&self.waker), waker);
-            self.is_set()
+        if self.is_set() {
+            return true;
         }
+        store_waker(&mut lock(&self.waker), waker);
+        self.is_set()
     }
 
     pub(crate) async fn wait(&self) {

@@ -195,7 +195,8 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
             Ok(header) => header,
             Err(error) => return over(Err(error.into())),
         };
-        (deadline, timeout) = (header.deadline, header.timeout);
+        deadline = header.deadline;
+        timeout = header.timeout;
         Job::invoke::<M, A>(local.1, args, Receiver::OneWay, CallParts::of_message(header))
     };
     match local.0.enqueue(job, EnqueueMode::QUEUED) {
@@ -367,8 +368,8 @@ impl<S: ActorSystem> RemoteMessage<S> {
     /// it fails there, it becomes a dead letter.
     fn send(self, system: &S, id: &S::ActorId, notes: Option<&OnceLock<Arc<RemoteNotes>>>) -> Result<(), S::Error> {
         let method = self.method;
-        let mut sending =
-            self.cast(internals::only_way_to(system, id).map_or_else(|| system.unguarded(), Clone::clone), id);
+        let handle: S = internals::only_way_to(system, id).map_or_else(|| system.unguarded(), Clone::clone);
+        let mut sending = self.cast(handle, id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
             if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)
                 && notes.is_some_and(|notes| !notes.get_or_init(Arc::default).has_refused.swap(true, Relaxed))

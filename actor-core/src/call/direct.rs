@@ -86,7 +86,8 @@ impl<S: ActorSystem> MethodSource<S> for Attempt<'_, S> {
     fn begin(&mut self, access: Access<S>, cx: &mut Context<'_>) -> Option<BegunMethod<S>> {
         self.recipient.begin();
         (self.begin)(access, self.args, cx, &mut |result| {
-            note_result(result.thrown(), true);
+            let has_caller = true;
+            note_result(result.thrown(), has_caller);
             self.recipient.receive(result);
             self.result.take_from(result);
         })

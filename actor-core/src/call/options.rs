@@ -206,7 +206,8 @@ impl CallOptions {
         callee.add_credential(&mut header);
         if callee.may_move_here() {
             // A stream cannot be sent twice.
-            self.extras.get_or_insert_default().retry_until = header.deadline.filter(|_| !method.takes_stream());
+            let retry_until = if method.takes_stream() { None } else { header.deadline };
+            self.extras.get_or_insert_default().retry_until = retry_until;
         }
         if span.is_some() {
             self.extras.get_or_insert_default().span = span;
@@ -258,7 +259,7 @@ impl CallOptions {
     fn rare_fields(&self, trace: Option<TraceParent>) -> Option<Arc<RareFields>> {
         let mut rare = self.extras.as_ref().map(|extras| extras.rare.clone()).unwrap_or_default();
         rare.trace = trace;
-        (!rare.is_empty()).then(|| Arc::new(rare))
+        if rare.is_empty() { None } else { Some(Arc::new(rare)) }
     }
 
     /// Returns `true` for a one-way message with neither a deadline nor a trace, metadata or span.
@@ -309,7 +310,9 @@ impl CallOptions {
 
     /// Returns the time that a call has left to start again.
     pub(super) fn time_to_retry(&mut self) -> Option<Duration> {
-        self.extras.as_mut()?.retry_until.take()?.checked_duration_since(now()).filter(|left| !left.is_zero())
+        let deadline = self.extras.as_mut()?.retry_until.take()?;
+        let left = deadline.checked_duration_since(now())?;
+        if left.is_zero() { None } else { Some(left) }
     }
 
     fn own_metadata(&self) -> Option<&Metadata> {

@@ -65,7 +65,7 @@ impl CallParts {
     pub(crate) fn of_message(header: Header) -> Option<Box<Self>> {
         let span = span_of_sender();
         let is_bare = header.deadline.is_none() && header.rare.is_none() && header.parent.is_none() && span.is_none();
-        (!is_bare).then(|| Box::new(Self { header, span, ..Self::default() }))
+        if is_bare { None } else { Some(Box::new(Self { header, span, ..Self::default() })) }
     }
 
     /// Creates the parts of work that is not a method call.

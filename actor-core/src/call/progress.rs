@@ -45,6 +45,14 @@ pub(super) enum Step {
     Wait,
 }
 
+/// Whether the start of a call tries to run a local `fn` on the caller's task.
+#[derive(Clone, Copy)]
+enum StartMode {
+    MayRunNow,
+    /// That was tried already.
+    QueueOnly,
+}
+
 /// A call during one poll.
 pub(super) struct Progress<'a, 'poll, S: ActorSystem> {
     pub(super) call: &'poll mut dyn AnyCall<S>,
@@ -63,19 +71,19 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     #[inline]
     pub(super) fn advance(&mut self, step: Step, cx: &mut Context<'_>) -> Ended<S> {
         match step {
-            Step::Start => self.start(true, cx),
+            Step::Start => self.start(StartMode::MayRunNow, cx),
             Step::StartAndYield => self.start_and_yield(cx),
-            Step::Queue => self.start(false, cx),
+            Step::Queue => self.start(StartMode::QueueOnly, cx),
             Step::Wait => self.poll_waiting(cx),
         }
     }
 
-    fn start(&mut self, may_run_now: bool, cx: &mut Context<'_>) -> Ended<S> {
+    fn start(&mut self, mode: StartMode, cx: &mut Context<'_>) -> Ended<S> {
         if self.reply.is_some() {
             return self.poll_waiting(cx);
         }
         let Some(actor) = self.callee.local() else { return self.remote(cx) };
-        if may_run_now && !self.method.can_wait {
+        if matches!(mode, StartMode::MayRunNow) && !self.method.can_wait {
             let Self { call, options, info, .. } = self;
             let open = &mut || options.open_local(actor);
             match actor.try_run(info, options.passes_nothing_on(), open, &mut |actor| call.run(actor, &mut InPlace)) {
@@ -89,9 +97,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[cold]
     fn start_and_yield(&mut self, cx: &mut Context<'_>) -> Ended<S> {
-        let ended = ready!(self.start(true, cx));
+        let ended = ready!(self.start(StartMode::MayRunNow, cx));
         *self.stage = CallStage::Over;
-        *self.reply = Some(Box::pin(KnownResult(Some(ended.map(|()| self.call.result().boxed())))));
+        let result = ended.map(|()| self.call.result().boxed());
+        *self.reply = Some(Box::pin(KnownResult(Some(result))));
         Poll::Pending
     }
 
@@ -147,19 +156,27 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
 
     #[inline(never)]
     fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
-        let (Callee { system, id, .. }, info) = (self.callee, self.info);
+        let Callee { system, id, .. } = self.callee;
+        let info = self.info;
         let header = match self.options.open_remote(self.callee, info) {
             Ok(header) => header,
             Err(error) => return self.failed(error.into()),
         };
-        let encoder = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
-        let encoder = encoder.inspect_err(|_| drop(self.options.take_span()))?;
+        let recorded = record_with(system, id, info, &mut |encoder| self.call.record(encoder));
+        let encoder = match recorded {
+            Ok(encoder) => encoder,
+            Err(error) => {
+                drop(self.options.take_span());
+                return Poll::Ready(Err(error));
+            }
+        };
         let entered = self.options.remote_span().map(Span::enter);
         // This node cannot know what a call to another one waits for.
         let wait = Wait::begin(header.parent.as_ref(), || true);
         let reply = limit_call(system, header.timeout, self.call.send(system, id, encoder, header, cx.waker()));
         drop(entered);
-        if self.reply.insert(keep_wait(reply, wait)).has_waker() { Poll::Pending } else { self.poll_waiting(cx) }
+        let has_waker = self.reply.insert(keep_wait(reply, wait)).has_waker();
+        if has_waker { Poll::Pending } else { self.poll_waiting(cx) }
     }
 
     /// Polls a call that has begun.
@@ -174,7 +191,10 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
         let ended = ended.map_err(|error| self.of_protocol(error));
         if entered.is_some() {
-            ended.as_ref().map_or_else(note_failure, |()| note_thrown(self.call.result().thrown()));
+            match &ended {
+                Ok(()) => note_thrown(self.call.result().thrown()),
+                Err(error) => note_failure(error),
+            }
         }
         drop(entered);
         self.options.take_span();
@@ -207,7 +227,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
             && let Some(left) = self.options.time_to_retry()
         {
             self.options.timeout = Some(left);
-            let Some(mut arguments) = unsent else { return self.start(true, cx) };
+            let Some(mut arguments) = unsent else { return self.start(StartMode::MayRunNow, cx) };
             self.call.restore(&mut *arguments);
             return self.remote(cx);
         }
@@ -262,7 +282,8 @@ struct LocalCaller<'a, 'poll, S: ActorSystem> {
 
 impl<S: ActorSystem> Recipient<S> for LocalCaller<'_, '_, S> {
     fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>) {
-        let (reply, mut parts) = PendingReply::new(self.actor, header, self.method, false, None);
+        let delegates = false;
+        let (reply, mut parts) = PendingReply::new(self.actor, header, self.method, delegates, None);
         parts.span = span_of_caller();
         let receiver = reply.of_begun_method();
         *self.reply = Some(Box::pin(QueuedCall::new(self.actor, reply, None)));

@@ -212,7 +212,7 @@ fn cancel_token<S: ActorSystem>(
 ) -> Option<CancelToken> {
     let may_call_back = header.parent.is_some() && (method.is_async() || method.uses_context());
     let may_be_cut = || method.is_async() && actor.completes_method(method) == Some(false);
-    (delegates || may_call_back || may_be_cut()).then(CancelToken::new)
+    if delegates || may_call_back || may_be_cut() { Some(CancelToken::new()) } else { None }
 }
 
 /// Returns a function that counts a reply which comes when its caller has gone.

@@ -23,14 +23,16 @@ impl<Q: 'static> ResultHandler for Recorder<Q> {
     where
         Q: Codec<T>,
     {
-        self.once.encode("exactly_once", true, &|out| Q::encode(value, out));
+        let is_value = true;
+        self.once.encode("exactly_once", is_value, &|out| Q::encode(value, out));
     }
 
     fn on_throw<E: 'static>(self, error: &E)
     where
         Q: Codec<E>,
     {
-        self.once.encode("exactly_once", false, &|out| Q::encode(error, out));
+        let is_value = false;
+        self.once.encode("exactly_once", is_value, &|out| Q::encode(error, out));
     }
 
     fn on_failure(self, error: SystemError) {

@@ -59,7 +59,10 @@ impl RemoteCall {
         let Self { timeout, deadline, parent, trace, once, rare, .. } = self;
         let mut header = Header { timeout, deadline: (timeout < FOR_EVER).then_some(deadline), parent, rare };
         if header.rare.is_some() || trace.is_some() || once.is_some() {
-            header.with_rare(|rare| (rare.trace, rare.once) = (trace, once));
+            header.with_rare(|rare| {
+                rare.trace = trace;
+                rare.once = once;
+            });
         }
         header
     }

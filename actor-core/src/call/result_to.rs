@@ -93,7 +93,8 @@ impl<S: ActorSystem> Future for Delivering<S> {
 /// Receives the result of a one-way message.
 #[inline]
 pub(crate) fn drop_result<S: ActorSystem>(result: &mut dyn AnyResult<S>) {
-    note_result(result.thrown(), false);
+    let has_caller = false;
+    note_result(result.thrown(), has_caller);
 }
 
 /// Notes how the running method ends, for its span and the statistics. An error counts only if there is a caller.

@@ -38,7 +38,7 @@ pub(crate) struct JobSpans {
 
 impl JobSpans {
     pub(crate) fn new(caller: Option<Span>, own: Option<Span>) -> Option<Box<Self>> {
-        (caller.is_some() || own.is_some()).then(|| Box::new(Self { caller, own }))
+        if caller.is_some() || own.is_some() { Some(Box::new(Self { caller, own })) } else { None }
     }
 
     /// Enters the spans. They are left in reverse order.
@@ -107,7 +107,9 @@ fn new_callee_span(
     trace: Option<TraceParent>,
 ) -> Span {
     let span = call_span!("actor_call", "server", method, actor = %actor, traceparent = Empty);
-    if let Some(trace) = trace.filter(|_| !span.is_disabled()) {
+    if let Some(trace) = trace
+        && !span.is_disabled()
+    {
         span.record("traceparent", tracing::field::display(trace));
         if let Some(propagator) = settings.propagator() {
             set_parent(propagator, &span, trace, scope.and_then(CallScope::trace_state));

@@ -159,7 +159,10 @@ impl<'a, S: ActorSystem> Callee<'a, S> {
     /// Returns the actor, if it runs in this process now.
     #[inline]
     pub(crate) fn local(self) -> Option<&'a ActorCell<S>> {
-        self.cell.filter(|_| self.presence.is_none_or(Presence::is_here))
+        match self.presence {
+            Some(presence) if !presence.is_here() => None,
+            _ => self.cell,
+        }
     }
 
     /// Adds the reference's credential to the header of a call that leaves this system.

@@ -35,7 +35,8 @@ pub(crate) fn checked_trace_state(text: &str) -> String {
     }
     let mut entries: Vec<_> = entries.into_iter().map(|(_, entry)| entry).collect();
     while entries.iter().map(|entry| entry.len() + 1).sum::<usize>() > STATE_LENGTH_MAX + 1 {
-        entries.remove(entries.iter().rposition(|entry| entry.len() > LONG_ENTRY).unwrap_or(entries.len() - 1));
+        let last_long = entries.iter().rposition(|entry| entry.len() > LONG_ENTRY);
+        entries.remove(last_long.unwrap_or(entries.len() - 1));
     }
     entries.join(",")
 }

@@ -15,7 +15,9 @@ pub(super) fn encode<Q: 'static, Args: Arguments<Q>>(arguments: &Args, is_json: 
     let mut writer = Writer { out: EncodeBuffer::new(), requirement: PhantomData };
     writer.out.set_json(is_json);
     let (written, names) = EntityNames::collect(|| arguments.record(&mut writer));
-    if let Some(table) = names.to_table().filter(|_| !is_json) {
+    if let Some(table) = names.to_table()
+        && !is_json
+    {
         writer.out.put_slice(table.bytes());
     }
     written.map(|()| writer.out.into_bytes())

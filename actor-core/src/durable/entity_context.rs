@@ -133,9 +133,17 @@ impl<A: DistributedActor> Context<A> {
         let part = self.entity_part("post");
         let post = post_of(&call);
         let position = part.with_effects(|effects| {
-            let post = post.map_err(|error| effects.error.get_or_insert(error)).ok()?;
+            let post = match post {
+                Ok(post) => post,
+                Err(error) => {
+                    effects.error.get_or_insert(error);
+                    return None;
+                }
+            };
             // Most methods post once, and room for four posts is too large for the allocator's fast path.
-            effects.posts.reserve_exact(usize::from(effects.posts.is_empty()));
+            if effects.posts.is_empty() {
+                effects.posts.reserve_exact(1);
+            }
             effects.posts.push(post);
             Some(effects.posts.len() - 1)
         });
@@ -275,7 +283,9 @@ where
         match stored(&self.context.system, method, types, &*record).and_then(storable) {
             Ok(reply) => self.change(|post| post.reply = Some(reply)),
             Err(error) => {
-                self.context.with_effects(|effects| effects.error = effects.error.take().or(Some(error)));
+                self.context.with_effects(|effects| {
+                    effects.error.get_or_insert(error);
+                });
                 self
             }
         }
@@ -288,7 +298,13 @@ where
     }
 
     fn change(self, change: impl FnOnce(&mut Post)) -> Self {
-        self.context.with_effects(|effects| self.position.and_then(|at| effects.posts.get_mut(at)).map(change));
+        self.context.with_effects(|effects| {
+            if let Some(position) = self.position
+                && let Some(post) = effects.posts.get_mut(position)
+            {
+                change(post);
+            }
+        });
         self
     }
 }
@@ -303,8 +319,10 @@ impl Post {
     /// Returns the arguments as a tuple, or `None` if they have another type. For unit tests.
     #[doc(hidden)]
     pub fn arguments<S: ActorSystem, Args: Arguments<S::Requirement>>(&self, system: &S) -> Option<Args> {
-        let decode = || arguments::decode(self.call.bytes.clone(), None, &DecodeContext::new(system.clone())).ok();
-        (self.arguments_type == TypeId::of::<Args>()).then(decode)?
+        if self.arguments_type != TypeId::of::<Args>() {
+            return None;
+        }
+        arguments::decode(self.call.bytes.clone(), None, &DecodeContext::new(system.clone())).ok()
     }
 
     /// Returns `true` if this posts the same method with equal arguments to the same receiver. For unit tests.

@@ -15,15 +15,20 @@ const TRIED_MAX: usize = 32;
 /// `None` in the encoding with names.
 const NONE: &[u8] = &[1];
 
+/// Makes an `Encode` write the pieces of JSON.
+const AS_JSON: bool = true;
+/// Makes an `Encode` write the system's usual encoding.
+const AS_USUAL: bool = false;
+
 /// Encodes the arguments of a call: as the pieces of JSON if it gets `true`.
 pub(super) type Encode<'a> = &'a dyn Fn(bool) -> Result<Bytes, CodecError>;
 
 /// Returns a hash of a method and its arguments, which is the same on every node. The order of a map or a set does not
 /// count.
 pub(super) fn fingerprint(method: &MethodInfo, encode: Encode<'_>) -> Result<u64, CodecError> {
-    let bytes = match encode(true).ok().and_then(|pieces| with_sorted_maps(&pieces, &mut |_| true)) {
+    let bytes = match encode(AS_JSON).ok().and_then(|pieces| with_sorted_maps(&pieces, &mut |_| true)) {
         Some(sorted) => sorted.concat().into(),
-        None => encode(false)?,
+        None => encode(AS_USUAL)?,
     };
     Ok(hash_of(method, &bytes))
 }
@@ -31,9 +36,8 @@ pub(super) fn fingerprint(method: &MethodInfo, encode: Encode<'_>) -> Result<u64
 /// Returns the fingerprints that other versions of the program give the same call, the likeliest last. These versions
 /// lack parameters or fields that have no value here, or have further parameters without a value.
 pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<u64> {
-    let (Ok(pieces), mut fields, mut found) = (encode(true), Vec::<Vec<u8>>::new(), Vec::new()) else {
-        return Vec::new();
-    };
+    let Ok(pieces) = encode(AS_JSON) else { return Vec::new() };
+    let mut fields = Vec::<Vec<u8>>::new();
     with_sorted_maps(&pieces, &mut |name| {
         if !fields.iter().any(|known| known == name) {
             fields.push(name.into());
@@ -43,7 +47,9 @@ pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<
     // New fields mostly stand last.
     let fields = &fields[fields.len().saturating_sub(FIELDS_MAX)..];
     let mut empty = Vec::new();
-    [Piece::Object, Piece::End].into_iter().for_each(|piece| piece.put(&mut empty));
+    Piece::Object.put(&mut empty);
+    Piece::End.put(&mut empty);
+    let mut found = Vec::<u64>::new();
     let mut add = |values: &[Vec<u8>]| {
         let hash = hash_of(method, &values.concat());
         if !found.contains(&hash) {
@@ -51,17 +57,21 @@ pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<
         }
     };
     for left_out in 0..1_usize << fields.len() {
-        let mut is_kept =
-            |name: &[u8]| fields.iter().rev().position(|field| field == name).is_none_or(|at| left_out >> at & 1 == 0);
+        let mut is_kept = |name: &[u8]| {
+            let bit = fields.iter().rev().position(|field| field == name);
+            bit.is_none_or(|bit| (left_out >> bit) & 1 == 0)
+        };
         let Some(mut values) = with_sorted_maps(&pieces, &mut is_kept) else { return Vec::new() };
         let mut longer = values.clone();
         add(&values);
         while values.pop_if(|value| value == NONE || *value == empty).is_some() {
             add(&values);
         }
-        for _ in 0..if left_out == 0 { ADDED_MAX } else { 0 } {
-            longer.push(NONE.into());
-            add(&longer);
+        if left_out == 0 {
+            for _ in 0..ADDED_MAX {
+                longer.push(NONE.into());
+                add(&longer);
+            }
         }
     }
     // The first is that of this version.

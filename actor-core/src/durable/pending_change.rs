@@ -32,11 +32,12 @@ impl PendingChange {
     #[must_use]
     #[inline]
     pub fn current() -> Option<Self> {
-        in_stored_method().then(|| {
-            let change = CURRENT.take().unwrap_or_else(|| Self(Arc::new(Mutex::new(Fate::Open(Vec::new())))));
-            CURRENT.set(Some(change.clone()));
-            change
-        })
+        if !in_stored_method() {
+            return None;
+        }
+        let change = CURRENT.take().unwrap_or_else(|| Self(Arc::new(Mutex::new(Fate::Open(Vec::new())))));
+        CURRENT.set(Some(change.clone()));
+        Some(change)
     }
 
     /// Returns `true` while this thread drops the state of an entity, which will be loaded again.
@@ -75,13 +76,16 @@ impl OpenChange {
         let Some(change) = self.0.take() else { return };
         let before = mem::replace(&mut *lock(&change.0), Fate::Decided { is_saved });
         if let Fate::Open(wakers) = before {
-            wakers.into_iter().for_each(Waker::wake);
+            for waker in wakers {
+                waker.wake();
+            }
         }
     }
 }
 
 impl Drop for OpenChange {
     fn drop(&mut self) {
-        self.decide(false);
+        let is_saved = false;
+        self.decide(is_saved);
     }
 }

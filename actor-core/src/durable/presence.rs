@@ -120,5 +120,8 @@ impl Presence {
 fn stamp(at: Instant) -> i64 {
     static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
     let nanos = |time: Duration| i64::try_from(time.as_nanos()).unwrap_or(i64::MAX);
-    at.checked_duration_since(*ORIGIN).map_or_else(|| -nanos(ORIGIN.duration_since(at)), nanos)
+    match at.checked_duration_since(*ORIGIN) {
+        Some(since) => nanos(since),
+        None => -nanos(ORIGIN.duration_since(at)),
+    }
 }

@@ -246,10 +246,14 @@ where
     /// Takes over the call, if it is that of an entity.
     pub fn follow(call: Unopened<'_, A, M::Args>, cursor: CursorIn<M::Args>) -> Resumed<M, A> {
         let TargetPlace::Remote(remote) = &call.target.0 else { return None };
-        remote.system.stores_results(&remote.id).then(|| match Query::<M, A>::new(call, Some(cursor)) {
+        if !remote.system.stores_results(&remote.id) {
+            return None;
+        }
+        let following: BoxFuture<'static, CallResult<M, A>> = match Query::<M, A>::new(call, Some(cursor)) {
             Ok(query) => <ValueOf<M, A>>::follow(query),
             Err(error) => Box::pin(async { Err(CallError::System(error.into())) }),
-        })
+        };
+        Some(following)
     }
 }
 

@@ -89,7 +89,11 @@ impl<A: DistributedActor> Context<A> {
 
     fn set_reminder(&self, name: &str, at: Option<SystemTime>) {
         let Some(me) = self.me.upgrade() else { return };
-        let is_entity = Stored::<A>::of(&me.0).map(|stored| stored.set_reminder(name, at)).is_some();
+        let stored = Stored::<A>::of(&me.0);
+        let is_entity = stored.is_some();
+        if let Some(stored) = stored {
+            stored.set_reminder(name, at);
+        }
         assert!(is_entity, "only entities have reminders, and {:?} is an ordinary actor: use `ctx.after`", self.id());
     }
 }

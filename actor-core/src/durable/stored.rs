@@ -234,7 +234,9 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         if !self.presence.is_here() {
             // Jobs that wait for their condition follow the actor, too.
             let aside: Vec<_> = from_fn(|| cell.mailbox.take_aside(|_| true)).collect();
-            aside.into_iter().rev().for_each(|job| cell.mailbox.put_first(job));
+            for job in aside.into_iter().rev() {
+                cell.mailbox.put_first(job);
+            }
         }
         // Before the next state can be loaded.
         self.storage.unloaded();
@@ -284,7 +286,10 @@ fn saves_after<A: DistributedActor>(
     let kind = job.head.kind;
     let call = job.head.call.take();
     let once = call.as_ref().and_then(|call| call.once.clone());
-    let user = user_in(once.as_ref().and(call.as_ref()).and_then(|call| call.header.parent.as_ref()));
+    let user = user_in(match &call {
+        Some(call) if once.is_some() => call.header.parent.as_ref(),
+        _ => None,
+    });
     // A message has no caller. If its change cannot be saved, it becomes a dead letter.
     let of_caller = call.as_ref().and_then(|call| call.answer.clone());
     let answer = of_caller.unwrap_or_else(|| {
@@ -331,10 +336,9 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
             context.is_unstarted = is_unstarted;
             stored.is_unstarted.store(is_unstarted, Ordering::Relaxed);
             *stored.phase() = Phase::Loaded;
-            cell.occupy(
-                TypedActor::state(actor, context),
-                (A::HAS_ON_START && !is_unstarted).then(|| hooks::start::<A>().into()),
-            );
+            let state = TypedActor::state(actor, context);
+            let start = if A::HAS_ON_START && !is_unstarted { Some(hooks::start::<A>().into()) } else { None };
+            cell.occupy(state, start);
         }
         Err(moved @ SystemError::WrongNode { .. }) => {
             // Later messages of this system line up behind these.
@@ -428,7 +432,8 @@ impl<A: DistributedActor> Saving<A> {
             || method.is_none_or(MethodInfo::is_exclusive);
         // If the actor has to stop, an earlier change may have been lost while the method has read it.
         if !may_have_changed && stored.presence.is_saved() && !cell.mailbox.is_stopping() {
-            change.decide(true);
+            let is_saved = true;
+            change.decide(is_saved);
             return answer.release();
         }
         if may_have_changed
@@ -440,8 +445,10 @@ impl<A: DistributedActor> Saving<A> {
             stored.storage.keep_result_of(user, once.id(), result, signature);
         }
         let mut reply = HeldReply::new(answer.clone(), &stored.presence);
-        (reply.change, reply.reports_change) = (change, may_have_changed && *purpose != Purpose::Input);
-        (reply.method, reply.effects) = (method, effects);
+        reply.change = change;
+        reply.reports_change = may_have_changed && *purpose != Purpose::Input;
+        reply.method = method;
+        reply.effects = effects;
         stored.storage.save(may_have_changed.then_some(actor), reply);
     }
 }

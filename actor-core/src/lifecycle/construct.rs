@@ -142,7 +142,9 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     let cancel = CancelToken::new();
     let mut construction = Construction::of::<M>(args, header);
     construction.call.parts.cancel = Some(cancel.clone());
-    construction.call.pace = (mode != RunMode::Inline).then(|| pace.clone());
+    if mode != RunMode::Inline {
+        construction.call.pace = Some(pace.clone());
+    }
     let making = construction.spawn(system.clone());
     let cancelled = cancel.clone();
     let panics = PanicPolicy::of(system);
@@ -294,10 +296,13 @@ impl ConstructorCall {
         let mut expiry = Expiry::Unset;
         let ran = poll_fn(|cx| {
             let is_cancelled = parts.cancel.as_ref().is_some_and(CancelToken::is_cancelled);
-            let measured = pace.take().filter(|_| !is_cancelled).map(|pace| {
-                free_thread(system);
-                (pace, now())
-            });
+            let measured = match pace.take() {
+                Some(pace) if !is_cancelled => {
+                    free_thread(system);
+                    Some((pace, now()))
+                }
+                _ => None,
+            };
             let cut = |_: &_, cx: &mut std::task::Context<'_>| Interruption::of_caller(parts, &mut expiry, system, cx);
             let polled = job.poll(system, None, &mut future, is_cancelled, cut, cx);
             if let Some((Pace(estimates), began)) = measured {

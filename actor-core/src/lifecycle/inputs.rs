@@ -24,7 +24,7 @@ use crate::{
         result_to::Receiver,
     },
     call::{CallStage, begun_already},
-    cell::{CellCore, Job, Refused},
+    cell::{CellCore, Job},
     system::instance::info_of,
 };
 
@@ -49,7 +49,8 @@ impl<A: DistributedActor> Context<A> {
         stream: impl Stream<Item = T> + Send + 'static,
         mut call: impl FnMut(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> Attachment<A> {
-        let input = self.input(true);
+        let repeats = true;
+        let input = self.input(repeats);
         let end = Arc::new(Mutex::new(Some(CallsAtEnd::<A::System>::new())));
         let feeding = input.clone();
         let reached = end.clone();
@@ -57,11 +58,14 @@ impl<A: DistributedActor> Context<A> {
             {
                 let mut stream = pin!(stream);
                 while let Some(item) = feeding.take(|cx| stream.as_mut().poll_next(cx)).await? {
-                    feeding.call(|me| call(me, item)).or_else(|| feeding.lose(info_of!(M, A)))?.wait().await;
+                    let has_ended = feeding.call(|me| call(me, item)).or_else(|| feeding.lose(info_of!(M, A)))?;
+                    has_ended.wait().await;
                 }
             }
             let calls = lock(&reached).take()?;
-            calls.into_iter().for_each(|call| call(&feeding));
+            for call in calls {
+                call(&feeding);
+            }
             None
         })));
         Attachment { input, token, end }
@@ -78,7 +82,8 @@ impl<A: DistributedActor> Context<A> {
         future: impl IntoFuture<Output = T, IntoFuture: Send + 'static>,
         call: impl FnOnce(&ActorRef<A>, T) -> Call<'_, M, A> + Send + 'static,
     ) -> CancelToken {
-        let input = self.input(false);
+        let repeats = false;
+        let input = self.input(repeats);
         let future = future.into_future();
         self.spawn_task(input.clone().contain(Box::pin(async move {
             let mut future = pin!(future);
@@ -110,9 +115,15 @@ impl<A: DistributedActor> Attachment<A> {
     #[doc = include_str!("../examples/attach.md")]
     pub fn on_end<M: Method<A>>(self, call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A> + Send + 'static) -> Self {
         let mut calls: CallsAtEnd<A::System> = vec![Box::new(|input| drop(input.call(call)))];
-        lock(&self.end).iter_mut().for_each(|at_end| at_end.append(&mut calls));
+        if let Some(at_end) = &mut *lock(&self.end) {
+            at_end.append(&mut calls);
+        }
         // The call is still here if the stream has ended already.
-        calls.into_iter().filter(|_| self.input.wanted().is_some()).for_each(|call| call(&self.input));
+        for call in calls {
+            if self.input.wanted().is_some() {
+                call(&self.input);
+            }
+        }
         self
     }
 
@@ -168,12 +179,13 @@ impl<S: ActorSystem> Input<S> {
     fn wanted(&self) -> Option<AnyLocal<S>> {
         let actor = self.living()?;
         let is_over = self.repeats && actor.0.is_leaving();
-        (!is_over && actor.0.takes_input()).then_some(actor)
+        if !is_over && actor.0.takes_input() { Some(actor) } else { None }
     }
 
     /// Returns the actor, unless this state has ended.
     fn living(&self) -> Option<AnyLocal<S>> {
-        self.actor.upgrade().filter(|_| !self.state.has_ended())
+        let actor = self.actor.upgrade()?;
+        if self.state.has_ended() { None } else { Some(actor) }
     }
 
     /// Queues the call that `call` returns. The result is set when the call has ended. `None` if the state is gone.
@@ -230,14 +242,20 @@ impl<S: ActorSystem> Answer<S> {
         actor.input_calls().has_any.store(true, Relaxed);
         // The mailbox needs no limit for these calls, because each input has at most one.
         let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
-        actor.enqueue(job.meant_as(Purpose::Input), mode).map(drop).unwrap_or_else(Refused::fail);
+        if let Err(refused) = actor.enqueue(job.meant_as(Purpose::Input), mode) {
+            refused.fail();
+        }
     }
 }
 
 impl<S: ActorSystem> ReplyReceiver for Answer<S> {
     fn begin(&self) -> bool {
         // An input that was left behind at a restart must not reach the next state.
-        self.input.state.has_ended().then(|| self.fail(STOPPED)).is_none()
+        if self.input.state.has_ended() {
+            self.fail(STOPPED);
+            return false;
+        }
+        true
     }
 
     fn fail(&self, error: SystemError) {

@@ -63,6 +63,14 @@ struct MainWork {
     short_polls: u32,
 }
 
+/// Which polls of the work are measured.
+#[derive(Clone, Copy, PartialEq)]
+enum Timing {
+    EachPoll,
+    /// One in `SAMPLE_EVERY`.
+    Sampled,
+}
+
 impl<S: ActorSystem> MainTask<S> {
     pub(crate) fn new(system: &S, future: BoxFuture<'static, ()>) -> Self {
         let waker = Waker::noop();
@@ -90,13 +98,13 @@ impl<S: ActorSystem> Future for MainTask<S> {
             if work.future.is_none() {
                 return Poll::Ready(());
             }
-            (!work.task.will_wake(cx.waker())).then(|| mem::replace(&mut work.task, cx.waker().clone()))
+            if work.task.will_wake(cx.waker()) { None } else { Some(mem::replace(&mut work.task, cx.waker().clone())) }
         };
         if !shared.is_short.load(Ordering::Relaxed) {
-            return shared.run(true);
+            return shared.run(Timing::EachPoll);
         }
         let mut polled = Poll::Pending;
-        collect(&shared.system, &mut || polled = shared.run(true));
+        collect(&shared.system, &mut || polled = shared.run(Timing::EachPoll));
         polled
     }
 }
@@ -109,7 +117,7 @@ impl<S: ActorSystem> Drop for MainTask<S> {
 
 impl<S: ActorSystem> SharedTask<S> {
     /// Polls the work if it was woken, unless that happens elsewhere.
-    fn run(self: &Arc<Self>, measured: bool) -> Poll<()> {
+    fn run(self: &Arc<Self>, timing: Timing) -> Poll<()> {
         if self.stage.compare_exchange(WOKEN, RUNNING, Ordering::AcqRel, Ordering::Relaxed).is_err() {
             return Poll::Pending;
         }
@@ -118,7 +126,8 @@ impl<S: ActorSystem> SharedTask<S> {
             let MainWork { future, waker, polls, .. } = &mut *work;
             let Some(future) = future else { return Poll::Ready(()) };
             *polls = polls.wrapping_add(1);
-            let began = (measured || *polls % SAMPLE_EVERY == 0).then(now);
+            let is_measured = timing == Timing::EachPoll || *polls % SAMPLE_EVERY == 0;
+            let began = if is_measured { Some(now()) } else { None };
             let polled = as_main(|| future.as_mut().poll(&mut Context::from_waker(waker)));
             if let Some(began) = began {
                 self.judge(&mut work, now().saturating_duration_since(began));
@@ -154,11 +163,12 @@ impl<S: ActorSystem> SharedTask<S> {
     }
 
     fn end(&self) {
-        let ended = {
-            let mut work = lock(&self.work);
-            (work.future.take(), mem::replace(&mut work.waker, Waker::noop().clone()))
-        };
-        drop(ended);
+        let mut work = lock(&self.work);
+        let future = work.future.take();
+        let waker = mem::replace(&mut work.waker, Waker::noop().clone());
+        drop(work);
+        drop(future);
+        drop(waker);
     }
 }
 
@@ -181,7 +191,7 @@ struct WokenWork<S: ActorSystem>(Arc<SharedTask<S>>);
 
 impl<S: ActorSystem> Ready for WokenWork<S> {
     fn run(self: Box<Self>) -> u32 {
-        if self.0.run(false).is_ready() {
+        if self.0.run(Timing::Sampled).is_ready() {
             self.0.wake_task();
         }
         NANOS

@@ -82,7 +82,7 @@ impl<S: ActorSystem> Table<S> {
         if started.is_err() {
             actors.iter().for_each(AnyLocal::stop_now);
         }
-        (!is_called_by(&actors)).then_some(ended)
+        if is_called_by(&actors) { None } else { Some(ended) }
     }
 
     async fn end_all(&self, mut shutdown: Shutdown<S>, drain_time: Duration) {
@@ -270,7 +270,7 @@ impl<S: ActorSystem> Shutdown<S> {
 
 /// Returns the pool of a node. Other systems may share theirs.
 fn own_pool(system: &impl ActorSystem) -> Option<&Pool> {
-    system.internals().and(system.settings().pool.as_deref())
+    if system.internals().is_some() { system.settings().pool.as_deref() } else { None }
 }
 
 /// Returns all actors, once those without references have ended. Also returns `true` if it has waited for any of these.

@@ -54,13 +54,18 @@ impl<A: ?Sized + Callable> Context<A> {
         let work = Box::pin(async move {
             let ran = contained(Box::pin(async move { main(context).await })).await;
             // The state may have ended during the last poll. The next one must not end with this work.
-            let Some(me) = me.filter(|_| !state.has_ended()) else { return };
+            let Some(me) = me else { return };
+            if state.has_ended() {
+                return;
+            }
             match ran {
                 Ok(()) => me.0.stop(),
                 // The panic hook has reported the panic. The actor continues it, and so ends as after any other.
                 Err(text) => {
-                    let payload =
-                        text.map_or::<Box<dyn Any + Send>, _>(Box::new(()), |text| Box::new(String::from(text)));
+                    let payload: Box<dyn Any + Send> = match text {
+                        Some(text) => Box::new(String::from(text)),
+                        None => Box::new(()),
+                    };
                     let panics = async move {
                         if !state.has_ended() {
                             resume_unwind(payload);

@@ -61,7 +61,9 @@ impl Reported {
 impl DurationTotals {
     fn take_measured(&mut self, name: &'static str, sum: &ErrorSum) -> Self {
         let seconds = sum.nanos as f64 / 1e9;
-        self.latencies.iter_mut().zip(sum.measured).for_each(|(rest, taken)| *rest = rest.saturating_sub(taken));
+        for (rest, taken) in self.latencies.iter_mut().zip(sum.measured) {
+            *rest = rest.saturating_sub(taken);
+        }
         self.seconds = (self.seconds - seconds).max(0.0);
         Self { error_type: Some(name), is_own_error: sum.is_own, latencies: sum.measured, seconds, ..*self }
     }
@@ -77,9 +79,12 @@ impl DurationTotals {
             let moved = self.latencies[bucket].min(runs);
             let lower_bound = bucket.checked_sub(1).map_or(0, |below| LATENCY_BOUNDS[below]);
             let seconds = (moved as f64 * lower_bound as f64 / 1e9).min(self.seconds);
-            (self.latencies[bucket], self.seconds) = (self.latencies[bucket] - moved, self.seconds - seconds);
-            (part.latencies[bucket], part.seconds) = (part.latencies[bucket] + moved, part.seconds + seconds);
-            (runs, left) = (runs - moved, left - moved);
+            self.latencies[bucket] -= moved;
+            self.seconds -= seconds;
+            part.latencies[bucket] += moved;
+            part.seconds += seconds;
+            runs -= moved;
+            left -= moved;
         }
         // A run that is missing is still in progress.
         part.latencies[0] += left - runs;
@@ -90,7 +95,8 @@ impl DurationTotals {
         // The slowest first: they were measured.
         for (before, now) in self.latencies.iter_mut().zip(now.latencies).rev() {
             let more = now.saturating_sub(*before).min(left);
-            (*before, left) = (*before + more, left - more);
+            *before += more;
+            left -= more;
         }
         self.seconds = self.seconds.max(now.seconds);
     }

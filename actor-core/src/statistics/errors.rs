@@ -92,7 +92,9 @@ impl Errors {
         let mut sums = lock(&self.0);
         let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);
         sum.calls += 1;
-        sum.runs += u64::from(side == CallSide::Callee && error.may_have_run);
+        if side == CallSide::Callee && error.may_have_run {
+            sum.runs += 1;
+        }
     }
 
     pub(super) fn took(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType, nanos: u64) {
@@ -107,7 +109,9 @@ impl Errors {
             let sum = ErrorSum::within(sums, *key, more.is_own);
             sum.calls += more.calls;
             sum.runs += more.runs;
-            sum.measured.iter_mut().zip(more.measured).for_each(|(sum, more)| *sum += more);
+            for (bucket, count) in sum.measured.iter_mut().zip(more.measured) {
+                *bucket += count;
+            }
             sum.nanos = sum.nanos.wrapping_add(more.nanos);
         }
     }

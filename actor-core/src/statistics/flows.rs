@@ -58,7 +58,10 @@ impl FlowCounts {
 
     /// Adds the counts of a recording to `sums`.
     pub(super) fn add_to(&self, recording: u64, sums: &mut BTreeMap<Pair, FlowTotals>) {
-        for (pair, flow) in self.calls.iter().filter(|_| self.recording == recording) {
+        if self.recording != recording {
+            return;
+        }
+        for (pair, flow) in &self.calls {
             sums.entry(*pair).and_modify(|sum| sum.calls += flow.calls).or_insert_with(|| flow.clone());
         }
     }

@@ -77,7 +77,10 @@ impl Statistics {
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn count(&self, method: &'static MethodInfo, side: CallSide) {
         match self.known_entry(method, side) {
-            Some(entry) => entry.count(true),
+            Some(entry) => {
+                let is_own = true;
+                entry.count(is_own);
+            }
             None => self.count_first(method, side),
         }
     }
@@ -174,7 +177,8 @@ impl Statistics {
         entry.fail(is_own);
         self.table().errors.count(method, side, error_type);
         if !error_type.is_own() || self.is_watched() {
-            self.note_failure(actor, method.name(), false, error);
+            let one_way = false;
+            self.note_failure(actor, method.name(), one_way, error);
         }
     }
 
@@ -217,7 +221,7 @@ impl Statistics {
     /// Notes that calls come from another node until the result is dropped. That node counts them itself.
     #[inline]
     pub fn calls_of_peer(&self) -> Option<Calling> {
-        self.records_flows().then(|| Calling::from(CallOrigin::Peer))
+        if self.records_flows() { Some(Calling::from(CallOrigin::Peer)) } else { None }
     }
 
     #[inline(never)]
@@ -230,8 +234,8 @@ impl Statistics {
         let own = self.own_table().or_else(|| self.make_own_table());
         // A reader may look at this thread's flows. The call does not wait for it.
         let flows = own.and_then(|table| try_lock(&table.flows));
-        let is_due =
-            flows.unwrap_or_else(|| lock(&self.shared.flows)).count(recording, FlowTotals { from, to, node, calls: 1 });
+        let flow = FlowTotals { from, to, node, calls: 1 };
+        let is_due = flows.unwrap_or_else(|| lock(&self.shared.flows)).count(recording, flow);
         if is_due && !self.is_watched() {
             self.recording.store(0, Ordering::Relaxed);
         }
@@ -256,7 +260,9 @@ impl Statistics {
     #[must_use]
     pub fn methods(&self) -> Vec<MethodTotals> {
         let mut sums = BTreeMap::new();
-        self.all_tables().for_each(|table| table.add_to(&mut sums));
+        for table in self.all_tables() {
+            table.add_to(&mut sums);
+        }
         sums.into_values().map(table::Sum::complete).collect()
     }
 
@@ -266,8 +272,12 @@ impl Statistics {
         let mut sums = BTreeMap::new();
         let mut errors = BTreeMap::new();
         // In this order, a call that fails meanwhile is not taken for a success.
-        self.all_tables().for_each(|table| table.add_to(&mut sums));
-        self.all_tables().for_each(|table| table.errors.add_to(&mut errors));
+        for table in self.all_tables() {
+            table.add_to(&mut sums);
+        }
+        for table in self.all_tables() {
+            table.errors.add_to(&mut errors);
+        }
         self.reported.update(sums.into_values().map(|sum| sum.ended().complete()).collect(), &errors)
     }
 
@@ -277,7 +287,9 @@ impl Statistics {
         let recording = self.recording.load(Ordering::Relaxed);
         let mut sums = BTreeMap::new();
         if recording != 0 {
-            self.all_tables().for_each(|table| lock(&table.flows).add_to(recording, &mut sums));
+            for table in self.all_tables() {
+                lock(&table.flows).add_to(recording, &mut sums);
+            }
         }
         sums.into_values().collect()
     }
@@ -343,7 +355,7 @@ impl Statistics {
     /// Notes which method runs, if a tool records the calls between actors. The result has to live until it ends.
     #[inline(always)]
     pub(crate) fn note_running(&self, method: &'static MethodInfo) -> Option<Calling> {
-        self.records_flows().then(|| Calling::from(CallOrigin::Method(method)))
+        if self.records_flows() { Some(Calling::from(CallOrigin::Method(method))) } else { None }
     }
 
     /// Records how long a whole method took on this system.

@@ -102,7 +102,8 @@ pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
     let has_stream = || {
         // The name of the type is all that a requirement without schemas reveals.
         let is_named = type_name::<R>().split("actor_transport::").skip(1).any(is_path_of_streaming);
-        let schemas = DecodeContext::new(system.unguarded()).scope(|| R::schemas(false));
+        let with_defaults = false;
+        let schemas = DecodeContext::new(system.unguarded()).scope(|| R::schemas(with_defaults));
         is_named || schemas.iter().flat_map(|schema| schema.shapes()).any(|shape| matches!(shape, Shape::Follows(_)))
     };
     check_once(TypeId::of::<(R, S::Requirement)>(), method, &has_stream)

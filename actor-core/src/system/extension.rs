@@ -34,7 +34,8 @@ impl OwnImplInfo {
             if *first != *second {
                 return false;
             }
-            (own, other) = (own_rest, other_rest);
+            own = own_rest;
+            other = other_rest;
         }
         own.is_empty() && other.is_empty()
     }

@@ -57,7 +57,11 @@ fn methods_of(id: TypeId, name: &str, generic: Methods) -> Methods {
     let shared = || {
         *lock(&INSTANCES).entry(id).or_insert_with(|| {
             let arguments = arguments_in(name);
-            Vec::from_iter(generic.iter().map(|method| &*Box::leak(Box::new(method.with_arguments(&arguments))))).leak()
+            let mut methods = Vec::<&'static MethodInfo>::with_capacity(generic.len());
+            for method in generic {
+                methods.push(Box::leak(Box::new(method.with_arguments(&arguments))));
+            }
+            methods.leak()
         })
     };
     // A thread that is ending may have lost its table.

@@ -43,7 +43,9 @@ impl<S: ActorSystem> Front<S> {
         *lock(&this.workers) = Arc::downgrade(&workers);
         let state = FrontState { workers: Some(workers.clone()), shared: OnceLock::new() };
         cell.occupy(CellState::new(Box::new(state)), None);
-        (0..count).for_each(|worker| workers.replace(worker, None));
+        for worker in 0..count {
+            workers.replace(worker, None);
+        }
     }
 }
 
@@ -86,7 +88,9 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
 
     fn state_is_needed(&self, _: &ActorCell<S>) {
         let workers = lock(&self.workers).upgrade();
-        workers.inspect(|workers| workers.change(|_| ()));
+        if let Some(workers) = workers {
+            workers.change(|_| ());
+        }
     }
 
     /// Returns the job to the queue. Serving begins at the first poll, when the jobs that were taken with it are back, too.
@@ -125,8 +129,10 @@ impl<S: ActorSystem> Future for Serving<S> {
                 front.refuse_waiting();
             }
             // Polled again, because refusing has dropped the waker.
-            workers.stop(if front.mailbox.poll_stop_now(cx.waker()) { Stop::Now } else { Stop::AfterCurrent });
-            ready!(ended.get_or_insert_with(|| workers.ended()).as_mut().poll(cx));
+            let stop = if front.mailbox.poll_stop_now(cx.waker()) { Stop::Now } else { Stop::AfterCurrent };
+            workers.stop(stop);
+            let all_ended = ended.get_or_insert_with(|| workers.ended());
+            ready!(all_ended.as_mut().poll(cx));
             JobEnd::StoppedNow
         } else {
             ready!(workers.poll_served(front, cx.waker()));

@@ -51,8 +51,16 @@ pub(super) struct Place {
 
 impl Load {
     pub(super) fn change(&mut self, from: Hold, to: Hold) {
-        self.claims = self.claims + usize::from(to == Hold::Claim) - usize::from(from == Hold::Claim);
-        self.coming = self.coming + usize::from(to == Hold::Coming) - usize::from(from == Hold::Coming);
+        match to {
+            Hold::Claim => self.claims += 1,
+            Hold::Coming => self.coming += 1,
+            Hold::Nothing => {}
+        }
+        match from {
+            Hold::Claim => self.claims -= 1,
+            Hold::Coming => self.coming -= 1,
+            Hold::Nothing => {}
+        }
     }
 }
 
@@ -72,9 +80,13 @@ impl Loads {
     pub(super) fn update<R>(&mut self, worker: usize, change: impl FnOnce(&mut Load) -> R) -> R {
         let load = &mut self.all[worker];
         let key = |it: &Load| (it.life == Life::Started && it.claims == 0).then_some((it.running, it.coming, worker));
-        key(load).inspect(|key| _ = self.available.remove(key));
+        if let Some(before) = key(load) {
+            self.available.remove(&before);
+        }
         let result = change(load);
-        self.available.extend(key(load));
+        if let Some(after) = key(load) {
+            self.available.insert(after);
+        }
         result
     }
 
@@ -91,7 +103,8 @@ impl Loads {
         let mut workers = self.available.range(..(room, 0, 0)).copied().peekable();
         let (.., least_loaded) = *workers.peek()?;
         match workers.find(|(_, coming, worker)| *coming > 0 || begins_soon(*worker)) {
-            Some((_, coming, worker)) => (coming == 0).then_some((worker, Hold::Coming)),
+            Some((_, 0, worker)) => Some((worker, Hold::Coming)),
+            Some(_) => None,
             None => Some((least_loaded, Hold::Claim)),
         }
     }

@@ -24,8 +24,10 @@ pub(super) struct Roster<S: ActorSystem> {
     next_number: u64,
     /// The free workers check the conditions of the waiting calls in a *sweep*, one after the other. This one does so now.
     asked: Option<usize>,
-    /// The present sweep and the next one, each with the number of the job that has caused it, and the next worker to ask.
-    sweeps: [Option<(u64, usize)>; 2],
+    /// The sweep that is under way.
+    sweep: Option<Sweep>,
+    /// The sweep that follows it. All jobs that end meanwhile share this one.
+    next_sweep: Option<Sweep>,
     /// The workers that have set aside calls of their own, such as those of their inputs.
     with_aside: BTreeSet<usize>,
     /// Marks that have left the queue, each with the number of the job behind it. They hold up no job.
@@ -36,11 +38,30 @@ pub(super) struct Roster<S: ActorSystem> {
     pub(super) handovers: Vec<(Place, Option<Box<Job<S>>>)>,
 }
 
+#[derive(Clone, Copy)]
+struct Sweep {
+    /// The number of the oldest job that has caused the sweep.
+    cause: u64,
+    /// The workers from this one on have not been asked yet.
+    next_worker: usize,
+}
+
 impl<S: ActorSystem> Roster<S> {
     pub(super) fn new(cells: Arc<[Arc<ActorCell<S>>]>) -> Self {
-        let (running, next_number, asked, sweeps, with_aside, marks, freed, handovers) = Default::default();
         let loads = Loads::new(cells.len());
-        Self { cells, loads, running, next_number, asked, sweeps, with_aside, marks, freed, handovers }
+        Self {
+            cells,
+            loads,
+            running: BTreeSet::new(),
+            next_number: 0,
+            asked: None,
+            sweep: None,
+            next_sweep: None,
+            with_aside: BTreeSet::new(),
+            marks: VecDeque::new(),
+            freed: None,
+            handovers: Vec::new(),
+        }
     }
 
     /// Takes the first job of the queue. Returns `false` if there is none, or it has to wait.
@@ -61,8 +82,13 @@ impl<S: ActorSystem> Roster<S> {
         });
         // The front has each message in a job.
         let Some(Envelope::Job(job)) = job else {
-            // The first of these to finish its own work takes the job.
-            Vec::from_iter(self.loads.unused(0).take_while(|_| needs_whole)).into_iter().for_each(|it| self.probe(it));
+            if needs_whole {
+                // The first of these to finish its own work takes the job.
+                let workers: Vec<_> = self.loads.unused(0).collect();
+                for worker in workers {
+                    self.probe(worker);
+                }
+            }
             return false;
         };
         let Some((worker, hold)) = chosen else {
@@ -79,12 +105,17 @@ impl<S: ActorSystem> Roster<S> {
         self.add_turn(Place { worker, number: None, hold: Hold::Claim }, None);
     }
 
-    fn add_turn(&mut self, place @ Place { worker, number, hold }: Place, job: Option<Box<Job<S>>>) {
-        self.running.extend(number.map(|number| (number, worker)));
+    fn add_turn(&mut self, place: Place, job: Option<Box<Job<S>>>) {
+        let Place { worker, number, hold } = place;
+        if let Some(number) = number {
+            self.running.insert((number, worker));
+        }
         self.loads.update(worker, |load| {
             load.change(Hold::Nothing, hold);
             if let Some(number) = number {
-                (load.running, load.has_served, load.latest) = (load.running + 1, true, number);
+                load.running += 1;
+                load.has_served = true;
+                load.latest = number;
             }
         });
         self.handovers.push((place, job));
@@ -94,43 +125,68 @@ impl<S: ActorSystem> Roster<S> {
         let is_job = number.is_some_and(|number| self.running.remove(&(number, worker)));
         self.loads.update(worker, |load| {
             load.change(hold, Hold::Nothing);
-            load.running -= usize::from(is_job);
+            if is_job {
+                load.running -= 1;
+            }
         });
-        self.freed = (!is_job || self.cells[worker].mailbox.is_empty()).then_some(worker);
+        let becomes_idle = !is_job || self.cells[worker].mailbox.is_empty();
+        self.freed = if becomes_idle { Some(worker) } else { None };
     }
 
     /// Notes that a worker begins a job. It will check the conditions afterwards, so the sweep goes on without it.
     pub(super) fn begins(&mut self, worker: usize) {
         self.loads.update(worker, |load| load.has_worked = true);
-        self.asked.take_if(|asked| *asked == worker);
+        if self.asked == Some(worker) {
+            self.asked = None;
+        }
     }
 
     /// Notes that a worker has checked the conditions, or has ended. `has_found` is `true` if it runs a waiting call now.
     pub(super) fn has_checked(&mut self, worker: usize, has_found: bool) {
-        let of_sweep = self.asked.take_if(|asked| *asked == worker).and(self.sweeps[0]).map(|(number, _)| number);
+        let mut sweep_cause = OWN_WORK;
+        if self.asked == Some(worker) {
+            self.asked = None;
+            sweep_cause = self.sweep.map_or(OWN_WORK, |sweep| sweep.cause);
+        }
+        let has_worked = self.loads.update(worker, |load| mem::take(&mut load.has_worked));
         // Its job may have changed what the workers share.
-        if self.loads.update(worker, |load| mem::take(&mut load.has_worked)) {
-            let cause = if self.loads.all[worker].running > 0 { self.loads.all[worker].latest } else { OWN_WORK };
-            self.sweeps[1] = Some((self.sweeps[1].map_or(cause, |(earlier, _)| earlier.min(cause)), 0));
+        if has_worked {
+            let load = &self.loads.all[worker];
+            let mut cause = if load.running > 0 { load.latest } else { OWN_WORK };
+            if let Some(planned) = self.next_sweep {
+                cause = cause.min(planned.cause);
+            }
+            self.next_sweep = Some(Sweep { cause, next_worker: 0 });
         }
         if has_found && self.loads.all[worker].running == 0 {
-            let number = Some(of_sweep.unwrap_or(OWN_WORK).min(self.next_number));
+            let number = Some(sweep_cause.min(self.next_number));
             self.add_turn(Place { worker, number, hold: Hold::Claim }, None);
             self.next_number += 1;
         }
-        self.with_aside.remove(&worker);
-        self.with_aside.extend(self.cells[worker].mailbox.has_aside().then_some(worker));
+        if self.cells[worker].mailbox.has_aside() {
+            self.with_aside.insert(worker);
+        } else {
+            self.with_aside.remove(&worker);
+        }
     }
 
     /// Lets the next free worker check the conditions. `has_waiting` returns `true` if calls wait in the front's mailbox.
     pub(super) fn ask_next(&mut self, has_waiting: impl Fn() -> bool) {
-        while self.asked.is_none() && self.sweeps != [None; 2] {
-            let sweep = self.sweeps[0].filter(|_| !self.with_aside.is_empty() || has_waiting());
+        while self.asked.is_none() && (self.sweep.is_some() || self.next_sweep.is_some()) {
+            let Some(sweep) = self.sweep else {
+                self.sweep = self.next_sweep.take();
+                continue;
+            };
+            let do_calls_wait = !self.with_aside.is_empty() || has_waiting();
             let is_free = |it: &usize| !self.loads.all[*it].has_worked && !self.cells[*it].mailbox.is_stopping();
-            self.asked = sweep.and_then(|(_, next)| self.loads.unused(next).find(is_free));
-            let rest = sweep.zip(self.asked).map(|((number, _), worker)| (number, worker + 1));
-            self.sweeps[0] = rest.or_else(|| self.sweeps[1].take());
-            self.asked.into_iter().for_each(|worker| self.probe(worker));
+            self.asked = if do_calls_wait { self.loads.unused(sweep.next_worker).find(is_free) } else { None };
+            match self.asked {
+                Some(worker) => {
+                    self.sweep = Some(Sweep { next_worker: worker + 1, ..sweep });
+                    self.probe(worker);
+                }
+                None => self.sweep = self.next_sweep.take(),
+            }
         }
     }
 
@@ -145,8 +201,11 @@ impl<S: ActorSystem> Roster<S> {
     }
 
     fn oldest(&self) -> u64 {
-        let numbers = self.sweeps.iter().flatten().chain(self.running.first()).map(|(number, _)| *number);
-        numbers.min().unwrap_or(OWN_WORK)
+        let mut oldest = self.running.first().map_or(OWN_WORK, |(number, _)| *number);
+        for sweep in [self.sweep, self.next_sweep].into_iter().flatten() {
+            oldest = oldest.min(sweep.cause);
+        }
+        oldest
     }
 
     fn begins_soon(&self, worker: usize) -> bool {

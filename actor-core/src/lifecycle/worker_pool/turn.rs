@@ -35,7 +35,8 @@ impl<S: ActorSystem> Turn<S> {
     /// Returns a job that runs `job`, and ends the turn with it.
     pub(super) fn around(mut self, mut job: Box<Job<S>>) -> Box<Job<S>> {
         let head = JobHead { method: job.head.method, kind: job.head.kind, call: job.head.call.take() };
-        (self.is_shared, self.is_open) = (head.kind == MethodKind::Shared, true);
+        self.is_shared = head.kind == MethodKind::Shared;
+        self.is_open = true;
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
@@ -46,7 +47,10 @@ impl<S: ActorSystem> Turn<S> {
     }
 
     fn set_hold(&mut self, hold: Hold) {
-        if let Some(place) = self.place.as_mut().filter(|place| self.is_shared && place.hold != hold) {
+        if self.is_shared
+            && let Some(place) = &mut self.place
+            && place.hold != hold
+        {
             let before = mem::replace(&mut place.hold, hold);
             self.workers.change(|roster| roster.loads.update(place.worker, |load| load.change(before, hold)));
         }

@@ -88,7 +88,9 @@ impl<S: ActorSystem> Workers<S> {
             let state = PoolState { roster: Roster::new(cells.clone()), started: 0, stop: Stop::No, serving: None };
             Self { front: front.weak(), cells, factory, gate, state: state.into(), checking: Mutex::default() }
         });
-        this.cells.iter().for_each(|cell| this.factory.announce(cell));
+        for cell in this.cells.iter() {
+            this.factory.announce(cell);
+        }
         this
     }
 
@@ -117,7 +119,10 @@ impl<S: ActorSystem> Workers<S> {
             return None;
         }
         // From here on, the end of the pool waits for the new state.
-        state.roster.loads.update(worker, |load| (load.life, load.has_served) = (Life::Starting, false));
+        state.roster.loads.update(worker, |load| {
+            load.life = Life::Starting;
+            load.has_served = false;
+        });
         drop(state);
         let turn = Turn::new(self, None);
         let mut made = Err(None);
@@ -145,9 +150,11 @@ impl<S: ActorSystem> Workers<S> {
         let mut state = self.state();
         state.roster.loads.update(worker, |load| load.life = Life::Started);
         state.started += 1;
-        let gate = self.gate.as_ref().filter(|_| state.started == self.cells.len());
+        let have_all_started = state.started == self.cells.len();
         self.hand_out(state);
-        gate.inspect(|gate| gate.has_started.set());
+        if have_all_started && let Some(gate) = &self.gate {
+            gate.has_started.set();
+        }
     }
 
     /// Replaces a worker whose state has ended. Returns `false` if the pool stops.
@@ -156,22 +163,30 @@ impl<S: ActorSystem> Workers<S> {
         if state.stop != Stop::No {
             return false;
         }
-        let (life, has_served) = state.roster.loads.update(worker, |load| (mem::take(&mut load.life), load.has_served));
-        state.started -= usize::from(life == Life::Started);
-        state.roster.has_checked(worker, false);
+        let life = state.roster.loads.update(worker, |load| mem::replace(&mut load.life, Life::Vacant));
+        let has_served = state.roster.loads.all[worker].has_served;
+        if life == Life::Started {
+            state.started -= 1;
+        }
+        let has_found = false;
+        state.roster.has_checked(worker, has_found);
         self.hand_out(state);
         if life == Life::Starting && !reason.is_normal() && reason.exit() != Exit::Killed {
             self.fail(reason);
         } else {
-            self.replace(worker, (!has_served).then_some(REPLACEMENT_PAUSE));
+            let pause = if has_served { None } else { Some(REPLACEMENT_PAUSE) };
+            self.replace(worker, pause);
         }
         true
     }
 
     /// Ends the pool, because a worker cannot start.
     fn fail(&self, cause: &ExitReason) {
+        let Some(front) = self.front.upgrade() else { return };
         // The front of a pool that stops may soon have other workers.
-        let Some(front) = self.front.upgrade().filter(|_| self.state().stop == Stop::No) else { return };
+        if self.state().stop != Stop::No {
+            return;
+        }
         front.0.note_start_failure(cause);
         front.0.stop_because(ExitReason::new(Exit::Failed, "a worker of the pool could not start").caused_by(cause));
     }
@@ -183,7 +198,7 @@ impl<S: ActorSystem> Workers<S> {
             return;
         }
         let is_first = mem::replace(&mut state.stop, stop) == Stop::No;
-        let lives = Vec::from_iter((0..self.cells.len()).map(|worker| state.roster.loads.all[worker].life));
+        let lives: Vec<_> = state.roster.loads.all.iter().map(|load| load.life).collect();
         drop(state);
         for (cell, life) in self.cells.iter().zip(lives) {
             match life {
@@ -220,7 +235,11 @@ impl<S: ActorSystem> Workers<S> {
         // A job that is queued from now on is found by the front's own activity.
         let mut state = self.state();
         let is_served = state.roster.is_idle() && front.mailbox.is_empty();
-        state.serving.take_if(|_| is_served).map_or(Poll::Pending, |_| Poll::Ready(()))
+        if is_served && state.serving.is_some() {
+            state.serving = None;
+            return Poll::Ready(());
+        }
+        Poll::Pending
     }
 
     /// Changes the roster, and does all that has become possible.
@@ -240,7 +259,8 @@ impl<S: ActorSystem> Workers<S> {
             roster.ask_next(|| try_lock(&self.checking).is_none_or(|_alone| front.mailbox.has_aside()));
         }
         roster.freed = None;
-        let served = serving.as_ref().filter(|_| roster.is_idle() && front.mailbox.is_empty()).cloned();
+        let is_served = serving.is_some() && roster.is_idle() && front.mailbox.is_empty();
+        let served = if is_served { serving.clone() } else { None };
         let handovers = mem::take(&mut roster.handovers);
         let passed = roster.passed_marks();
         let seems_idle = serving.is_none() && !roster.is_idle();
@@ -250,8 +270,16 @@ impl<S: ActorSystem> Workers<S> {
         if seems_idle && goes_on && !handovers.is_empty() {
             front.notify(Job::mark(()));
         }
-        handovers.into_iter().filter(|_| goes_on).for_each(|(place, job)| self.hand_over(front, place, job));
-        passed.into_iter().for_each(|mark| front.refuse(mark.into(), front.stopped()));
+        if goes_on {
+            for (place, job) in handovers {
+                self.hand_over(front, place, job);
+            }
+        } else {
+            drop(handovers);
+        }
+        for mark in passed {
+            front.refuse(mark.into(), front.stopped());
+        }
         wake(served);
     }
 
@@ -330,8 +358,10 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
     }
 
     fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {
-        if state.first.as_ref().is_some_and(|job| job.purpose() != Purpose::Mark) {
-            self.workers.upgrade().inspect(|workers| workers.change(|roster| roster.begins(self.worker)));
+        if state.first.as_ref().is_some_and(|job| job.purpose() != Purpose::Mark)
+            && let Some(workers) = self.workers.upgrade()
+        {
+            workers.change(|roster| roster.begins(self.worker));
         }
         Ok(state)
     }

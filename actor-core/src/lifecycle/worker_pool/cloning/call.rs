@@ -63,7 +63,9 @@ impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
     }
 
     fn call_was_opened(&self, call: u64) {
-        self.0.upgrade().inspect(|calls| calls.open(call));
+        if let Some(calls) = self.0.upgrade() {
+            calls.open(call);
+        }
     }
 }
 
@@ -85,8 +87,12 @@ impl<S: ActorSystem> AnyWork<S> for Option<OnClone<S>> {
     fn begin<'a>(&mut self, worker: &'a mut Access<S>) -> BoxFuture<'a, ()> {
         let (Some(mut call), Access::Alone(worker)) = (self.take(), worker) else { return nothing() };
         let clone = call.clone.enter(worker.actor());
-        let method = call.job.head.method.filter(|_| call.job.head.kind == MethodKind::Shared);
-        if let Some(lend) = method.and_then(|method| call.turn.worker.entry(method)?.lend?()) {
+        if call.job.head.kind == MethodKind::Shared
+            && let Some(method) = call.job.head.method
+            && let Some(entry) = call.turn.worker.entry(method)
+            && let Some(make_lend) = entry.lend
+            && let Some(lend) = make_lend()
+        {
             call.clone = Cloned(Access::Shared(Borrowed { lent: lend.0(clone), context: None }));
         }
         Box::pin(async move {
@@ -153,7 +159,8 @@ impl<S: ActorSystem> AnyActor<S> for WorkerState<S> {
     }
 
     fn clear(&mut self) -> Remains {
-        (self.scope, self.shared) = (None, OnceLock::new());
+        self.scope = None;
+        self.shared = OnceLock::new();
         Remains::Nothing
     }
 }

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    mem,
     sync::{Arc, Mutex},
     task::Waker,
     thread,
@@ -86,7 +85,7 @@ impl<S: ActorSystem> Calls<S> {
     pub(super) fn stop_listening_if_idle(&self) -> bool {
         let mut state = lock(&self.0);
         let is_idle = state.running.is_empty();
-        let _front = state.front.take_if(|_| is_idle);
+        let _front = if is_idle { state.front.take() } else { None };
         drop(state);
         is_idle
     }
@@ -134,8 +133,12 @@ impl<S: ActorSystem> Calls<S> {
         let worker = state.idle.pop().unwrap_or_else(new_worker);
         state.running.insert(number, worker.clone());
         state.beginning += 1;
-        state.inputs += usize::from(kind.purpose == Purpose::Input);
-        state.is_condition_in_use |= kind.has_condition;
+        if kind.purpose == Purpose::Input {
+            state.inputs += 1;
+        }
+        if kind.has_condition {
+            state.is_condition_in_use = true;
+        }
         Turn { calls: self.clone(), worker, number, kind, has_begun: false, has_returned: false }
     }
 }
@@ -144,7 +147,9 @@ impl<S: ActorSystem> CallsState<S> {
     /// Notes that a call is no longer beginning. Returns `true` if the front may be waiting for that.
     fn end_beginning(&mut self, kind: CallKind) -> bool {
         self.beginning -= 1;
-        self.is_condition_in_use &= !kind.has_condition;
+        if kind.has_condition {
+            self.is_condition_in_use = false;
+        }
         kind.has_condition || self.beginning == BEGINNING_MAX - 1
     }
 }
@@ -163,7 +168,12 @@ pub(super) struct Turn<S: ActorSystem> {
 impl<S: ActorSystem> Turn<S> {
     /// Notes that the method has reached an await.
     pub(super) fn waits(&mut self) {
-        if !mem::replace(&mut self.has_begun, true) && lock(&self.calls.0).end_beginning(self.kind) {
+        if self.has_begun {
+            return;
+        }
+        self.has_begun = true;
+        let front_may_wait = lock(&self.calls.0).end_beginning(self.kind);
+        if front_may_wait {
             self.calls.wake_front();
         }
     }
@@ -173,15 +183,26 @@ impl<S: ActorSystem> Drop for Turn<S> {
     fn drop(&mut self) {
         let mut state = lock(&self.calls.0);
         let purpose = self.kind.purpose;
-        let frees_room = (!self.has_begun && state.end_beginning(self.kind)) || state.running.len() == RUNNING_MAX;
+        let mut frees_room = state.running.len() == RUNNING_MAX;
+        if !self.has_begun && state.end_beginning(self.kind) {
+            frees_room = true;
+        }
         // After a panic, the worker is about to end.
-        let worker = state.running.remove(&self.number).filter(|_| self.has_returned && state.idle.len() < IDLE_MAX);
-        state.idle.extend(worker);
+        if let Some(worker) = state.running.remove(&self.number)
+            && self.has_returned
+            && state.idle.len() < IDLE_MAX
+        {
+            state.idle.push(worker);
+        }
         state.open.remove(&self.worker.mailbox.running());
-        state.inputs -= usize::from(purpose == Purpose::Input);
-        state.has_failed |= purpose == Purpose::Hook && !self.has_returned && thread::panicking();
+        if purpose == Purpose::Input {
+            state.inputs -= 1;
+        }
+        if purpose == Purpose::Hook && !self.has_returned && thread::panicking() {
+            state.has_failed = true;
+        }
         let is_news = state.is_each_end_needed || frees_room || state.has_failed || state.running.is_empty();
-        let front = state.front.take_if(|_| is_news);
+        let front = if is_news { state.front.take() } else { None };
         drop(state);
         wake_actor(front);
     }

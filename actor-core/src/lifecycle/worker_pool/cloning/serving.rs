@@ -2,7 +2,6 @@
 
 use std::{
     collections::VecDeque,
-    iter::from_fn,
     mem,
     pin::Pin,
     sync::Arc,
@@ -52,7 +51,8 @@ impl<S: ActorSystem> Future for Serving<S> {
         let is_each_end_needed = self.front.actor_type.has_conditions || !self.marks.is_empty();
         let has_failed = self.calls.listen(cx.waker(), is_each_end_needed);
         // Before the conditions are checked, which the calls below this number may have made true.
-        let ended_below = (!self.marks.is_empty()).then(|| self.calls.oldest().unwrap_or(self.next_number));
+        let ended_below =
+            if self.marks.is_empty() { None } else { Some(self.calls.oldest().unwrap_or(self.next_number)) };
         let stop = self.wanted_stop(has_failed, cx);
         if stop > Stop::No {
             self.stop(stop, &mut original);
@@ -60,7 +60,8 @@ impl<S: ActorSystem> Future for Serving<S> {
             cx.waker().wake_by_ref();
         }
         let passed = self.marks.partition_point(|(behind, _)| Some(*behind) <= ended_below);
-        for (_, mark) in Vec::from_iter(self.marks.drain(..passed)) {
+        let passed_marks: Vec<_> = self.marks.drain(..passed).collect();
+        for (_, mark) in passed_marks {
             self.front.refuse(mark.into(), self.front.stopped());
         }
         let is_idle = self.calls.stop_listening_if_idle();
@@ -86,10 +87,17 @@ impl<S: ActorSystem> Future for Serving<S> {
 impl<S: ActorSystem> Serving<S> {
     pub(super) fn new(front: Arc<ActorCell<S>>, owner: &Cloner<S>, original: Box<CellState<S>>) -> Self {
         let Cloner { worker_type, clone, .. } = *owner;
-        let original = Some(original);
-        let calls = owner.calls.clone();
-        let (marks, unchecked) = Default::default();
-        Self { front, original, worker_type, clone, calls, next_number: 0, marks, unchecked, stop: Stop::No }
+        Self {
+            front,
+            original: Some(original),
+            worker_type,
+            clone,
+            calls: owner.calls.clone(),
+            next_number: 0,
+            marks: VecDeque::new(),
+            unchecked: VecDeque::new(),
+            stop: Stop::No,
+        }
     }
 
     fn wanted_stop(&self, has_failed: bool, cx: &Context<'_>) -> Stop {
@@ -158,10 +166,18 @@ impl<S: ActorSystem> Serving<S> {
             }
             return None;
         }
-        let ready = may_be_ready.then(|| front.take_ready(original)).flatten();
-        *may_be_ready = ready.is_some();
-        let mut waiting = from_fn(|| unchecked.pop_front().or_else(|| front.mailbox.displace()));
-        ready.or_else(|| waiting.find_map(|job| front.unless_set_aside(original, job)))
+        if *may_be_ready {
+            if let Some(job) = front.take_ready(original) {
+                return Some(job);
+            }
+            *may_be_ready = false;
+        }
+        while let Some(job) = unchecked.pop_front().or_else(|| front.mailbox.displace()) {
+            if let Some(job) = front.unless_set_aside(original, job) {
+                return Some(job);
+            }
+        }
+        None
     }
 
     fn hand_out(&mut self, job: Box<Job<S>>, original: &mut CellState<S>) {
@@ -170,7 +186,9 @@ impl<S: ActorSystem> Serving<S> {
         let purpose = job.purpose();
         if purpose == Purpose::Mark {
             // A shutdown begins with a mark, and the methods may wait for `is_stopping`.
-            self.calls.workers().iter().for_each(|worker| worker.mailbox.wake_running());
+            for worker in &self.calls.workers() {
+                worker.mailbox.wake_running();
+            }
             return self.marks.push_back((self.next_number, job));
         } else if purpose == Purpose::Input && self.calls.are_all_inputs() {
             // This activity has two references to the front, like that of methods which interleave.
@@ -179,7 +197,7 @@ impl<S: ActorSystem> Serving<S> {
         let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {
             Ok(clone) => clone,
             Err(text) => {
-                let text = text.filter(|_| front.system.settings().send_panic_text);
+                let text = if front.system.settings().send_panic_text { text } else { None };
                 return front.refuse(job.into(), panicked(method.map_or("when_local", MethodInfo::name), text));
             }
         };
@@ -189,7 +207,9 @@ impl<S: ActorSystem> Serving<S> {
         self.next_number += 1;
         if kind.has_condition {
             // The call may have been set aside before the marks came.
-            self.marks.iter_mut().for_each(|(behind, _)| *behind = self.next_number);
+            for (behind, _) in &mut self.marks {
+                *behind = self.next_number;
+            }
         }
     }
 }
