@@ -9,9 +9,9 @@ use crate::{
 
 /// A reference to an actor of any type, on any node.
 #[doc(hidden)]
-pub struct ErasedRef<S: ActorSystem>(Place<S>);
+pub struct ErasedRef<S: ActorSystem>(ErasedTarget<S>);
 
-enum Place<S: ActorSystem> {
+enum ErasedTarget<S: ActorSystem> {
     Local(AnyLocal<S>),
     Remote { id: S::ActorId, system: S, actor_type: &'static ActorType<S> },
 }
@@ -21,8 +21,8 @@ impl<S: ActorSystem> ErasedRef<S> {
     #[must_use]
     pub fn of<A: DistributedActor<System = S>>(actor: &ActorRef<A>) -> Self {
         Self(match ActorRef::local(actor) {
-            Some(local) => Place::Local(local.erase()),
-            None => Place::Remote {
+            Some(local) => ErasedTarget::Local(local.erase()),
+            None => ErasedTarget::Remote {
                 id: actor.id().clone(),
                 system: actor.system().clone(),
                 actor_type: TypedActor::<A>::TYPE,
@@ -34,8 +34,8 @@ impl<S: ActorSystem> ErasedRef<S> {
     #[must_use]
     pub fn as_protocol<P: ?Sized + Callable<System = S> + 'static>(&self) -> Option<ActorRef<P>> {
         match &self.0 {
-            Place::Local(local) => local.downcast().map(ActorRef::of_local),
-            Place::Remote { id, system, actor_type } => {
+            ErasedTarget::Local(local) => local.downcast().map(ActorRef::of_local),
+            ErasedTarget::Remote { id, system, actor_type } => {
                 view_in::<P>((actor_type.protocols)())?;
                 Some(ActorRef::of_remote(id.clone(), system.clone()))
             }

@@ -213,7 +213,7 @@ impl<S: ActorSystem> Input<S> {
         let actor = self.living()?;
         let has_ended = Arc::<Latch>::default();
         let (job, options) = job(&actor)?;
-        Answer { input: self.clone(), has_ended: has_ended.clone(), method }.send(&actor, job, &options);
+        InputCaller { input: self.clone(), has_ended: has_ended.clone(), method }.send(&actor, job, &options);
         Some(has_ended)
     }
 
@@ -225,14 +225,14 @@ impl<S: ActorSystem> Input<S> {
 }
 
 /// Stands for the caller of an input's call. It is dropped when the call has ended.
-struct Answer<S: ActorSystem> {
+struct InputCaller<S: ActorSystem> {
     input: Arc<Input<S>>,
     has_ended: Arc<Latch>,
     /// `None` for the closure of a timer.
     method: Option<&'static MethodInfo>,
 }
 
-impl<S: ActorSystem> Answer<S> {
+impl<S: ActorSystem> InputCaller<S> {
     fn send(self, AnyLocal(actor): &AnyLocal<S>, mut job: Box<Job<S>>, options: &CallOptions) {
         let header = match options.open_one_way(&actor.system) {
             Ok(header) => header,
@@ -248,7 +248,7 @@ impl<S: ActorSystem> Answer<S> {
     }
 }
 
-impl<S: ActorSystem> ReplyReceiver for Answer<S> {
+impl<S: ActorSystem> ReplyReceiver for InputCaller<S> {
     fn begin(&self) -> bool {
         // An input that was left behind at a restart must not reach the next state.
         if self.input.state.has_ended() {
@@ -265,7 +265,7 @@ impl<S: ActorSystem> ReplyReceiver for Answer<S> {
     }
 }
 
-impl<S: ActorSystem> Drop for Answer<S> {
+impl<S: ActorSystem> Drop for InputCaller<S> {
     fn drop(&mut self) {
         self.has_ended.set();
     }

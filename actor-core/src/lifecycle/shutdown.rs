@@ -51,20 +51,20 @@ pub async fn shutdown<S: ActorSystem>(
     drain_time: Duration,
     actors: impl Fn() -> Vec<WeakAnyLocal<S>> + Send + Sync + 'static,
 ) {
-    let table = Table { system: system.clone(), actors: Box::new(actors) };
-    if let Some(ended) = table.begin(drain_time) {
+    let steps = PlainSystem { system: system.clone(), actors: Box::new(actors) };
+    if let Some(ended) = steps.begin(drain_time) {
         // Fails if the runtime ends first, which ends the actors, too.
         let _ = ended.await;
     }
 }
 
 /// The actors of a system that has no steps of its own.
-struct Table<S: ActorSystem> {
+struct PlainSystem<S: ActorSystem> {
     system: S,
     actors: Box<dyn Fn() -> Vec<WeakAnyLocal<S>> + Send + Sync>,
 }
 
-impl<S: ActorSystem> Table<S> {
+impl<S: ActorSystem> PlainSystem<S> {
     /// Starts the shutdown. Returns its end, unless the caller must not wait for that.
     fn begin(self, drain_time: Duration) -> Option<oneshot::Receiver<()>> {
         let actors = self.actors();
@@ -112,7 +112,7 @@ impl<S: ActorSystem> Table<S> {
     }
 }
 
-impl<S: ActorSystem> ShutdownSteps<S> for Table<S> {
+impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
     /// Also marks them, so that actors which are spawned during the shutdown learn of it.
     fn actors(&self) -> Vec<AnyLocal<S>> {
         let actors: Vec<_> = (self.actors)().iter().filter_map(WeakAnyLocal::upgrade).collect();

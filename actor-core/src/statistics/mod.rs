@@ -34,7 +34,7 @@ use self::{
     durations::Reported,
     flows::CALLER,
     recent::Recent,
-    table::{MethodCounters, Table},
+    table::{CounterTable, MethodCounters},
     thread::THREADS_MAX,
 };
 use crate::{ExitReason, MethodInfo, NodeId, SystemError};
@@ -49,9 +49,9 @@ const WATCHED_TIME: Duration = Duration::from_secs(60);
 ///
 /// Each thread adds to counters of its own, so that no call waits for another core. A reader adds them up.
 pub struct Statistics {
-    tables: [OnceLock<Box<Table>>; THREADS_MAX],
+    tables: [OnceLock<Box<CounterTable>>; THREADS_MAX],
     /// For threads beyond [`THREADS_MAX`], and for those that are ending.
-    shared: Table,
+    shared: CounterTable,
     reported: Reported,
     exits: Recent<ExitEvent>,
     failures: Recent<FailureEvent>,
@@ -294,7 +294,7 @@ impl Statistics {
         sums.into_values().collect()
     }
 
-    fn all_tables(&self) -> impl Iterator<Item = &Table> {
+    fn all_tables(&self) -> impl Iterator<Item = &CounterTable> {
         self.tables.iter().filter_map(OnceLock::get).map(|table| &**table).chain([&self.shared])
     }
 
@@ -338,17 +338,17 @@ impl Statistics {
         &self.supervisors
     }
 
-    fn table(&self) -> &Table {
+    fn table(&self) -> &CounterTable {
         self.make_own_table().unwrap_or(&self.shared)
     }
 
     #[inline]
-    fn own_table(&self) -> Option<&Table> {
+    fn own_table(&self) -> Option<&CounterTable> {
         self.tables.get(thread::number())?.get().map(|table| &**table)
     }
 
     /// Returns the table of this thread, and creates it if necessary. `None` if the thread has to share one.
-    fn make_own_table(&self) -> Option<&Table> {
+    fn make_own_table(&self) -> Option<&CounterTable> {
         Some(self.tables.get(thread::take_number())?.get_or_init(Box::default))
     }
 
@@ -380,7 +380,7 @@ impl Default for Statistics {
     fn default() -> Self {
         Self {
             tables: [const { OnceLock::new() }; THREADS_MAX],
-            shared: Table::default(),
+            shared: CounterTable::default(),
             reported: Reported::default(),
             exits: Recent::default(),
             failures: Recent::default(),

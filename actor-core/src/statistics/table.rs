@@ -21,9 +21,9 @@ const ENTRIES: usize = 64;
 /// Counters by method. A method whose place is taken by another one has an entry in the next table, at another place.
 ///
 /// The entries are not boxed, because each step from one part of the memory to the next delays a call by a nanosecond.
-pub(super) struct Table {
+pub(super) struct CounterTable {
     entries: [MethodCounters; ENTRIES],
-    next: OnceLock<Box<Table>>,
+    next: OnceLock<Box<CounterTable>>,
     pub(super) flows: Mutex<FlowCounts>,
     pub(super) errors: Errors,
 }
@@ -97,7 +97,7 @@ fn key(method: &MethodInfo, side: CallSide) -> u64 {
     method.hash() ^ side as u64
 }
 
-impl Table {
+impl CounterTable {
     #[inline]
     fn at(&self, key: u64) -> &MethodCounters {
         &self.entries[key as usize % ENTRIES]
@@ -153,7 +153,7 @@ impl Table {
     }
 }
 
-impl Default for Table {
+impl Default for CounterTable {
     fn default() -> Self {
         Self {
             entries: std::array::from_fn(|_| MethodCounters::default()),

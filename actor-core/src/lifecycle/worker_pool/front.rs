@@ -103,12 +103,12 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
             cell.mailbox.put_first(job);
         }
         let workers = FrontState::workers_of(&mut *state.actor);
-        Err(Box::pin(Serving { front: cell.clone(), workers, state: Some(state), ended: None }))
+        Err(Box::pin(PoolActivity { front: cell.clone(), workers, state: Some(state), ended: None }))
     }
 }
 
 /// The activity of a front. It lasts until no call is queued or running, or until the workers have ended.
-struct Serving<S: ActorSystem> {
+struct PoolActivity<S: ActorSystem> {
     front: Arc<ActorCell<S>>,
     workers: Arc<Workers<S>>,
     state: Option<Box<CellState<S>>>,
@@ -117,9 +117,9 @@ struct Serving<S: ActorSystem> {
 }
 
 /// Nothing in it is structurally pinned.
-impl<S: ActorSystem> Unpin for Serving<S> {}
+impl<S: ActorSystem> Unpin for PoolActivity<S> {}
 
-impl<S: ActorSystem> Future for Serving<S> {
+impl<S: ActorSystem> Future for PoolActivity<S> {
     type Output = (Box<CellState<S>>, JobEnd);
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {

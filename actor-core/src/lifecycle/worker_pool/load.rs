@@ -8,9 +8,9 @@ pub(super) struct Load {
     pub(super) life: Life,
     /// The number of jobs that it was handed, and that have not ended.
     pub(super) running: usize,
-    /// The number of turns that [claim](Hold::Claim) it.
+    /// The number of turns that [claim](Occupancy::Claim) it.
     claims: usize,
-    /// The number of turns that are [coming](Hold::Coming).
+    /// The number of turns that are [coming](Occupancy::Coming).
     coming: usize,
     /// `true` if the present state was handed a job.
     pub(super) has_served: bool,
@@ -31,7 +31,7 @@ pub(super) enum Life {
 
 /// What a turn means for further jobs.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Hold {
+pub(super) enum Occupancy {
     /// The worker can begin no other job, perhaps for long.
     Claim,
     /// The job interleaves, and is about to begin.
@@ -42,24 +42,24 @@ pub(super) enum Hold {
 
 /// What a turn takes up.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct Assignment {
     pub(super) worker: usize,
     /// The job's place in the order of the pool. `None` for a probe, which only waits for the worker.
     pub(super) number: Option<u64>,
-    pub(super) hold: Hold,
+    pub(super) occupancy: Occupancy,
 }
 
 impl Load {
-    pub(super) fn change(&mut self, from: Hold, to: Hold) {
+    pub(super) fn change(&mut self, from: Occupancy, to: Occupancy) {
         match to {
-            Hold::Claim => self.claims += 1,
-            Hold::Coming => self.coming += 1,
-            Hold::Nothing => {}
+            Occupancy::Claim => self.claims += 1,
+            Occupancy::Coming => self.coming += 1,
+            Occupancy::Nothing => {}
         }
         match from {
-            Hold::Claim => self.claims -= 1,
-            Hold::Coming => self.coming -= 1,
-            Hold::Nothing => {}
+            Occupancy::Claim => self.claims -= 1,
+            Occupancy::Coming => self.coming -= 1,
+            Occupancy::Nothing => {}
         }
     }
 }
@@ -99,13 +99,13 @@ impl Loads {
     ///
     /// If the least loaded worker is about to begin a job, this waits for it. Otherwise one worker could take a whole burst
     /// while the threads of the others wake up, and then compute all of it on one core.
-    pub(super) fn for_share(&self, room: usize, begins_soon: impl Fn(usize) -> bool) -> Option<(usize, Hold)> {
+    pub(super) fn for_share(&self, room: usize, begins_soon: impl Fn(usize) -> bool) -> Option<(usize, Occupancy)> {
         let mut workers = self.available.range(..(room, 0, 0)).copied().peekable();
         let (.., least_loaded) = *workers.peek()?;
         match workers.find(|(_, coming, worker)| *coming > 0 || begins_soon(*worker)) {
-            Some((_, 0, worker)) => Some((worker, Hold::Coming)),
+            Some((_, 0, worker)) => Some((worker, Occupancy::Coming)),
             Some(_) => None,
-            None => Some((least_loaded, Hold::Claim)),
+            None => Some((least_loaded, Occupancy::Claim)),
         }
     }
 }

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use super::load::{Hold, Loads, Place};
+use super::load::{Assignment, Loads, Occupancy};
 use crate::{
     ActorSystem,
     call::parts::Purpose,
@@ -35,7 +35,7 @@ pub(super) struct Roster<S: ActorSystem> {
     /// A worker that is about to become idle, although its mailbox does not show that yet. Reset before the lock is released.
     pub(super) freed: Option<usize>,
     /// The turns that have been counted, with their jobs unless they are probes. They are handed over after the lock.
-    pub(super) handovers: Vec<(Place, Option<Box<Job<S>>>)>,
+    pub(super) handovers: Vec<(Assignment, Option<Box<Job<S>>>)>,
 }
 
 #[derive(Clone, Copy)]
@@ -74,7 +74,7 @@ impl<S: ActorSystem> Roster<S> {
             }
             needs_whole = !job.is_shared();
             chosen = if needs_whole {
-                self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, Hold::Claim))
+                self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, Occupancy::Claim))
             } else {
                 self.loads.for_share(front.mailbox.room(), |worker| self.begins_soon(worker))
             };
@@ -91,40 +91,40 @@ impl<S: ActorSystem> Roster<S> {
             }
             return false;
         };
-        let Some((worker, hold)) = chosen else {
+        let Some((worker, occupancy)) = chosen else {
             self.marks.push_back((self.next_number, job));
             return true;
         };
-        self.add_turn(Place { worker, number: Some(self.next_number), hold }, Some(job));
+        self.add_turn(Assignment { worker, number: Some(self.next_number), occupancy }, Some(job));
         self.next_number += 1;
         true
     }
 
     /// Claims a worker until it has done what it is doing now, and has checked the conditions of the waiting calls.
     pub(super) fn probe(&mut self, worker: usize) {
-        self.add_turn(Place { worker, number: None, hold: Hold::Claim }, None);
+        self.add_turn(Assignment { worker, number: None, occupancy: Occupancy::Claim }, None);
     }
 
-    fn add_turn(&mut self, place: Place, job: Option<Box<Job<S>>>) {
-        let Place { worker, number, hold } = place;
+    fn add_turn(&mut self, assignment: Assignment, job: Option<Box<Job<S>>>) {
+        let Assignment { worker, number, occupancy } = assignment;
         if let Some(number) = number {
             self.running.insert((number, worker));
         }
         self.loads.update(worker, |load| {
-            load.change(Hold::Nothing, hold);
+            load.change(Occupancy::Nothing, occupancy);
             if let Some(number) = number {
                 load.running += 1;
                 load.has_served = true;
                 load.latest = number;
             }
         });
-        self.handovers.push((place, job));
+        self.handovers.push((assignment, job));
     }
 
-    pub(super) fn end_turn(&mut self, Place { worker, number, hold }: Place) {
+    pub(super) fn end_turn(&mut self, Assignment { worker, number, occupancy }: Assignment) {
         let is_job = number.is_some_and(|number| self.running.remove(&(number, worker)));
         self.loads.update(worker, |load| {
-            load.change(hold, Hold::Nothing);
+            load.change(occupancy, Occupancy::Nothing);
             if is_job {
                 load.running -= 1;
             }
@@ -160,7 +160,7 @@ impl<S: ActorSystem> Roster<S> {
         }
         if has_found && self.loads.all[worker].running == 0 {
             let number = Some(sweep_cause.min(self.next_number));
-            self.add_turn(Place { worker, number, hold: Hold::Claim }, None);
+            self.add_turn(Assignment { worker, number, occupancy: Occupancy::Claim }, None);
             self.next_number += 1;
         }
         if self.cells[worker].mailbox.has_aside() {

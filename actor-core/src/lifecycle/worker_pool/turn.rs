@@ -3,7 +3,7 @@
 use std::{future::poll_fn, mem, sync::Arc, task::Poll, thread};
 
 use super::{
-    load::{Hold, Place},
+    load::{Assignment, Occupancy},
     workers::Workers,
 };
 use crate::{
@@ -21,15 +21,15 @@ use crate::{
 pub(super) struct Turn<S: ActorSystem> {
     workers: Arc<Workers<S>>,
     /// What the worker's load counts already. `None` for a job that needs no turn of its own.
-    place: Option<Place>,
+    assignment: Option<Assignment>,
     is_shared: bool,
     /// `true` while a job has not returned.
     is_open: bool,
 }
 
 impl<S: ActorSystem> Turn<S> {
-    pub(super) fn new(workers: &Arc<Workers<S>>, place: Option<Place>) -> Self {
-        Self { workers: workers.clone(), place, is_shared: false, is_open: false }
+    pub(super) fn new(workers: &Arc<Workers<S>>, assignment: Option<Assignment>) -> Self {
+        Self { workers: workers.clone(), assignment, is_shared: false, is_open: false }
     }
 
     /// Returns a job that runs `job`, and ends the turn with it.
@@ -46,25 +46,25 @@ impl<S: ActorSystem> Turn<S> {
         if worker.dispatcher().is_some() { run() } else { compute(&worker.system, run) }
     }
 
-    fn set_hold(&mut self, hold: Hold) {
+    fn set_occupancy(&mut self, occupancy: Occupancy) {
         if self.is_shared
-            && let Some(place) = &mut self.place
-            && place.hold != hold
+            && let Some(assignment) = &mut self.assignment
+            && assignment.occupancy != occupancy
         {
-            let before = mem::replace(&mut place.hold, hold);
-            self.workers.change(|roster| roster.loads.update(place.worker, |load| load.change(before, hold)));
+            let before = mem::replace(&mut assignment.occupancy, occupancy);
+            self.workers.change(|roster| roster.loads.update(assignment.worker, |load| load.change(before, occupancy)));
         }
     }
 }
 
 impl<S: ActorSystem> Drop for Turn<S> {
     fn drop(&mut self) {
-        let Some(place) = self.place else { return };
+        let Some(assignment) = self.assignment else { return };
         self.workers.change(|roster| {
-            roster.end_turn(place);
+            roster.end_turn(assignment);
             // The job may have panicked, so that the worker's state is about to end.
             if self.is_open && (!self.is_shared || thread::panicking()) {
-                roster.probe(place.worker);
+                roster.probe(assignment.worker);
             }
         });
     }
@@ -100,7 +100,7 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
         let mut begin = || method = access.take().map(|access| self.job.work.begin(access));
         if turn.is_shared {
             // A `fn` of a reentrant actor runs at once.
-            turn.set_hold(Hold::Claim);
+            turn.set_occupancy(Occupancy::Claim);
             turn.compute(&mut || without_budget(&mut begin));
         } else {
             begin();
@@ -108,10 +108,10 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
         let Some(mut method) = method else { return nothing() };
         Box::pin(poll_fn(move |cx| {
             let mut polled = Poll::Pending;
-            turn.set_hold(Hold::Claim);
+            turn.set_occupancy(Occupancy::Claim);
             turn.compute(&mut || polled = method.as_mut().poll(cx));
             if polled.is_pending() {
-                turn.set_hold(Hold::Nothing)
+                turn.set_occupancy(Occupancy::Nothing)
             } else {
                 turn.is_open = false
             }

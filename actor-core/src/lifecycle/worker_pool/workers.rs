@@ -10,7 +10,7 @@ use std::{
 use actor_wire::{after, lock, store_waker, try_lock, wake};
 
 use super::{
-    load::{Life, Place},
+    load::{Assignment, Life},
     roster::Roster,
     turn::Turn,
 };
@@ -271,8 +271,8 @@ impl<S: ActorSystem> Workers<S> {
             front.notify(Job::mark(()));
         }
         if goes_on {
-            for (place, job) in handovers {
-                self.hand_over(front, place, job);
+            for (assignment, job) in handovers {
+                self.hand_over(front, assignment, job);
             }
         } else {
             drop(handovers);
@@ -283,9 +283,9 @@ impl<S: ActorSystem> Workers<S> {
         wake(served);
     }
 
-    fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, place: Place, job: Option<Box<Job<S>>>) {
-        let cell = &*self.cells[place.worker];
-        let turn = Turn::new(self, Some(place));
+    fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, assignment: Assignment, job: Option<Box<Job<S>>>) {
+        let cell = &*self.cells[assignment.worker];
+        let turn = Turn::new(self, Some(assignment));
         // A worker checks the conditions after each job. The turn ends with a mark behind that, and so includes what is ready.
         match job {
             Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),

@@ -11,7 +11,7 @@ use std::{
 
 use actor_wire::drop_safely;
 
-use super::calls::{Calls, Turn};
+use super::calls::{Calls, CloneTurn};
 use crate::{
     ActorSystem, BoxFuture, CallScope,
     call::frame::MethodKind,
@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// Has `job` run on `clone`, by the worker of `turn`.
-pub(super) fn run_on_clone<S: ActorSystem>(mut job: Box<Job<S>>, clone: Box<CellState<S>>, turn: Turn<S>) {
+pub(super) fn run_on_clone<S: ActorSystem>(mut job: Box<Job<S>>, clone: Box<CellState<S>>, turn: CloneTurn<S>) {
     // The clone serves one call, so the worker has nothing to interleave.
     let kind = if job.head.kind == MethodKind::Sync { MethodKind::Sync } else { MethodKind::Async };
     let head = JobHead { method: job.head.method, kind, call: job.head.call.take() };
@@ -73,7 +73,7 @@ impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
 struct OnClone<S: ActorSystem> {
     job: Box<Job<S>>,
     clone: Cloned<S>,
-    turn: Turn<S>,
+    turn: CloneTurn<S>,
 }
 
 impl<S: ActorSystem> AnyWork<S> for Option<OnClone<S>> {

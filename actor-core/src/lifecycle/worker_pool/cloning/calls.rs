@@ -128,7 +128,7 @@ impl<S: ActorSystem> Calls<S> {
         number: u64,
         kind: CallKind,
         new_worker: &dyn Fn() -> Arc<ActorCell<S>>,
-    ) -> Turn<S> {
+    ) -> CloneTurn<S> {
         let mut state = lock(&self.0);
         let worker = state.idle.pop().unwrap_or_else(new_worker);
         state.running.insert(number, worker.clone());
@@ -139,7 +139,7 @@ impl<S: ActorSystem> Calls<S> {
         if kind.has_condition {
             state.is_condition_in_use = true;
         }
-        Turn { calls: self.clone(), worker, number, kind, has_begun: false, has_returned: false }
+        CloneTurn { calls: self.clone(), worker, number, kind, has_begun: false, has_returned: false }
     }
 }
 
@@ -155,7 +155,7 @@ impl<S: ActorSystem> CallsState<S> {
 }
 
 /// The place of a call among those that run. Dropping this frees its worker.
-pub(super) struct Turn<S: ActorSystem> {
+pub(super) struct CloneTurn<S: ActorSystem> {
     calls: Arc<Calls<S>>,
     pub(super) worker: Arc<ActorCell<S>>,
     number: u64,
@@ -165,7 +165,7 @@ pub(super) struct Turn<S: ActorSystem> {
     pub(super) has_returned: bool,
 }
 
-impl<S: ActorSystem> Turn<S> {
+impl<S: ActorSystem> CloneTurn<S> {
     /// Notes that the method has reached an await.
     pub(super) fn waits(&mut self) {
         if self.has_begun {
@@ -179,7 +179,7 @@ impl<S: ActorSystem> Turn<S> {
     }
 }
 
-impl<S: ActorSystem> Drop for Turn<S> {
+impl<S: ActorSystem> Drop for CloneTurn<S> {
     fn drop(&mut self) {
         let mut state = lock(&self.calls.0);
         let purpose = self.kind.purpose;

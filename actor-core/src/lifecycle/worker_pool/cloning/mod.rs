@@ -13,7 +13,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use self::{calls::Calls, serving::Serving};
+use self::{calls::Calls, serving::ClonerActivity};
 use crate::{
     ActorRef, ActorSystem, Context, DistributedActor, Local, WeakLocal,
     cell::{ActorCell, ActorType, AnyActor, CellCore, CellState, PendingMethod, StateOwner, access::TypedActor},
@@ -115,6 +115,6 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
         if self.is_unstarted.swap(false, Relaxed) {
             return Ok(state);
         }
-        Err(Box::pin(Serving::new(cell.clone(), self, state)))
+        Err(Box::pin(ClonerActivity::new(cell.clone(), self, state)))
     }
 }

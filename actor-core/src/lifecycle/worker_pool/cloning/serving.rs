@@ -24,7 +24,7 @@ use crate::{
     cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_abandoned},
 };
 
-pub(super) struct Serving<S: ActorSystem> {
+pub(super) struct ClonerActivity<S: ActorSystem> {
     front: Arc<ActorCell<S>>,
     /// `None` once the state was returned.
     original: Option<Box<CellState<S>>>,
@@ -41,9 +41,9 @@ pub(super) struct Serving<S: ActorSystem> {
 }
 
 /// Nothing in it is structurally pinned.
-impl<S: ActorSystem> Unpin for Serving<S> {}
+impl<S: ActorSystem> Unpin for ClonerActivity<S> {}
 
-impl<S: ActorSystem> Future for Serving<S> {
+impl<S: ActorSystem> Future for ClonerActivity<S> {
     type Output = (Box<CellState<S>>, JobEnd);
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -84,7 +84,7 @@ impl<S: ActorSystem> Future for Serving<S> {
     }
 }
 
-impl<S: ActorSystem> Serving<S> {
+impl<S: ActorSystem> ClonerActivity<S> {
     pub(super) fn new(front: Arc<ActorCell<S>>, owner: &Cloner<S>, original: Box<CellState<S>>) -> Self {
         let Cloner { worker_type, clone, .. } = *owner;
         Self {
@@ -214,7 +214,7 @@ impl<S: ActorSystem> Serving<S> {
     }
 }
 
-impl<S: ActorSystem> Drop for Serving<S> {
+impl<S: ActorSystem> Drop for ClonerActivity<S> {
     fn drop(&mut self) {
         for job in mem::take(&mut self.unchecked) {
             self.front.refuse(job, self.front.stopped());
