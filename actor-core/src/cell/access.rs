@@ -104,7 +104,7 @@ impl<S: ActorSystem> Drop for Held<S> {
 
 /// Waits for a [`Held`] to be dropped on this thread. Nothing may panic before it is [taken](Self::take).
 pub(crate) struct Returning {
-    /// What an outer one has got.
+    /// What the thread-local held before, for an enclosing `Returning`: a method may run inside another method.
     outer: ManuallyDrop<Option<Box<dyn Any>>>,
 }
 

@@ -1,4 +1,8 @@
 //! Runs the jobs of an actor until none is left.
+//!
+//! An actor's *activity* is the code that holds its state and runs its jobs: a caller, a round, or the actor's own
+//! task. It works in *turns*. A turn ends when the mailbox is empty, when a method is pending, or when other actors
+//! have to run.
 
 use std::{
     mem::ManuallyDrop,
@@ -82,20 +86,24 @@ impl<'a> TurnProgress<'a> {
         Self { runner, nanos: 0, handled: 0, has_waited: false }
     }
 
+    /// Ends the turn, and leaves nothing for the actor's task.
     fn over<S: ActorSystem>(self) -> TurnEnd<S> {
         TurnEnd { nanos: self.nanos, rest: None }
     }
 
+    /// Ends the turn with a pending method, which has the state.
     fn waits_for<S: ActorSystem>(self, method: PendingMethod<S>) -> TurnEnd<S> {
         TurnEnd { nanos: self.nanos, rest: Some(Rest::Method(method)) }
     }
 
+    /// Ends the turn, and leaves the remaining jobs to the actor's task.
     fn leaves_jobs<S: ActorSystem>(self, state: Box<CellState<S>>) -> TurnEnd<S> {
         TurnEnd { nanos: self.nanos, rest: Some(Rest::Jobs(state)) }
     }
 }
 
-/// The job of a plain message. When that has ended or was moved, at most its scope is left to drop.
+/// The job of a plain message, with a cheaper `Drop`. Once the job has ended or has moved to the heap, only its scope
+/// can still own anything.
 struct MessageJob(ManuallyDrop<RunningJob>);
 
 impl Drop for MessageJob {
@@ -125,6 +133,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 return turn.leaves_jobs(state);
             }
             state.first = None;
+            // `restore` returns the state only if more jobs or a stop have arrived meanwhile.
             state = match self.run_job(state, Envelope::Message(message), estimate, &mut turn, None) {
                 Ok((state, JobEnd::Done)) => match self.mailbox.restore(state) {
                     Some(state) => state,
@@ -164,6 +173,7 @@ impl<S: ActorSystem> ActorCell<S> {
     ) -> TurnEnd<S> {
         let mut taken = None;
         loop {
+            // With conditions, even a job that is already chosen may have to be set aside.
             if state.first.is_none() || self.actor_type.has_conditions {
                 state = match self.take_next(state, &turn, &mut taken) {
                     Continue(state) => state,
@@ -211,6 +221,7 @@ impl<S: ActorSystem> ActorCell<S> {
         taken: &mut Taken<S>,
     ) -> ControlFlow<TurnEnd<S>, Box<CellState<S>>> {
         let has_conditions = self.actor_type.has_conditions;
+        // A stop or the end of the turn must not wait for the rest of a batch.
         if self.mailbox.is_stopping() || turn.nanos >= TURN_MAX {
             self.mailbox.put_back(taken);
         } else if !has_conditions && let Some(job) = taken.as_mut().and_then(Batch::next) {
@@ -218,6 +229,7 @@ impl<S: ActorSystem> ActorCell<S> {
             return Continue(state);
         }
         loop {
+            // Jobs that were set aside go first, because the last job may have made their condition true.
             if has_conditions
                 && state.first.is_none()
                 && let Some(job) = self.take_ready(&mut state)
@@ -229,6 +241,8 @@ impl<S: ActorSystem> ActorCell<S> {
                 state.first = taken.as_mut().and_then(Batch::next);
             }
             if state.first.is_none() {
+                // Try to become idle without the lock. A method that has waited or interleaved leaves entries in the
+                // mailbox, which only `next` clears.
                 if !turn.has_waited && !self.actor_type.is_reentrant {
                     state = match self.mailbox.restore(state) {
                         Some(state) => state,
@@ -341,6 +355,7 @@ impl<S: ActorSystem> ActorCell<S> {
         estimate: Estimate,
     ) -> Option<impl Sized + use<S>> {
         if estimate.may_be_long() && self.dispatcher().is_none() {
+            // A method that is unknown (0 ns) or very long also needs another thread to serve sockets and timers.
             if method.is_none() {
                 release_stranded(&self.system);
             } else if estimate.nanos == 0 || estimate.nanos > THREAD_BUSY_MAX {
@@ -358,6 +373,7 @@ impl<S: ActorSystem> ActorCell<S> {
         mode: RunMode,
         runner: Runner<'_>,
     ) -> Ran<S> {
+        // The envelope names only the method. Fetch the arguments of all queued messages under one lock.
         if state.packed == 0 {
             state.packed = self.mailbox.with_packed(|queued| state.actor.take_messages(queued));
         }
@@ -473,7 +489,8 @@ impl<S: ActorSystem> ActorCell<S> {
         None
     }
 
-    /// Returns the first job that was set aside and `is_ready`. Fails those before it whose callers have given up.
+    /// Returns the first job that was set aside and that `is_ready` accepts. Fails earlier ones whose callers have
+    /// given up.
     pub(crate) fn take_wanted(&self, is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
         loop {
             let now = now();
@@ -512,8 +529,8 @@ impl<S: ActorSystem> ActorCell<S> {
         ready.is_none_or(|ready| catch_panic(|| ready(&mut *state.actor)).unwrap_or(true))
     }
 
-    /// Returns whether this run of a method is measured. If the method was short in other actors, this one mostly takes
-    /// over what they know.
+    /// Returns the mode of this run, which decides whether it is measured. If only other actors know the method as
+    /// short, this actor adopts their time instead of measuring, except for an occasional sample.
     #[inline(always)]
     fn mode_of(&self, method: Option<&'static MethodInfo>, estimate: Estimate) -> RunMode {
         match method {

@@ -211,7 +211,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
     #[inline]
     pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
-        // Half a change of an entity would be saved.
+        // An entity's `&mut self` method always completes. If it were cut short, half of its change would be saved.
         if method.completes()
             || (method.is_exclusive() && self.owner_of_jobs().is_some_and(|owner| owner.presence().is_some()))
         {
@@ -237,7 +237,8 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref()?.options.call_timeout
     }
 
-    /// Returns `true` if messages without options need no job.
+    /// Returns `true` if messages without options are queued as values of the actor's message type, without a boxed
+    /// job.
     #[inline]
     pub(super) fn packs_messages(&self) -> bool {
         self.rare.as_ref().is_none_or(|rare| !rare.boxes_messages)
@@ -308,7 +309,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if a method runs, or is about to.
     pub(crate) fn is_busy(&self) -> bool {
         match self.mailbox.take_unless_needed() {
-            // A caller that comes at this moment waits for the state, as for a short method.
+            // Taking the state shows that the actor is idle. A caller that comes meanwhile waits, as for a short
+            // method.
             Some(state) => {
                 self.give_back(state);
                 false
@@ -377,6 +379,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Completes the end of an actor that gets no further state: gives its id back, and notifies its listeners.
     fn gone(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
         // A worker of a pool may have put calls back that wait for their condition.
         self.refuse_waiting();
@@ -472,12 +475,14 @@ impl<S: ActorSystem> ActorCell<S> {
             }
             return;
         };
+        // There are three cases below: a plain state that a round drops, a stop hook that needs a task, and all others.
         let has_remains = state.actor.shared().get().is_some_and(|it| it.has_tasks() || it.has_children());
         let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
         let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
         let may_defer = dropping == DropState::SoonIfWork;
         if is_work && is_plain && may_defer && self.dispatcher().is_none() && !is_here(&self.system) {
-            // The system finds the state among its ready work, so it needs no count. A state without a cell ends at its turn.
+            // A node waits for its ready work anyway, so only other systems need the count. The round drops the state,
+            // because it has no cell.
             if self.system.internals().is_none() {
                 state.ending = self.count_ending();
             }
@@ -485,7 +490,8 @@ impl<S: ActorSystem> ActorCell<S> {
             submit(&self.system, state);
             return self.resign_id();
         }
-        // A node counts such an end. Any other system learns of it by the id, which the actor keeps meanwhile.
+        // A shutdown has to wait for hooks, tasks and children. A node does that by counting the actors that are
+        // ending. Any other system knows only ids, so the actor keeps its id until it has ended.
         let keeps_id = (has_remains || self.has_on_stop()) && self.system.internals().is_none() && !self.is_part();
         // Before the id is given back, so that the system knows of the actor at all times.
         let counted = if is_work && !keeps_id { self.count_ending() } else { None };
@@ -493,7 +499,8 @@ impl<S: ActorSystem> ActorCell<S> {
             self.resign_id();
         }
         if self.has_on_stop() {
-            // The hook may spawn tasks and children. Both clones have to share the listeners.
+            // The hook may spawn tasks and children. Create the listeners first, so that both clones of the core share
+            // them.
             self.listeners();
             let core = self.core.clone();
             let actor_type = self.actor_type;
@@ -513,7 +520,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let core = if has_remains || self.listeners.get().is_some() { Some(self.core.clone()) } else { None };
         let is_elsewhere = may_defer && self.is_work_to_drop(&state);
         if is_elsewhere && core.is_none() {
-            // A state without a cell ends at its turn. This saves an allocation that another thread would free.
+            // Submit the state itself, which is dropped at its turn because it has no cell. A boxed closure would be
+            // one more allocation, which another thread would free.
             state.ending = counted;
             return self.run_soon(state);
         }

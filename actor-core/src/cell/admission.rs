@@ -62,6 +62,7 @@ impl<S: ActorSystem> Ticket<S> {
         self.taker(asked).mailbox.withdraw(self.number).is_some()
     }
 
+    /// Returns the actor whose mailbox holds the job.
     fn taker<'a>(&'a self, asked: &'a ActorCell<S>) -> &'a ActorCell<S> {
         self.redirected.as_ref().map_or(asked, |taker| &*taker.0)
     }
@@ -71,7 +72,7 @@ impl<S: ActorSystem> Ticket<S> {
 pub(crate) type OverflowPolicy<S> =
     Box<dyn Fn(Option<&'static MethodInfo>, Option<&mut dyn Any>) -> OverflowAction<S> + Send + Sync>;
 
-/// An [`Overflow`](crate::Overflow) whose functions have decided.
+/// What an [`Overflow`](crate::Overflow) policy has decided for one job.
 pub(crate) enum OverflowAction<S: ActorSystem> {
     Wait,
     Reject,
@@ -127,6 +128,7 @@ impl<S: ActorSystem> ActorCell<S> {
         run: &mut dyn FnMut(&mut dyn AnyActor<S>),
     ) -> Tried {
         let mut job = None;
+        // The method or its nested calls can see the header, so it has to be built.
         let shows_call = !is_bare || method.uses_context();
         if shows_call || RunningJob::is_needed(method, mode) {
             let job = job.insert(RunningJob::new(Some(method), MethodKind::Sync));
@@ -168,6 +170,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let (args, result, protocol) = call.parts();
         let entry = self.entry_in(protocol.unwrap_or(self.actor_type.own_methods), method)?;
         let mut attempt = Attempt { begin: entry.begin?, args, result, recipient, header, begun: Begun::Returned };
+        // Only methods that interleave have `lend`.
         if entry.lend.is_some() {
             return self.try_begin_shared(method, &mut attempt);
         }
@@ -311,6 +314,7 @@ impl<S: ActorSystem> ActorCell<S> {
         {
             return Err(Envelope::Job(job).refused(error));
         }
+        // With a method's place and the time limit, the mailbox checks whether the job may run on this task.
         let judged = match job.head.method {
             Some(method) if inline && self.may_run_inline() => {
                 Some((method.place(), self.system.settings().inline_time_max))
@@ -335,7 +339,8 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Queues a message, if it needs nothing but its turn. Only then is `pack` called, which adds its arguments.
+    /// Queues a plain message, and calls `pack` to store its arguments. If `pack` was not called, the message was not
+    /// queued, and the caller has to send it as a job.
     #[inline(never)]
     pub(super) fn queue_plain(&self, message: Envelope<S>, full: WhenFull, pack: &mut dyn FnMut(&mut PackedMessages)) {
         match self.mailbox.send(message, || self.excess(full), pack) {
@@ -353,7 +358,7 @@ impl<S: ActorSystem> ActorCell<S> {
         };
         let policy = self.rare.as_ref().and_then(|rare| rare.options.overflow.as_ref());
         let action = match (policy, &mut job) {
-            // A function that panics has not decided.
+            // If the policy panics, the job is rejected.
             (Some(policy), Envelope::Job(job)) => {
                 catch_panic(|| policy(job.head.method, job.work.part(WorkPart::Arguments))).ok()
             }
@@ -401,7 +406,9 @@ impl<S: ActorSystem> ActorCell<S> {
                 Ok(None)
             }
             Pushed::Queued { ticket, has_room, is_only } => {
-                // The sender of an earlier job has done this, or the caller has seen that job.
+                // If a caller polls the running method, the actor's task takes that over, so that this job is not held
+                // up. With an earlier job in the queue, its sender has done so already, or the polling caller has seen
+                // that job.
                 if is_only {
                     self.take_over_from_caller();
                 }
@@ -427,7 +434,8 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Returns `true` if a method waits for this job that runs on one of the actor's [parts](super::StateOwner::is_part).
+    /// Returns `true` if the job's caller is a method that runs on one of the actor's
+    /// [parts](super::StateOwner::is_part), directly or through other calls.
     pub(crate) fn is_call_of_part(&self, job: &Envelope<S>) -> bool {
         self.owner().is_some_and(|owner| descends(job, &|call| owner.runs_on_part(call)))
     }
@@ -437,6 +445,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn excess(&self, full: WhenFull) -> usize {
         match full {
             WhenFull::Ignore => usize::MAX,
+            // An overflow policy has to see each job that finds the mailbox full.
             _ if self.rare.as_ref().is_some_and(|rare| rare.options.overflow.is_some()) => 0,
             WhenFull::Wait => usize::MAX,
             WhenFull::Fail => 0,

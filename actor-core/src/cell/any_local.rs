@@ -61,7 +61,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// With `waiting_max` 0, neither these nor the links are listed.
     #[must_use]
     pub fn look(&self, waiting_max: usize) -> ActorState<S::ActorId> {
-        // The mailbox knows only the waiting methods that the scheduler has.
+        // The mailbox does not list a pending method while its caller polls it, so move that to the actor's task.
         self.0.take_over_from_caller();
         let look = |cell: &ActorCell<S>, max| cell.mailbox.look(max, &|| cell.is_busy().then(|| cell.methods()));
         let mut state = look(&self.0, waiting_max);
@@ -154,7 +154,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         if cell.mailbox.waiting() < cell.mailbox.room().saturating_add(usize::from(has_policy)) {
             return;
         }
-        // A mark stands in line for the next message.
+        // Queue an empty job in place of the next message. Once that job is within the capacity, there is room.
         let mode = EnqueueMode { inline: false, full: WhenFull::Ignore };
         let Ok(Some(ticket)) = cell.enqueue(Job::mark(()), mode) else { return };
         let _leave = OnDrop(|| _ = ticket.withdraw(cell));

@@ -52,6 +52,7 @@ impl<S: ActorSystem> ActorCell<S> {
             state.enter(job);
             let ran = job.run(self, || {
                 without_budget(|| run(&mut *state.actor));
+                // A `fn` is never pending.
                 None::<()>
             });
             state.leave(job);
@@ -74,6 +75,7 @@ impl<S: ActorSystem> ActorCell<S> {
         job: Option<&mut RunningJob>,
         text: PanicText,
     ) -> Box<SystemError> {
+        // A short `fn` runs without a job, but reporting its panic needs one.
         let mut late = RunningJob::new(method, MethodKind::Sync);
         let job = job.unwrap_or(&mut late);
         state.note_panic(self, job, &text);
@@ -106,6 +108,7 @@ impl<S: ActorSystem> ActorCell<S> {
         waker: &Waker,
     ) -> Result<Box<CellState<S>>, Unfinished<S>> {
         state.enter(job);
+        // The future owns the state. If it ends or panics in this poll, `returning` receives the state.
         let returning = Returning::expect();
         let polled = job.run(self, || source.begin(Access::Alone(Held::new(state)), &mut Context::from_waker(waker)));
         let mut state = match (polled, returning.take()) {
@@ -166,7 +169,9 @@ impl<S: ActorSystem> ActorCell<S> {
         let access = Access::Shared(set.lend(job));
         let is_async = job.frame.method.is_some_and(MethodInfo::is_async);
         let begin = || source.begin(access, &mut Context::from_waker(Waker::noop()));
+        // A `fn` cannot yield, so it must not run out of tokio's budget.
         let polled = job.run(self, || if is_async { begin() } else { return_without_budget(begin).flatten() });
+        // `Ok(None)` means that the method has returned. What remains is a panic or a pending method.
         let Some(polled) = polled.transpose() else { return job.close(self) };
         let receiver = self.let_caller_wait(job, source);
         match polled {
@@ -195,7 +200,7 @@ impl<S: ActorSystem> CellState<S> {
         }
     }
 
-    /// Undoes that.
+    /// Removes the job's call from the actor's context.
     #[inline(always)]
     pub(super) fn leave(&mut self, job: &RunningJob) {
         if job.frame.scope().is_some() {
@@ -209,6 +214,7 @@ pub(super) fn pending_alone<S: ActorSystem>(job: PendingJob<S>) -> PendingMethod
     Box::pin(Alone(job))
 }
 
+/// The future of a pending method that has the actor to itself. It returns the state when the method ends.
 struct Alone<S: ActorSystem>(PendingJob<S>);
 
 /// Nothing in it is structurally pinned.

@@ -72,6 +72,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Returns `true` if the caller of `job` may poll its method after the first await.
     #[inline]
     pub(super) fn may_stay_with_caller(&self, job: &RunningJob) -> bool {
+        // The tick rescues a method whose caller stops polling. Only a system with a pool has a tick, and it has to
+        // come before the deadline.
         self.system.settings().pool.is_some()
             && self.dispatcher().is_none()
             && job.frame.header.as_ref().is_some_and(|header| header.timeout > TICK)
@@ -145,6 +147,7 @@ impl<S: ActorSystem> ActorCell<S> {
             caller.clone_from(waker);
             let mut state = lock(&slot.0);
             state.pending = taken;
+            // A tick during this poll has found the slot empty, and no further tick will look there.
             let has_missed_tick = !state.is_listed;
             drop(state);
             let needs_task = is_long || has_yielded || has_missed_tick || self.mailbox.needs_attention();

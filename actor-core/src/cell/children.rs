@@ -3,8 +3,8 @@
 //! A child ends with its parent if nothing else refers to it, or if it is stopping anyway. Nothing reports that a child
 //! is left with references, so the parent looks at its children again and again.
 //!
-//! The wait never takes anything from a child. Where it could, it ends: for a child that is [blocked](Wait) by another actor,
-//! in a shutdown, and before the child's hook or a call to the parent would run out of time.
+//! The wait must not harm a child. So the parent does not wait for a child that is [blocked](Wait) by another actor, or
+//! in a shutdown. It also gives up before the child's hook or a call to the parent would run out of time.
 
 use std::{
     sync::{
@@ -29,7 +29,8 @@ const LOOK_PAUSE_MIN: Duration = Duration::from_millis(1);
 const LOOK_PAUSES: Pauses = Pauses::new(LOOK_PAUSE_MIN, Duration::from_millis(20));
 /// Looks in a row that have to find references to all children that are left. Another thread may hold one for just a moment.
 const LOOKS_MIN: u32 = 10;
-/// That number while the scheduler or an input may have a reference, too. Their thread may have been preempted.
+/// Replaces `LOOKS_MIN` while the scheduler or an input may hold a reference, too. Their thread may have been
+/// preempted.
 const LOOKS_MAX: u32 = 100;
 /// Time for the methods of a child whose parent was killed. The parent may have hung in one of them.
 const KILLED_TIME_MAX: Duration = Duration::from_millis(500);
@@ -83,6 +84,8 @@ impl<S: ActorSystem> Child<S> {
     }
 
     /// Finds out whether the parent has to wait for this child. Returns `false` if the child has ended.
+    ///
+    /// Unless `may_work` is set, the parent waits only for a child that is past its methods.
     fn look(&mut self, may_work: bool) -> bool {
         if self.listeners.terminated.initialized() {
             return false;
@@ -148,6 +151,8 @@ pub(super) async fn await_children<S: ActorSystem>(
         let may_work = now() < killed_deadline || !cell.as_ref().is_some_and(|cell| cell.mailbox.was_killed());
         // A child with references stays on the list, because they may be those of a sibling that is ending.
         children.retain_mut(|child| child.look(may_work));
+        // A look is quiet if no child is awaited. It is settled if, in addition, nothing runs that could hold a
+        // reference.
         let is_quiet = !children.iter().any(|child| child.is_awaited);
         quiet_looks = if is_quiet { quiet_looks + 1 } else { 0 };
         let is_idle = settings.pool.as_ref().is_none_or(|pool| pool.is_idle());
@@ -193,6 +198,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let running = self.mailbox.running_methods();
         // The scope of an input's call does not refer to the cell.
         let scopes = running.scopes.saturating_sub(self.input_calls().pending.load(Relaxed));
+        // One each for the activity, for `Interleaving`, for every pending job, and for every scope.
         1 + usize::from(running.interleave) + running.pending + scopes
     }
 }

@@ -64,6 +64,7 @@ async fn reply_to<M: Method<A>, A: ?Sized + Callable>(
     receiver: Receiver<A::System>,
     mut waiting: DelegatedCall,
 ) {
+    // The actor stores the reply of a call that takes effect once, so it has to wait for that reply itself.
     let is_stored = waiting.once.is_some();
     let send = move |reply| receiver.send(&mut ResultSlot::<M::Reply, _>(Some(M::Reply::split(reply))));
     let reply = match method.await.0 {

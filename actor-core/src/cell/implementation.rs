@@ -73,6 +73,7 @@ impl<A: DistributedActor> Implementation<A> {
         let mut instances = INSTANCES.write().unwrap_or_else(PoisonError::into_inner);
         let known = instances.entry(TypeId::of::<A>()).or_default();
         if !known.iter().any(is_wanted) {
+            // Readers keep `&'static` slices, so the list is replaced by a longer copy, and the old one stays valid.
             *known = [*known, &[Self::leaked::<P>()]].concat().leak();
         }
     }

@@ -114,7 +114,8 @@ pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: Meth
     })));
 }
 
-/// A mark would hold up later calls of a reentrant actor.
+/// Waits until no call of an input is pending, and then for the actor's next turn. It checks at intervals, because a
+/// mark in the mailbox would hold up later calls of a reentrant actor.
 async fn await_interleaving<S: ActorSystem>(system: &S, calls: &InputCalls, actor: WeakAnyLocal<S>) {
     while calls.pending.load(Relaxed) > 0 {
         system.sleep_until(after(PENDING_POLL)).await;

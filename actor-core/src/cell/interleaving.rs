@@ -109,6 +109,7 @@ impl<S: ActorSystem> PendingSet<S> {
                     return;
                 }
             }
+            // Yield to the other tasks of this thread, and go on afterwards.
             if begun == jobs_max {
                 return waker.wake_by_ref();
             }
@@ -146,7 +147,7 @@ pub(super) fn interleave<S: ActorSystem>(
     let Some(lend) = job.method().and_then(|method| cell.entry(method)?.lend?()) else { no_state() };
     let mut set = PendingSet { jobs: FutureSet::new(), lent: lend.0(&mut *state.actor), end: None, thread: 0 };
     cell.mailbox.begin_shared(None);
-    // Cloned first, because `pause_if_abandoned` counts on it.
+    // Cloned before the job begins, because `pause_if_abandoned` expects this reference in its count.
     let cell = cell.clone();
     set.begin(&cell, job);
     if set.is_over() {

@@ -85,7 +85,7 @@ impl<S: ActorSystem> Envelope<S> {
         })
     }
 
-    /// Returns the error for a call that has waited in vain.
+    /// Returns the error for a call whose deadline has passed before it could begin.
     pub(super) fn deadline_passed(&self) -> Option<SystemError> {
         Some(self.call()?.header.deadline_passed(Outcome::NotExecuted))
     }
@@ -142,7 +142,7 @@ pub(super) struct Invoking<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Invoking<S> {
-    /// Returns the job as the error if it does more, or if its method is not one of the actor's own.
+    /// Gives the job back as the error if it does more than invoke a method, or if that method belongs to a protocol.
     #[inline]
     pub(super) fn of(cell: &ActorCell<S>, mut job: Box<Job<S>>) -> Result<Self, Box<Job<S>>> {
         let own_method = job.head.method.filter(|method| !method.is_of_protocol());
@@ -312,7 +312,7 @@ impl<S: ActorSystem> Job<S> {
         self.head.call.as_ref().map_or(Purpose::Work, |call| call.purpose)
     }
 
-    /// Sets what a job is for that is not a method call.
+    /// Sets the purpose of a job that is not a method call.
     pub(crate) fn meant_as(mut self: Box<Self>, purpose: Purpose) -> Box<Self> {
         if let Some(call) = &mut self.head.call {
             call.purpose = purpose;
@@ -345,6 +345,8 @@ impl<F: Fn(SystemError) + Send + Sync> ReplyReceiver for OnFailure<F> {
     }
 }
 
+/// Stands for the caller of a mark, and holds its value. It reports that it has given up, so the job is dropped at its
+/// turn.
 struct MailboxMark<T>(T);
 
 impl<T: Send + Sync> ReplyReceiver for MailboxMark<T> {
@@ -355,8 +357,10 @@ impl<T: Send + Sync> ReplyReceiver for MailboxMark<T> {
     fn fail(&self, _: SystemError) {}
 }
 
+/// The empty work of a mark.
 impl<S: ActorSystem> AnyWork<S> for () {}
 
+/// The work of a job that calls the method `M`, and sends its result to `receiver`.
 struct Invocation<M, Args, S: ActorSystem> {
     args: Option<Args>,
     receiver: Receiver<S>,

@@ -246,6 +246,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn restore(&self, state: S) -> Option<S> {
         self.method_has_ended();
+        // Work has arrived already, so there is no need to put the state into the slot.
         if self.attention.load(Relaxed) {
             self.busy.store(true, Relaxed);
             return Some(state);
@@ -253,6 +254,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         // From now on, callers may wait a moment for the actor to become idle.
         self.busy.store(false, Relaxed);
         self.state.put(state);
+        // Check again: a thread may have left work just before the state was in the slot.
         if !self.needs_attention() {
             return None;
         }
@@ -276,7 +278,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Queues `job`, or returns the state to run it with.
     ///
     /// At most `excess` jobs may be queued beyond the capacity. `descends` returns `true` if the job descends from a
-    /// running call.
+    /// running call. `judged` is set if the job may run on this task: it holds the place of the method's estimate, and
+    /// the time limit of a short method.
     #[inline]
     pub(crate) fn push(
         &self,
@@ -293,6 +296,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if inner.ended {
             return Pushed::Ended(job);
         }
+        // The actor may have become idle meanwhile. Raise the flag before trying again, as the top of this file
+        // explains.
         if !inner.needs_attention() {
             self.attention.store(true, Ordering::Release);
             if let Some(state) = self.state.take() {
@@ -314,6 +319,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let mut inner = self.lock();
         let place = inner.backlog.as_ref()?.queue.iter().position(|waiting| waiting.job.may_be_evicted())?;
         let queue = &mut inner.backlog.as_mut()?.queue;
+        // Move the job to the front, so that `pop_first` removes it and does the wakes.
         let oldest = queue.remove(place)?;
         queue.push_front(oldest);
         self.pop_first(inner)
@@ -423,6 +429,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let is_urgent = false;
         let waiting = backlog.waiting(message, is_urgent);
         backlog.queue.push_back(waiting);
+        // The sender of an earlier job has raised the flag already.
         if !is_first {
             return Sent::Queued;
         }
@@ -477,7 +484,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.method_has_ended();
         let mut inner = self.lock();
         self.set_running(0);
-        // The next job needs the same waker, if it waits.
+        // Keep the activity's waker if another job follows at once. That job needs the same waker if it waits.
         let goes_on = inner.needs_attention() && inner.stop == Stop::No && !pause;
         if let Some(backlog) = &mut inner.backlog
             && (!goes_on || backlog.sharing.is_some())
@@ -552,6 +559,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let job = aside.iter().position(is_ready).and_then(|place| aside.remove(place));
         if !aside.is_empty() {
             let mut inner = self.lock();
+            // Jobs that were set aside meanwhile go behind the older ones.
             aside.append(&mut inner.backlog().aside);
             inner.backlog().aside = aside;
         }

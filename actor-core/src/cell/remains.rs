@@ -65,12 +65,13 @@ impl Remains {
             Self::Nothing => return announce(),
             Self::OfContext(remains) => {
                 let Ok(remains) = remains.downcast::<OfContext<S>>() else { no_state() };
-                // A clone that is made earlier would get listeners of its own.
+                // Create the listeners before `actor` is cloned, so that the clone shares them.
                 actor.listeners();
                 Box::pin(remains.gone(actor.clone(), cell.map(ActorCell::arc)))
             }
             Self::Workers(ended) => ended,
         };
+        // The end is announced when this guard is dropped, so it is announced even if the task never runs.
         let mut announce = Some(announce);
         let announce_once = move || {
             if let Some(announce) = announce.take() {

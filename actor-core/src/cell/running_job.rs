@@ -53,7 +53,7 @@ struct JobRecord {
     time: JobTime,
     /// `true` once the job has waited for something.
     has_waited: bool,
-    /// Set once the mailbox knows that.
+    /// The job's number among the mailbox's waiting methods, once it is listed there for tools.
     long: Option<u64>,
 }
 
@@ -83,7 +83,8 @@ impl Interruption {
         }
     }
 
-    /// Returns why the caller of a pending call no longer waits, if it does not. Otherwise the task is woken then.
+    /// Returns an interruption if the call was cancelled or its deadline has passed. Otherwise the task is woken when
+    /// that happens.
     pub(crate) fn of_caller(
         call: &CallParts,
         expiry: &mut Expiry,
@@ -206,6 +207,7 @@ impl RunningJob {
     #[inline]
     pub(super) fn follow_caller<S: ActorSystem>(&mut self, cell: &ActorCell<S>, mut call: Box<CallParts>) {
         self.run_in(call.span.take());
+        // Once the caller has given up, it no longer waits for this call, so the call must stop descending from it.
         if let Some(given_up) = &call.cancel
             && self.frame.parent().is_some_and(|parent| parent.depth() > 0)
             && (self.frame.kind != MethodKind::Sync || self.frame.scope().is_some())
@@ -233,6 +235,8 @@ impl RunningJob {
         run: impl FnOnce() -> Option<P>,
     ) -> Result<Option<P>, PanicText> {
         if self.record.is_some() {
+            // `run_recorded` takes a `dyn FnMut`, so that it is not compiled for each closure. The `Option`s adapt
+            // `run` to that.
             let mut run = Some(run);
             let mut pending = None;
             self.run_recorded(cell, &mut || {
@@ -407,6 +411,7 @@ impl RunningJob {
     #[inline]
     pub(super) fn waits_with_caller<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
         self.run_in(span_of_caller());
+        // The deadline is the start of the call plus its timeout, which saves reading the clock.
         let began = self.frame.header.as_ref().and_then(|header| header.deadline?.checked_sub(header.timeout));
         self.waits(&cell.system, began);
     }
@@ -432,7 +437,8 @@ impl RunningJob {
         self.record.get_or_insert_default().long = Some(cell.mailbox.begin_long(run));
     }
 
-    /// Counts the job as one that waits, whose time is measured exactly. Returns when it `began`.
+    /// Counts the job as one that waits, whose time is always measured. Returns its start: the recorded one, else
+    /// `began`, else now.
     #[inline]
     fn waits(&mut self, system: &impl ActorSystem, began: Option<Instant>) -> Instant {
         let record = self.record.get_or_insert_default();
@@ -521,7 +527,7 @@ impl<S: ActorSystem> PendingJob<S> {
         Self { cell, job, future: Some(future), expiry: Expiry::Unset, measured }
     }
 
-    /// Lets the job wait, whose method has just had its first poll with the waker of this `task`.
+    /// Has `task` woken if the job is interrupted. The method has just had its first poll, with the same waker.
     #[inline]
     pub(super) fn wait_on_task(&mut self, task: &Waker) {
         let cx = &mut TaskContext::from_waker(task);
@@ -609,6 +615,7 @@ fn interruption<S: ActorSystem>(
         return None;
     }
     let interruption = Interruption::of_caller(call, expiry, &cell.system, cx)?;
+    // Warn only if the user has not chosen what happens when a caller gives up.
     if completes.is_none() && method.is_exclusive() && !cell.is_part() {
         warn_of_cut(&cell.system, method);
     }

@@ -35,9 +35,11 @@ impl<S: ActorSystem> ActorCell<S> {
         (is_lone_call || self.belongs_to_pool()) && self.dispatcher().is_none()
     }
 
-    /// Returns `true` for a local call that a new round would only cost a step, and the lock of the system's pool.
+    /// Returns `true` for a local call that is made outside a round. Starting a round for it would only add a step, and
+    /// take the lock of the system's pool.
     ///
-    /// The first call of a method is none. Many actors get no other, and a round ends them without a further task.
+    /// The first call of a method is an exception. Many actors get no other call, and a round ends them without a
+    /// further task.
     #[inline]
     fn is_lone_call(&self, job: &Envelope<S>) -> bool {
         let has_run = |method: &MethodInfo| self.estimates(method).knows(method.place());
@@ -46,13 +48,15 @@ impl<S: ActorSystem> ActorCell<S> {
 
     /// Schedules an idle actor for a message whose arguments it has.
     pub(super) fn schedule_message(self: &Arc<Self>, mut state: Box<CellState<S>>, message: &'static MessageInfo) {
-        // Unlike assignments, these have nothing to drop.
+        // Both fields are `None` in an idle actor. Unlike an assignment, `get_or_insert_with` needs no code to drop an
+        // old value.
         state.first.get_or_insert_with(|| Envelope::Message(message));
         state.cell.get_or_insert_with(|| self.clone());
         state.packed = 1;
         self.run_soon(state);
     }
 
+    /// Returns the state to the mailbox, or schedules the actor if work has arrived meanwhile.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn give_back(&self, state: Box<CellState<S>>) {
         if let Some(state) = self.mailbox.restore(state) {

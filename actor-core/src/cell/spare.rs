@@ -45,7 +45,7 @@ thread_local! {
     static FREES_ENDED: OnDrop<fn()> = const { OnDrop(free_ended) };
 }
 static BATCHES: Mutex<Vec<SpareStates>> = Mutex::new(Vec::new());
-/// A hint that saves looking there.
+/// `true` if `BATCHES` is not empty. A hint that saves taking its lock.
 static HAS_BATCHES: AtomicBool = AtomicBool::new(false);
 
 /// Keeps the memory of a state that holds nothing any more.
@@ -56,7 +56,7 @@ pub(super) fn keep_state<S: ActorSystem>(state: Box<CellState<S>>) {
 }
 
 fn keep(memory: Box<dyn Any + Send>) {
-    // A thread that is ending may have lost its own.
+    // If the thread is ending, `OWN` may be destroyed already. The memory is then freed.
     let _ = OWN.try_with(|own| {
         let mut own = own.borrow_mut();
         if own.len() == BATCH {
@@ -140,6 +140,8 @@ pub(crate) fn keep_future(key: Option<u64>, future: Box<dyn Any>) {
     }
 }
 
+/// Swaps `future` with the box that this thread keeps for `key`. Keys share slots, so the result may be of another
+/// type.
 #[inline]
 fn exchange(key: u64, future: Option<Box<dyn Any>>) -> Option<Box<dyn Any>> {
     // This cannot fail. Unlike `with`, `try_with` is inlined in builds with several codegen units.

@@ -58,7 +58,9 @@ impl<S: ActorSystem> ActorTask<S> {
     /// Starts the task. Without a runtime it is dropped, which fails the calls and ends the actor.
     pub(super) fn spawn(self) {
         let cell = self.cell.clone();
-        // Only a task can be on a worker, which keeps the new task for itself. The front of a cloned server runs no method afterwards.
+        // A tokio worker keeps a newly spawned task for itself, so a method that blocks next would strand it. That
+        // cannot happen outside a task, or when the front of a cloned server starts a part, because the front runs no
+        // method afterwards.
         let may_be_stranded = has_other_workers(cell.system.settings()) && try_id().is_some() && !cell.is_part();
         if cell.dispatcher().is_some() || !may_be_stranded {
             return cell.run_task(Box::pin(self.run()));
@@ -96,7 +98,8 @@ impl<S: ActorSystem> ActorTask<S> {
                 // Continue after timers, sockets and other tasks have had their turn.
                 Some(Rest::Jobs(_)) => wake_later([cx.waker().clone()]),
                 None => {
-                    // Before the callers are woken, so that they do not find this reference to the cell.
+                    // Release the cell before dropping `held` wakes the callers, so that they do not find this
+                    // reference to it.
                     task = None;
                     return Poll::Ready(());
                 }
@@ -149,11 +152,13 @@ impl<S: ActorSystem> ActorTask<S> {
         self.cell.clone().run_soon(Box::new(self));
     }
 
-    /// Goes on until a method is pending, the turn is over, or nothing is left to do.
+    /// Goes on until a method is pending, the turn is over, or nothing is left to do. Returns the estimated
+    /// nanoseconds.
     #[inline]
     fn work(&mut self, runner: Runner<'_>) -> u32 {
         let mut cx = Context::from_waker(runner.waker());
         let mut nanos = 0_u32;
+        // Jobs that a turn leaves over wait for the next poll, so that other tasks run in between.
         let mut may_begin_jobs = true;
         loop {
             let turn = match self.rest.take() {

@@ -108,6 +108,7 @@ impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
 
     fn return_messages(&mut self, queued: &mut PackedMessages) {
         let queued = messages_in(queued);
+        // The taken messages are older, so the queued ones go behind them.
         while let Some(message) = queued.pop_front() {
             self.taken.0.push_back(message);
         }
@@ -177,6 +178,7 @@ impl<A: ?Sized + Callable> Local<A> {
                 }
             });
         }
+        // The message is still here only if it was not queued above.
         Some(message.take()?.open(IntoJob))
     }
 }

@@ -12,6 +12,7 @@ thread_local! {
 
 /// Gives up `ready`. That may end more actors, in a chain of any length, so they are handled in a loop.
 pub(crate) fn abandon(ready: Box<dyn Ready>) {
+    // A nested call only queues its work. The outermost call runs the loop.
     let mut next = LATER.with_borrow_mut(|later| match &mut **later {
         Some(later) => {
             later.push_back(ready);

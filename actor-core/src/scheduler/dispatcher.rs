@@ -170,6 +170,7 @@ impl Dispatcher {
     /// Has the strand run `ready`.
     #[inline]
     pub(crate) fn submit(&self, system: &impl ActorSystem, ready: Box<dyn Ready>) {
+        // The first actor that the running one makes ready skips the queue and its lock: see `run_chain`.
         if TAKES_NEXT.get() == self.0.shared.address() {
             TAKES_NEXT.replace(0);
             NEXT.replace(Some(ManuallyDrop::new(ready)));
@@ -180,6 +181,7 @@ impl Dispatcher {
 
     fn add(&self, system: &impl ActorSystem, task: StrandWork) {
         let shared = &self.0.shared;
+        // A strand is started on demand, except on a dedicated thread, whose one strand is created with it.
         let (driver, waker) = {
             let mut queue = lock(&shared.queue);
             queue.tasks.push_back(task);
@@ -204,6 +206,7 @@ impl Dispatcher {
                 let driver = runtime.clone();
                 drop(runtime.spawn_blocking(move || strand.drive(&driver)));
             }
+            // The thread has ended, so nothing would ever run the task.
             (DispatcherHost::Thread(_), _) if !lock(&shared.queue).is_driven => shared.abandon(),
             _ => {}
         }

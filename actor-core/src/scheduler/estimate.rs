@@ -25,6 +25,7 @@ const FEW: usize = 4;
 ///
 /// An entry holds the upper bits of a method's hash, and nanoseconds in the lower bits. Its index comes from the hash.
 static SHORT: [AtomicU64; 256] = [const { AtomicU64::new(0) }; 256];
+/// The bits of an entry that hold the nanoseconds.
 const NANOS: u64 = 0xffff;
 
 /// Returns how many nanoseconds the method with this hash has taken in another actor, if it has proved short there.
@@ -35,7 +36,7 @@ pub(crate) fn nanos_elsewhere(hash: u64) -> Option<u32> {
     if is_same_method { Some((known & NANOS) as u32) } else { None }
 }
 
-/// Records for other actors how long the method took, if that was short.
+/// Records for other actors how long the method took. `elapsed` is `None` if it was not short, which clears the entry.
 pub(crate) fn tell_others(hash: u64, elapsed: Option<Duration>) {
     let nanos = elapsed.map_or(0, |elapsed| u64::try_from(elapsed.as_nanos()).unwrap_or(NANOS).clamp(1, NANOS));
     let known = u64::from(nanos_elsewhere(hash).unwrap_or(0));
@@ -87,6 +88,7 @@ impl Others {
     }
 
     fn get(&self, place: usize) -> Option<&RunTime> {
+        // The places of protocols' methods count down from `usize::MAX`. Those of the actor's own count up from 0.
         self.of_protocols.get(usize::MAX - place).or_else(|| self.own.get(place.checked_sub(FEW)?))
     }
 }

@@ -37,6 +37,7 @@ const CALLERS: usize = 512;
 /// Spreads all bits of a number to the upper ones, which give an index.
 const MIX: u64 = 0x9e37_79b9_7f4a_7c15;
 
+/// What a thread remembers in order to decide quickly whether a method may run on its caller's task.
 struct InlineThread {
     /// The runtime whose tasks this thread has run last.
     runtime: Cell<Option<Id>>,
@@ -80,7 +81,7 @@ pub(crate) fn may_run_inline(settings: &Settings) -> bool {
             return false;
         }
     }
-    // Only small closures are inlined.
+    // Separate calls of `with` keep each closure small enough to be inlined.
     let index = caller.index();
     let known = THREAD.with(|thread| thread.callers[index].get());
     known == caller || THREAD.with(|thread| thread.qualifies(settings, caller))
@@ -133,7 +134,7 @@ impl InlineThread {
         if self.floor.get() == 0 {
             self.floor.set(caller.depth.saturating_sub(STACK_USE_MAX));
         }
-        // A future in `block_on` can enter a runtime across an await.
+        // Only spawned tasks are remembered, because a future in `block_on` can enter another runtime across an await.
         if caller.task.is_some() && is_on_worker && (is_own_runtime || self.runtime.get().is_none()) {
             self.callers[caller.index()].set(caller);
         }

@@ -42,6 +42,7 @@ pub(crate) fn note_wait(time: Duration) {
 /// Records that this thread uses an actor, and has waited for its memory if `last_thread` was another one.
 #[inline]
 pub(crate) fn note_use(last_thread: &mut usize) {
+    // The address of a thread-local serves as the id of its thread.
     let this_thread = WAITED.with(|waited| std::ptr::from_ref(waited).addr());
     if mem::replace(last_thread, this_thread) != this_thread {
         note_wait(FETCH_TIME);
@@ -142,11 +143,12 @@ pub(crate) struct PoolState {
 
 struct ListedShelf {
     shelf: Arc<Shelf>,
-    /// How many looks have found it with its present user.
+    /// How many looks of the watchdog have found the shelf with its present user.
     looks: u8,
 }
 
 impl ListedShelf {
+    /// Returns `true` if a thread has the shelf. The other reference is that of this list.
     fn is_used(&self) -> bool {
         Arc::strong_count(&self.shelf) > 1
     }
@@ -183,6 +185,7 @@ impl Pool {
         shelf
     }
 
+    /// Counts one look of the watchdog at each shelf that is in use, and reports whether a thread has stalled.
     pub(crate) fn look(&self) -> RoundsLook {
         let mut look = RoundsLook::default();
         for listed in self.lock().shelves.iter_mut().filter(|listed| listed.is_used()) {

@@ -50,7 +50,7 @@ const BATCH: u32 = 96;
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
 const BACKLOG_MIN: u32 = 20_000;
-/// A round that waits for actors on other threads for more than this part of its time joins another one.
+/// A round joins another one if it waits for actors on other threads for more than its time divided by this.
 const WAITED_SHARE: u32 = 3;
 /// How many actors may wait for a round that has not begun. If there are more, the task that sends to them keeps the
 /// thread, and another thread begins the round.
@@ -121,6 +121,7 @@ pub fn run_ready_actors<S: ActorSystem>(system: &S) {
 pub(super) fn run_work_of<S: ActorSystem>(pool: &Arc<Pool>, system: &S) {
     pool.add(system, |shared| {
         shared.clear_shelves();
+        // The round that is coming may be stuck on the blocked thread. Forget it, so that `add` spawns another one.
         if !shared.ready.is_empty() {
             shared.coming = false;
         }
@@ -224,6 +225,7 @@ impl Pool {
             }
             micros += pause;
             let waiting = u32::try_from(self.lock().ready.len()).unwrap_or(u32::MAX);
+            // Stop when less than one actor arrives for each microsecond, or when the batch is full.
             if waiting < known + pause || waiting >= BATCH {
                 return micros * 1000;
             }
@@ -314,12 +316,15 @@ impl<S: ActorSystem> Round<S> {
         keep_order();
         let mut waited_before = waited();
         let began = now();
+        // When the clock was read last.
         let mut looked = began;
+        // `spent` (estimated work) and `paused` (waits in `gather`) are nanoseconds. They and `turns` count within a
+        // stretch.
         let mut spent = 0_u32;
         let mut paused = 0;
         let mut turns = 0_u32;
         let mut stretches = 0;
-        // When it is the turn of the actor that has waited longest, whatever is new.
+        // When `spent` reaches this, the actor that has waited longest runs next, even if newer ones are ready.
         let mut in_order_at = 0;
         // `true` if another thread has added several pieces of work one after the other.
         let mut has_producer = with_ready(|queue| queue.len() > 1);
@@ -351,10 +356,13 @@ impl<S: ActorSystem> Round<S> {
             // is only split if both say that it is worth it.
             let before = mem::replace(&mut looked, now());
             let took = u32::try_from((looked - before).as_nanos()).map_or(spent, |took| took.min(spent));
+            // The nanoseconds that the waiting actors will need, if they are like those of this stretch.
             let mut backlog = (took / turns).saturating_mul(waiting);
             let waited_now = waited();
             let has_waited = waited_now - waited_before > (looked - before) / WAITED_SHARE;
             waited_before = waited_now;
+            // Contended work is faster on one thread. Without a backlog, this round does not split, and may join
+            // another one.
             if backlog >= BACKLOG_MIN && self.pool.is_contended(has_waited, looked) {
                 backlog = 0;
             }
@@ -368,11 +376,13 @@ impl<S: ActorSystem> Round<S> {
             turns = 0;
             stretches += 1;
             in_order_at = 0;
+            // If the clock has not moved, time is virtual, so stretches are counted instead.
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
             let is_apart = || self.system.settings().pool.is_some() && workers() > 1 && !is_worker();
             if has_time || (looked - began < APART_MAX && is_apart()) {
                 continue;
             }
+            // The round has to yield. If little is left, it ends instead, provided that another round takes its queue.
             return backlog < BACKLOG_MIN && with_ready(|queue| self.pool.merge(queue));
         }
     }

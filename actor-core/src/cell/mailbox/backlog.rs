@@ -174,6 +174,7 @@ impl<J: MailboxItem> MailboxState<J> {
         self.backlog.get_or_insert_with(|| Backlog::after(self.tickets.into()))
     }
 
+    /// Takes the backlog if nothing waits in it. Remembers its tickets, so that the next backlog does not repeat them.
     pub(super) fn take_unused_backlog(&mut self) -> Option<Box<Backlog<J>>> {
         let unused = self.backlog.take_if(|backlog| backlog.is_unused())?;
         self.tickets = (unused.next_ticket - FIRST_TICKET).max(unused.next_urgent) as u32;
@@ -257,6 +258,7 @@ impl<J: MailboxItem> MailboxState<J> {
             return None;
         }
         let backlog = self.backlog.as_mut()?;
+        // Only an activity whose jobs interleave can begin another one.
         backlog.sharing.as_ref()?;
         backlog.activity.take()
     }
@@ -298,6 +300,7 @@ impl<J> Backlog<J> {
         !has_jobs && self.admitted.is_empty() && self.runs.is_empty() && self.activity.is_none()
     }
 
+    /// Gives `job` the next ticket. The caller puts it into a queue.
     #[inline]
     pub(super) fn waiting(&mut self, job: J, is_urgent: bool) -> QueuedJob<J> {
         let next = if is_urgent { &mut self.next_urgent } else { &mut self.next_ticket };

@@ -44,7 +44,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             return;
         }
         let Some(backlog) = &mut inner.backlog else { return };
-        // A few messages are taken one by one, and so are those that others wait behind for room.
+        // A batch does not pay for a short queue. It would also fail to wake senders that wait for room, as `pop` does.
         let waiting = backlog.queue.len();
         if waiting < MORE_MIN || (waiting > room && !backlog.admitted.is_empty()) {
             return;
