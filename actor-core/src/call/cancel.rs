@@ -141,6 +141,7 @@ impl Latch {
             return true;
         }
         store_waker(&mut lock(&self.waker), waker);
+        // The flag may have been set before the waker was stored.
         self.is_set()
     }
 

@@ -134,6 +134,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Cast<'_, M, A> {
         } else {
             start::<M, A>(target, args, options)
         };
+        // A task without budget has sent its message, too, but yields before it returns the result.
         match started {
             None if has_budget => return Poll::Ready(Ok(())),
             None => *stage = over(Ok(())),
@@ -188,6 +189,7 @@ fn start<'a, M: Method<A>, A: ?Sized + Callable>(
     local.0.note_call(info_of!(M, A));
     let mut deadline = None;
     let mut timeout = FOR_EVER;
+    // Most messages without options need no job. `send_message` has then queued the message, and `?` returns.
     let job = if options.is_bare() {
         local.send_message::<M>(args, WhenFull::Fail)?
     } else {
@@ -309,6 +311,7 @@ impl<A: ?Sized + Callable> WaitingCast<'_, A> {
         Poll::Ready(if self.ticket.withdraw(&local.0) {
             Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted })
         } else {
+            // The message was admitted just as its deadline passed.
             self.admitted = true;
             Ok(())
         })

@@ -12,14 +12,17 @@ use crate::{
     scheduler::{budget::poll_without_budget, tick::Listed},
 };
 
-/// What wakes a future for its deadline. Most futures end before the next tick, and never get a timer.
+/// Wakes a future for its deadline.
+///
+/// At first, the future only waits for the node's next tick. Most futures end before that, and never get a timer.
 #[derive(Default)]
 pub(crate) enum Expiry {
     #[default]
     Unset,
-    /// The next tick wakes this.
+    /// The next tick wakes the future with this waker.
     Listed(TickWaker),
-    /// The next tick wakes the future in another way. If anything else does so first, that costs a timer.
+    /// The next tick wakes the future through an entry of its own, such as its reply cell. The next poll sets a timer, even
+    /// if it comes before the tick.
     ListedElsewhere,
     Timer(BoxFuture<'static, ()>),
     /// The timer has ended, and must not be polled again.

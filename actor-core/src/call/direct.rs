@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// The caller of such a method.
+/// The caller of a method that runs on the caller's own task.
 pub(crate) trait Recipient<S: ActorSystem> {
     /// Called just before the method begins.
     fn begin(&mut self) {}
@@ -29,7 +29,7 @@ pub(crate) trait Recipient<S: ActorSystem> {
     fn wait(&mut self, header: Header) -> (Receiver<S>, Box<CallParts>);
 }
 
-/// The caller of a `fn`, who finds the result in its place.
+/// The caller of a `fn`, which reads the result from the call's own slot. A `fn` never waits, so `wait` is not called.
 pub(crate) struct InPlace;
 
 impl<S: ActorSystem> Recipient<S> for InPlace {

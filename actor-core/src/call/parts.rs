@@ -52,7 +52,7 @@ pub(crate) enum Purpose {
     Mark,
 }
 
-/// Where the caller gets the arguments of its call back, if the actor has moved before the call's turn.
+/// Returns the arguments of a queued call to its caller, if the actor moves to another node before the call has run.
 #[derive(Debug, Default)]
 pub(crate) struct Unsent(pub(crate) Mutex<Option<Box<dyn Any + Send>>>);
 

@@ -187,6 +187,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         let ended = ready!(reply.as_mut().poll_result(cx, self.call.result()));
         *self.reply = None;
         if *self.stage == CallStage::Over {
+            // `start_and_yield` has counted this result already.
             return Poll::Ready(ended);
         }
         let ended = ended.map_err(|error| self.of_protocol(error));
@@ -207,6 +208,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     /// Returns `WrongType` in place of a peer's `UnknownMethod`: the actor does not implement the protocol.
     #[cold]
     fn of_protocol(&self, error: S::Error) -> S::Error {
+        // A remote call only encodes its arguments, while a local one moves them into its job.
         let is_remote = self.call.has_arguments();
         if is_remote && self.info.is_of_protocol() && matches!(system_error(&error), SystemError::UnknownMethod { .. })
         {
@@ -220,6 +222,8 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
     /// Starts the call again if it has not run because its actor has moved to this system, or away from it.
     #[cold]
     fn follow_or_fail(&mut self, error: S::Error, cx: &mut Context<'_>) -> Ended<S> {
+        // A remote call still has its arguments, and its actor may be here now. A local call gets them back as `unsent` if
+        // its actor has left.
         let has_arrived = self.call.has_arguments() && self.callee.local().is_some();
         let unsent = self.options.take_unsent();
         if (has_arrived || unsent.is_some())

@@ -44,7 +44,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     is_over: bool,
 }
 
-/// What connects such a caller with its job.
+/// The cell in which a queued call gets its result, and what its caller needs to give up.
 pub(crate) struct PendingReply<S: ActorSystem> {
     cell: Arc<ResultCell<S>>,
     deadline: Option<Instant>,
@@ -201,8 +201,10 @@ impl<S: ActorSystem> Drop for QueuedCall<'_, S> {
     }
 }
 
-/// Returns a token if it matters to a local call that its caller gives up: if that ends the method or what it has delegated,
-/// or if the method may call back, which is no deadlock then.
+/// Returns a token for a local call, if the method has to learn that its caller has given up.
+///
+/// That is so if giving up cancels the method or its delegated reply. It is also so if the method may call back: that is no
+/// deadlock once the caller no longer waits.
 #[inline]
 fn cancel_token<S: ActorSystem>(
     actor: &ActorCell<S>,

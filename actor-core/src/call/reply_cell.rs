@@ -164,6 +164,7 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
     }
 
     fn fail(&self, error: SystemError) {
+        // The failure replaces a result that was kept back.
         drop(self.end_hold());
         self.fill(Err(CallError::System(error.into())));
     }

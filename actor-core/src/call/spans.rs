@@ -44,6 +44,7 @@ impl JobSpans {
     /// Enters the spans. They are left in reverse order.
     pub(crate) fn enter(&self) -> [Option<Entered<'_>>; 2] {
         let caller = self.caller.as_ref().map(Span::enter);
+        // An array drops its items from the first on, so the inner span comes first.
         [self.own.as_ref().map(Span::enter), caller]
     }
 }

@@ -34,6 +34,7 @@ pub(crate) fn checked_trace_state(text: &str) -> String {
         }
     }
     let mut entries: Vec<_> = entries.into_iter().map(|(_, entry)| entry).collect();
+    // Each entry is counted with a comma, which the last one does not have.
     while entries.iter().map(|entry| entry.len() + 1).sum::<usize>() > STATE_LENGTH_MAX + 1 {
         let last_long = entries.iter().rposition(|entry| entry.len() > LONG_ENTRY);
         entries.remove(last_long.unwrap_or(entries.len() - 1));

@@ -8,7 +8,7 @@ use crate::{CodecError, MethodInfo};
 
 /// How many parameters a later version of a method may have added.
 const ADDED_MAX: usize = 2;
-/// Of how many fields without a value each combination is left out.
+/// How many fields without a value an earlier version may lack. Each subset of them is tried.
 const FIELDS_MAX: usize = 4;
 /// Maximum number of fingerprints that are tried. Each costs a call.
 const TRIED_MAX: usize = 32;
@@ -38,6 +38,7 @@ pub(super) fn fingerprint(method: &MethodInfo, encode: Encode<'_>) -> Result<u64
 pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<u64> {
     let Ok(pieces) = encode(AS_JSON) else { return Vec::new() };
     let mut fields = Vec::<Vec<u8>>::new();
+    // This pass only collects the names of the fields without a value.
     with_sorted_maps(&pieces, &mut |name| {
         if !fields.iter().any(|known| known == name) {
             fields.push(name.into());
@@ -56,6 +57,7 @@ pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<
             found.push(hash);
         }
     };
+    // Each bit of `left_out` stands for one field, the lowest for the last field.
     for left_out in 0..1_usize << fields.len() {
         let mut is_kept = |name: &[u8]| {
             let bit = fields.iter().rev().position(|field| field == name);
@@ -64,9 +66,11 @@ pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<
         let Some(mut values) = with_sorted_maps(&pieces, &mut is_kept) else { return Vec::new() };
         let mut longer = values.clone();
         add(&values);
+        // An earlier version may lack the last parameters, if they have no value here.
         while values.pop_if(|value| value == NONE || *value == empty).is_some() {
             add(&values);
         }
+        // A later version may have further parameters.
         if left_out == 0 {
             for _ in 0..ADDED_MAX {
                 longer.push(NONE.into());
@@ -109,6 +113,7 @@ fn with_sorted_maps(mut pieces: &[u8], is_kept: &mut dyn FnMut(&[u8]) -> bool) -
                 let (kind, head, around) = outer.pop()?;
                 let mut inner = std::mem::replace(&mut parts, around);
                 if kind != Piece::List {
+                    // The parts of an object or a map are keys and values in turn.
                     let counts = |entry: &&[Vec<u8>]| {
                         kind == Piece::Map || entry.get(1).is_none_or(|value| value != NONE) || is_kept(&entry[0])
                     };

@@ -67,6 +67,7 @@ pub(crate) struct OpenChange(Option<PendingChange>);
 impl OpenChange {
     /// Runs a part of the method.
     pub(crate) fn during<R>(&mut self, run: impl FnOnce() -> R) -> R {
+        // Swaps this method's change into the thread-local, and swaps it back afterwards, even after a panic.
         self.0 = CURRENT.replace(self.0.take());
         let _leave = OnDrop(|| self.0 = CURRENT.replace(self.0.take()));
         as_stored_method(run)

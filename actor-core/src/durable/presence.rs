@@ -10,7 +10,7 @@ use std::{
 
 use actor_wire::{Instant, now};
 
-/// The time of confirmation of a state that has to be confirmed before any method runs.
+/// The value of `confirmed_at` while the store has to confirm the state before any method runs.
 const DOUBTED: i64 = i64::MIN;
 /// The limit on staleness of a state that no other system can change.
 const UNLIMITED: u32 = u32::MAX;
@@ -37,6 +37,7 @@ impl Presence {
             is_here: AtomicBool::new(is_here),
             was_called: AtomicBool::new(true),
             unsaved: AtomicU32::new(0),
+            // Not doubted, but so long ago that any limit on staleness has passed.
             confirmed_at: AtomicI64::new(DOUBTED + 1),
             stale_ms_max: UNLIMITED,
         }

@@ -180,7 +180,8 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         if *phase != Phase::Unloaded {
             return;
         }
-        // A mark with no job ahead of it is reached. Loading the state for it would run the actor's hooks once more.
+        // A mark only waits for the jobs ahead of it, so those at the head of the queue are done. Loading the state for them
+        // would run the actor's hooks once more.
         let reached: Vec<_> = from_fn(|| cell.mailbox.displace_if(|job| job.purpose() == Purpose::Mark)).collect();
         let has_work = !cell.mailbox.is_empty();
         if has_work {
@@ -280,7 +281,7 @@ fn saves_after<A: DistributedActor>(
     if matches!(purpose, Purpose::Load | Purpose::Mark) {
         return mail;
     }
-    // A stored actor has each message in a job.
+    // The mailbox of a stored actor holds only jobs.
     let Envelope::Job(mut job) = mail else { return mail };
     let method = job.head.method;
     let kind = job.head.kind;
@@ -341,7 +342,8 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
             cell.occupy(state, start);
         }
         Err(moved @ SystemError::WrongNode { .. }) => {
-            // Later messages of this system line up behind these.
+            // The queued jobs leave first, so that later messages of this system cannot overtake them. The second pass takes
+            // those that were queued in between.
             pass_all_on(&cell, &moved);
             stored.presence.set_here(false);
             pass_all_on(&cell, &moved);
@@ -385,6 +387,7 @@ impl<A: DistributedActor> Saving<A> {
         if self.purpose != Purpose::Input {
             stored.presence.note_call();
         }
+        // The call is a post. The storage decides whether it has run before, and whether it is its turn.
         if let Some(mark) = self.once.as_ref().and_then(|once| once.mark.as_ref()) {
             if stored.storage.admits(mark) {
                 return self.job.take();
@@ -398,7 +401,7 @@ impl<A: DistributedActor> Saving<A> {
             let method = self.job.as_ref().and_then(|job| job.head.method).map_or("", MethodInfo::name);
             let schema_of = |results| stored.storage.signature_of(results)?.schema().ok();
             once.repeat(result, method, &DecodeContext::new(self.cell.system.clone()), &schema_of);
-            // It may still wait to be saved.
+            // The earlier attempt may not be saved yet, so this reply waits for the store, too.
             stored.storage.save(None, HeldReply::new(self.answer.clone(), &stored.presence));
             return None;
         }
@@ -430,7 +433,8 @@ impl<A: DistributedActor> Saving<A> {
         let may_have_changed = stored.has_set_reminders.swap(false, Ordering::Relaxed)
             || effects.is_some()
             || method.is_none_or(MethodInfo::is_exclusive);
-        // If the actor has to stop, an earlier change may have been lost while the method has read it.
+        // A method that has only read saved state replies at once. If the actor has to stop, the method may have read a
+        // change that was lost, so the storage decides.
         if !may_have_changed && stored.presence.is_saved() && !cell.mailbox.is_stopping() {
             let is_saved = true;
             change.decide(is_saved);

@@ -142,6 +142,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     let cancel = CancelToken::new();
     let mut construction = Construction::of::<M>(args, header);
     construction.call.parts.cancel = Some(cancel.clone());
+    // A constructor is timed until it has proved short.
     if mode != RunMode::Inline {
         construction.call.pace = Some(pace.clone());
     }
@@ -185,7 +186,7 @@ pub(super) struct Construction<A: DistributedActor, E> {
 /// Makes the actor, and leaves the result in its second argument.
 type Make<A, E> = Box<dyn for<'a> FnOnce(&'a Context<A>, &'a mut Option<Result<A, E>>) -> BoxFuture<'a, ()> + Send>;
 
-/// What a constructor has returned, unless it has not run to its end.
+/// The result of a constructor. The outer error says that it has not run to its end.
 type Made<T, E> = Result<Result<T, E>, SystemError>;
 
 /// Returns the result of a construction as its caller on this node gets it.
@@ -233,6 +234,7 @@ impl<A: DistributedActor, E: Send + 'static> Construction<A, E> {
         }
         let unless_started = OnDrop(|| drop(actor.stop()));
         let mut is_alive = false;
+        // Methods run after the start hook, so this closure runs only if the start has succeeded.
         let started = Box::pin(async { is_alive = actor.when_local(|_| ()).await.is_some() });
         call.run(&system, RunningJob::default(), started).await?;
         mem::forget(unless_started);
@@ -264,7 +266,7 @@ impl ConstructorCall {
         Self { name, info, parts: CallParts { header, ..CallParts::default() }, pace: None }
     }
 
-    /// Returns what is left of the call once the constructor has ended.
+    /// Returns a call with the same deadline and token, for the wait until the new actor has started.
     fn rest(&self) -> Self {
         let header = self.parts.header.times();
         let cancel = self.parts.cancel.clone();
@@ -296,6 +298,7 @@ impl ConstructorCall {
         let mut expiry = Expiry::Unset;
         let ran = poll_fn(|cx| {
             let is_cancelled = parts.cancel.as_ref().is_some_and(CancelToken::is_cancelled);
+            // `pace` is taken, so only the first poll is timed.
             let measured = match pace.take() {
                 Some(pace) if !is_cancelled => {
                     free_thread(system);

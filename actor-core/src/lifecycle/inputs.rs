@@ -139,6 +139,7 @@ impl<A: Callable> fmt::Debug for Attachment<A> {
     }
 }
 
+/// The calls that `on_end` has registered.
 type CallsAtEnd<S> = Vec<Box<dyn FnOnce(&Arc<Input<S>>) + Send>>;
 
 /// Lets an input call the state that has started it.
@@ -147,6 +148,7 @@ pub(super) struct Input<S: ActorSystem> {
     pub(super) core: CellCore<S>,
     actor: WeakAnyLocal<S>,
     state: StateMark<S>,
+    /// `true` for a stream or a periodic timer. Those end at a shutdown, while a single item may still be needed.
     repeats: bool,
 }
 
@@ -165,6 +167,7 @@ impl<S: ActorSystem> Input<S> {
     pub(super) async fn take<T>(&self, mut source: impl FnMut(&mut TaskContext<'_>) -> Poll<T>) -> Option<T> {
         poll_fn(|cx| {
             let Some(AnyLocal(actor)) = self.wanted() else { return Poll::Ready(None) };
+            // During a shutdown, the source is polled only while a delegated reply may need its item.
             if actor.is_leaving() {
                 ready!(actor.delegations().poll_any(cx.waker()));
             }
@@ -188,7 +191,8 @@ impl<S: ActorSystem> Input<S> {
         if self.state.has_ended() { None } else { Some(actor) }
     }
 
-    /// Queues the call that `call` returns. The result is set when the call has ended. `None` if the state is gone.
+    /// Queues the call that `call` returns. Returns a latch that is set when the call has ended, or `None` if nothing was
+    /// queued.
     pub(super) fn call<A: DistributedActor<System = S>, M: Method<A>>(
         self: &Arc<Self>,
         call: impl FnOnce(&ActorRef<A>) -> Call<'_, M, A>,

@@ -55,9 +55,9 @@ struct SharedTask<S: ActorSystem> {
 struct MainWork {
     /// `None` once it has ended.
     future: Option<BoxFuture<'static, ()>>,
-    /// Wakes the work. Refers to this value, and so is dropped with the future.
+    /// The waker with which the future is polled. It refers to the `SharedTask`, so `end` has to break that cycle.
     waker: Waker,
-    /// Wakes the task.
+    /// Wakes the tokio task, which polls the work outside of rounds.
     task: Waker,
     polls: u32,
     short_polls: u32,
@@ -93,6 +93,7 @@ impl<S: ActorSystem> Future for MainTask<S> {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let shared = &self.0;
+        // The old waker is dropped after the lock is released.
         let _replaced = {
             let mut work = lock(&shared.work);
             if work.future.is_none() {
@@ -137,6 +138,7 @@ impl<S: ActorSystem> SharedTask<S> {
         if polled.is_ready() {
             self.end();
         } else if self.stage.fetch_and(!RUNNING, Ordering::AcqRel) & WOKEN != 0 {
+            // The work was woken while it ran, and the waker has left the scheduling to this poll.
             self.clone().schedule();
         }
         polled
@@ -162,6 +164,7 @@ impl<S: ActorSystem> SharedTask<S> {
         task.wake();
     }
 
+    /// Drops the future, outside of the lock: its destructor is user code.
     fn end(&self) {
         let mut work = lock(&self.work);
         let future = work.future.take();
@@ -192,6 +195,7 @@ struct WokenWork<S: ActorSystem>(Arc<SharedTask<S>>);
 impl<S: ActorSystem> Ready for WokenWork<S> {
     fn run(self: Box<Self>) -> u32 {
         if self.0.run(Timing::Sampled).is_ready() {
+            // The work has ended in a round. Its tokio task has to end, too.
             self.0.wake_task();
         }
         NANOS

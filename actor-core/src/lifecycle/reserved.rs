@@ -78,8 +78,9 @@ impl<S: ActorSystem> Reservation<S> {
     fn of(cell: &Arc<ActorCell<S>>) -> Arc<Self> {
         cell.mailbox.revive();
         let this = Arc::new(Self { cell: Mutex::new(Some(cell.clone())), is_taken: CancelToken::new() });
-        // A shutdown would wait in vain for the queued calls, unless the reservation is made by work that it waits for.
         let watched = this.clone();
+        // A shutdown ends the reservation, because it would wait in vain for the queued calls. One that is made during the
+        // shutdown stays: it comes from work that the shutdown waits for.
         let ends_at_shutdown = !cell.is_draining();
         drop(cell.execute(Box::pin(async move {
             let stopped = poll_fn(|cx| watched.poll_stopped(ends_at_shutdown, cx.waker()));
@@ -92,7 +93,9 @@ impl<S: ActorSystem> Reservation<S> {
         this
     }
 
-    /// Waits for a request to stop, as a running method would. The lock keeps this from displacing the waker of a real one.
+    /// Waits for a request to stop, as a running method would.
+    ///
+    /// The lock is held meanwhile. Otherwise the actor could be spawned, and this would replace the waker of its method.
     fn poll_stopped(&self, ends_at_shutdown: bool, waker: &Waker) -> Poll<()> {
         let is_stopped = lock(&self.cell).as_ref().is_none_or(|cell| {
             cell.mailbox.poll_stop_now(waker) || cell.mailbox.is_stopping() || (ends_at_shutdown && cell.is_draining())

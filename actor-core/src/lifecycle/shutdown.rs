@@ -58,7 +58,7 @@ pub async fn shutdown<S: ActorSystem>(
     }
 }
 
-/// The actors of a system that has no steps of its own.
+/// A system that adds no steps to a shutdown, and the function that lists its actors.
 struct PlainSystem<S: ActorSystem> {
     system: S,
     actors: Box<dyn Fn() -> Vec<WeakAnyLocal<S>> + Send + Sync>,
@@ -80,8 +80,10 @@ impl<S: ActorSystem> PlainSystem<S> {
             None => system.execute(task),
         };
         if started.is_err() {
+            // Without a task, no orderly shutdown is possible.
             actors.iter().for_each(AnyLocal::stop_now);
         }
+        // A method that waited for the shutdown would keep it from ending.
         if is_called_by(&actors) { None } else { Some(ended) }
     }
 
@@ -113,7 +115,7 @@ impl<S: ActorSystem> PlainSystem<S> {
 }
 
 impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
-    /// Also marks them, so that actors which are spawned during the shutdown learn of it.
+    /// Also marks each actor as leaving, so that one which is spawned during the shutdown learns of it.
     fn actors(&self) -> Vec<AnyLocal<S>> {
         let actors: Vec<_> = (self.actors)().iter().filter_map(WeakAnyLocal::upgrade).collect();
         for actor in &actors {
@@ -132,7 +134,7 @@ impl<S: ActorSystem> ShutdownSteps<S> for PlainSystem<S> {
     fn await_unreferenced(&self) -> BoxFuture<'_, bool> {
         Box::pin(async {
             let mut has_waited = false;
-            // Each has the time of one hook. Others may follow it for as long as the actors live.
+            // The wait is limited to the time of one hook, because further actors may lose their references all the time.
             let deadline = after(Shutdown::<S>::hook_time(self.system.settings()));
             while self.has_unreferenced() && now() < deadline {
                 self.sleep_until(after(ENDING_POLL)).await;
@@ -242,7 +244,7 @@ impl<S: ActorSystem> Shutdown<S> {
                 if round == 0 {
                     ends = steps.beside_first_hooks();
                 } else {
-                    // These have had their time.
+                    // An actor that is stopping already was waited for in an earlier round.
                     running.retain(|actor| !actor.is_stopping());
                 }
                 stop_with_hooks(steps, running, ends, deadline, hook_time).await || has_waited
@@ -268,7 +270,7 @@ impl<S: ActorSystem> Shutdown<S> {
     }
 }
 
-/// Returns the pool of a node. Other systems may share theirs.
+/// Returns the pool of a node. Another system may share its settings, so its shutdown must not mark their pool.
 fn own_pool(system: &impl ActorSystem) -> Option<&Pool> {
     if system.internals().is_some() { system.settings().pool.as_deref() } else { None }
 }

@@ -100,8 +100,10 @@ impl<A: DistributedActor> Context<A> {
         Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
             loop {
                 input.core.system.sleep_until(at).await;
+                // The item is always there. `take` only ends or pauses the timer if the actor takes no input.
                 input.take(|_| Poll::Ready(())).await?;
                 tick(&input)?.wait().await;
+                // A timer without a period ends here.
                 at = next_tick(at, period?);
             }
         }))))

@@ -29,8 +29,9 @@ pub struct DurationTotals {
     pub seconds: f64,
 }
 
-/// What was reported so far. A later sample can move short calls to another bucket, but a monitoring system takes a
-/// counter that falls for a restart.
+/// The totals that were reported so far, so that no figure ever falls.
+///
+/// A later sample can move short calls to another bucket. A monitoring system would mistake the falling counter for a restart.
 #[derive(Default)]
 pub(super) struct Reported(Mutex<BTreeMap<Series, DurationTotals>>);
 
@@ -41,6 +42,7 @@ impl Reported {
     pub(super) fn update(&self, methods: Vec<MethodTotals>, errors: &ErrorSums) -> Vec<DurationTotals> {
         let mut reported = lock(&self.0);
         for MethodTotals { method, side, latencies, seconds, .. } in methods {
+            // `rest` begins with all calls. Each type of error takes its part out, which leaves the successful ones.
             let mut rest = DurationTotals { method, side, error_type: None, is_own_error: false, latencies, seconds };
             let own = errors.range((method.name(), side, "")..);
             let own = own.take_while(|((name, of, _), _)| (*name, *of) == (method.name(), side));
@@ -59,6 +61,7 @@ impl Reported {
 }
 
 impl DurationTotals {
+    /// Removes the measured calls that have failed with one type of error, and returns them.
     fn take_measured(&mut self, name: &'static str, sum: &ErrorSum) -> Self {
         let seconds = sum.nanos as f64 / 1e9;
         for (rest, taken) in self.latencies.iter_mut().zip(sum.measured) {
@@ -75,6 +78,7 @@ impl DurationTotals {
         let mut runs = sum.runs.saturating_sub(measured);
         let mut left = sum.calls.saturating_sub(measured);
         for step in 0..LATENCY_BUCKETS {
+            // Calls that have timed out come from the slowest buckets, and all others from the fastest.
             let bucket = if part.error_type == Some("Deadline") { LATENCY_BUCKETS - 1 - step } else { step };
             let moved = self.latencies[bucket].min(runs);
             let lower_bound = bucket.checked_sub(1).map_or(0, |below| LATENCY_BOUNDS[below]);
@@ -90,6 +94,7 @@ impl DurationTotals {
         part.latencies[0] += left - runs;
     }
 
+    /// Adds the calls that are new in `now`, without lowering any bucket.
     fn raise_to(&mut self, now: &Self) {
         let mut left = now.latencies.iter().sum::<u64>().saturating_sub(self.latencies.iter().sum());
         // The slowest first: they were measured.

@@ -16,7 +16,8 @@ pub struct ErrorType {
 }
 
 thread_local! {
-    /// The error of the queued method that has just ended on this thread. A result is sent where its time is not known.
+    /// The error of the method that has just ended on this thread. It passes from the code that sends the result to the code
+/// that records the method's time.
     static ENDED_WITH: Cell<Option<ErrorType>> = const { Cell::new(None) };
 }
 

@@ -121,6 +121,7 @@ impl CounterTable {
             if known == 0 {
                 known = entry.key.compare_exchange(0, key, Relaxed, Relaxed).unwrap_or_else(|known| known);
             }
+            // `known` is still 0 only if this thread has just claimed the entry.
             if known == 0 {
                 let _ = entry.method.set(method);
             }
@@ -194,6 +195,7 @@ impl MethodCounters {
     }
 }
 
+/// Adds to a counter. `is_own` says that only this thread writes to it, so that a load and a store are enough.
 #[inline]
 fn add(counter: &AtomicU64, more: u64, is_own: bool) {
     if is_own {
@@ -243,6 +245,7 @@ impl Sum {
         let mut placed = 0_u64;
         for (latency, count) in latencies.iter_mut().zip(like.counts) {
             seen += count;
+            // Rounding the running total, and not each share, makes the shares add up to exactly `others`.
             let upto = u64::try_from(u128::from(others) * u128::from(seen) / u128::from(all)).unwrap_or(u64::MAX);
             *latency += upto - placed;
             placed = upto;

@@ -34,8 +34,9 @@ pub(super) fn number() -> usize {
     NUMBER.get()
 }
 
-/// Returns this thread's number, and takes one if necessary. The lock also shows the counts of the last thread with this
-/// number to this one.
+/// Returns this thread's number, and takes one if necessary.
+///
+/// The lock also makes the counts of the number's previous thread visible to this one.
 pub(super) fn take_number() -> usize {
     let known = NUMBER.get();
     // Registers the destructor. Fails if the thread is ending.

@@ -113,6 +113,7 @@ fn is_path_of_streaming(path: &str) -> bool {
     path.split(['<', '>', ',']).next().is_some_and(|name| name.ends_with("::Streaming"))
 }
 
+/// Runs `has_stream` only once for each type of reply and each thread.
 fn check_once(reply: TypeId, method: &MethodInfo, has_stream: &dyn Fn() -> bool) -> Result<(), SystemError> {
     // A thread that is ending may have lost its table.
     let known = HAS_STREAM.try_with(|known| known.borrow().get(&reply).copied()).ok().flatten();

@@ -109,6 +109,7 @@ impl<T: Copy, const LENGTH: usize> Joined<T, LENGTH> {
     /// Joins the lists.
     #[must_use]
     pub const fn new(first: &[T], second: &[T]) -> Self {
+        // A constant cannot build an array item by item, so any item fills it first.
         let (([filler, ..], _) | (_, [filler, ..])) = (first, second) else { return Self(None) };
         let mut all = [*filler; LENGTH];
         let mut position = 0;

@@ -37,6 +37,7 @@ pub struct Context<A: ?Sized + Callable> {
     pub(crate) is_detached: bool,
 }
 
+/// What all contexts of one state share.
 pub(crate) struct SharedContext<S: ActorSystem> {
     /// The child actors, which this list keeps alive.
     pub(crate) children: Mutex<Vec<AnyLocal<S>>>,

@@ -89,6 +89,7 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
     fn state_is_needed(&self, _: &ActorCell<S>) {
         let workers = lock(&self.workers).upgrade();
         if let Some(workers) = workers {
+            // The roster stays as it is, but each change hands out the jobs that are queued.
             workers.change(|_| ());
         }
     }
@@ -128,7 +129,7 @@ impl<S: ActorSystem> Future for PoolActivity<S> {
             if ended.is_none() && !front.may_return() {
                 front.refuse_waiting();
             }
-            // Polled again, because refusing has dropped the waker.
+            // `poll_stop_now` is called again, because `refuse_waiting` has dropped the waker that it had stored.
             let stop = if front.mailbox.poll_stop_now(cx.waker()) { Stop::Now } else { Stop::AfterCurrent };
             workers.stop(stop);
             let all_ended = ended.get_or_insert_with(|| workers.ended());

@@ -29,7 +29,7 @@ pub(super) enum Life {
     Started,
 }
 
-/// What a turn means for further jobs.
+/// How far a turn keeps its worker from taking further jobs.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Occupancy {
     /// The worker can begin no other job, perhaps for long.
@@ -40,7 +40,7 @@ pub(super) enum Occupancy {
     Nothing,
 }
 
-/// What a turn takes up.
+/// The roster's record of one turn.
 #[derive(Clone, Copy)]
 pub(super) struct Assignment {
     pub(super) worker: usize,
@@ -50,6 +50,7 @@ pub(super) struct Assignment {
 }
 
 impl Load {
+    /// Notes that one turn of this worker goes from one occupancy to another.
     pub(super) fn change(&mut self, from: Occupancy, to: Occupancy) {
         match to {
             Occupancy::Claim => self.claims += 1,
@@ -68,7 +69,7 @@ impl Load {
 pub(super) struct Loads {
     /// Changed only by [`update`](Self::update).
     pub(super) all: Vec<Load>,
-    /// The available workers, sorted by their `running` and `coming`.
+    /// The workers that have started and are not claimed, as `(running, coming, worker)`. So the least loaded one is first.
     available: BTreeSet<(usize, usize, usize)>,
 }
 
@@ -77,6 +78,7 @@ impl Loads {
         Self { all: (0..count).map(|_| Load::default()).collect(), available: BTreeSet::new() }
     }
 
+    /// Changes the load of a worker, and keeps the index in step.
     pub(super) fn update<R>(&mut self, worker: usize, change: impl FnOnce(&mut Load) -> R) -> R {
         let load = &mut self.all[worker];
         let key = |it: &Load| (it.life == Life::Started && it.claims == 0).then_some((it.running, it.coming, worker));
@@ -92,6 +94,7 @@ impl Loads {
 
     /// Returns the workers from `first` on that run no job of the pool. Some may be busy with work of their own.
     pub(super) fn unused(&self, first: usize) -> impl Iterator<Item = usize> {
+        // These are the keys in which both `running` and `coming` are 0.
         self.available.range((0, 0, first)..(0, 1, 0)).map(|(.., worker)| *worker)
     }
 
@@ -105,6 +108,7 @@ impl Loads {
         match workers.find(|(_, coming, worker)| *coming > 0 || begins_soon(*worker)) {
             Some((_, 0, worker)) => Some((worker, Occupancy::Coming)),
             Some(_) => None,
+            // All are busy with work of their own. The job queues at one of them, which takes no other meanwhile.
             None => Some((least_loaded, Occupancy::Claim)),
         }
     }

@@ -1,4 +1,10 @@
 //! Decides which worker takes which job. All of this is under one lock, and runs no user code.
+//!
+//! - Jobs get rising numbers as they leave the front's queue.
+//! - A *mark* is a job that runs nothing, and only reports that the jobs before it have ended.
+//! - A *probe* is a turn without a job. It ends when its worker has finished what it is doing now.
+//! - In a *sweep*, the free workers check the conditions of the waiting calls, one after the other. Each job causes a sweep,
+//!   because it may have changed data that the workers share.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -22,7 +28,7 @@ pub(super) struct Roster<S: ActorSystem> {
     /// The jobs that were handed out and have not ended, by their number and their worker.
     running: BTreeSet<(u64, usize)>,
     next_number: u64,
-    /// The free workers check the conditions of the waiting calls in a *sweep*, one after the other. This one does so now.
+    /// The worker that checks the conditions for the sweep now.
     asked: Option<usize>,
     /// The sweep that is under way.
     sweep: Option<Sweep>,
@@ -30,7 +36,7 @@ pub(super) struct Roster<S: ActorSystem> {
     next_sweep: Option<Sweep>,
     /// The workers that have set aside calls of their own, such as those of their inputs.
     with_aside: BTreeSet<usize>,
-    /// Marks that have left the queue, each with the number of the job behind it. They hold up no job.
+    /// Marks that have left the queue, so that later jobs need not wait for them. Each has the number of the next job.
     marks: VecDeque<(u64, Box<Job<S>>)>,
     /// A worker that is about to become idle, although its mailbox does not show that yet. Reset before the lock is released.
     pub(super) freed: Option<usize>,
@@ -64,7 +70,7 @@ impl<S: ActorSystem> Roster<S> {
         }
     }
 
-    /// Takes the first job of the queue. Returns `false` if there is none, or it has to wait.
+    /// Assigns the first job of the queue to a worker. Returns `false` if there is no job, or no worker for it yet.
     pub(super) fn take_job(&mut self, front: &ActorCell<S>) -> bool {
         let mut chosen = None;
         let mut needs_whole = false;
@@ -72,6 +78,7 @@ impl<S: ActorSystem> Roster<S> {
             if job.purpose() == Purpose::Mark {
                 return true;
             }
+            // A job that does not interleave needs a worker to itself.
             needs_whole = !job.is_shared();
             chosen = if needs_whole {
                 self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, Occupancy::Claim))
@@ -80,10 +87,10 @@ impl<S: ActorSystem> Roster<S> {
             };
             chosen.is_some()
         });
-        // The front has each message in a job.
+        // A front's mailbox holds only jobs, so this fails only if nothing was taken.
         let Some(Envelope::Job(job)) = job else {
             if needs_whole {
-                // The first of these to finish its own work takes the job.
+                // The unused workers are busy with work that did not come through the queue. The first to finish takes the job.
                 let workers: Vec<_> = self.loads.unused(0).collect();
                 for worker in workers {
                     self.probe(worker);
@@ -92,6 +99,7 @@ impl<S: ActorSystem> Roster<S> {
             return false;
         };
         let Some((worker, occupancy)) = chosen else {
+            // Only a mark leaves the queue without a worker.
             self.marks.push_back((self.next_number, job));
             return true;
         };
@@ -159,6 +167,8 @@ impl<S: ActorSystem> Roster<S> {
             self.next_sweep = Some(Sweep { cause, next_worker: 0 });
         }
         if has_found && self.loads.all[worker].running == 0 {
+            // The waiting call runs without a turn so far. It gets the number of the job that has caused the sweep, so that
+            // the marks behind that job wait for this call, too.
             let number = Some(sweep_cause.min(self.next_number));
             self.add_turn(Assignment { worker, number, occupancy: Occupancy::Claim }, None);
             self.next_number += 1;
@@ -200,6 +210,7 @@ impl<S: ActorSystem> Roster<S> {
         self.oldest() == OWN_WORK
     }
 
+    /// Returns the lowest number of a job that is running, or whose sweep has not ended. `OWN_WORK` if there is none.
     fn oldest(&self) -> u64 {
         let mut oldest = self.running.first().map_or(OWN_WORK, |(number, _)| *number);
         for sweep in [self.sweep, self.next_sweep].into_iter().flatten() {
@@ -208,6 +219,7 @@ impl<S: ActorSystem> Roster<S> {
         oldest
     }
 
+    /// Returns `true` if the worker would probably begin a new job at once.
     fn begins_soon(&self, worker: usize) -> bool {
         let mailbox = &self.cells[worker].mailbox;
         let is_next = || if self.loads.all[worker].running == 0 { mailbox.seems_idle() } else { mailbox.is_empty() };

@@ -22,6 +22,7 @@ pub(super) struct Turn<S: ActorSystem> {
     workers: Arc<Workers<S>>,
     /// What the worker's load counts already. `None` for a job that needs no turn of its own.
     assignment: Option<Assignment>,
+    /// `true` if the job interleaves with others.
     is_shared: bool,
     /// `true` while a job has not returned.
     is_open: bool,
@@ -46,6 +47,7 @@ impl<S: ActorSystem> Turn<S> {
         if worker.dispatcher().is_some() { run() } else { compute(&worker.system, run) }
     }
 
+    /// Tells the roster whether a job that interleaves computes or waits. Any other job claims its worker throughout.
     fn set_occupancy(&mut self, occupancy: Occupancy) {
         if self.is_shared
             && let Some(assignment) = &mut self.assignment
@@ -80,6 +82,7 @@ pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
     note_possible_wake();
 }
 
+/// The work of a job that was handed to a worker, together with its turn.
 struct Handed<S: ActorSystem> {
     job: Box<Job<S>>,
     turn: Option<Turn<S>>,

@@ -171,6 +171,7 @@ impl<S: ActorSystem> Workers<S> {
         let has_found = false;
         state.roster.has_checked(worker, has_found);
         self.hand_out(state);
+        // A worker that fails in its start would probably fail again, so it is not replaced.
         if life == Life::Starting && !reason.is_normal() && reason.exit() != Exit::Killed {
             self.fail(reason);
         } else {
@@ -225,7 +226,7 @@ impl<S: ActorSystem> Workers<S> {
     }
 }
 
-/// The way of a job from the queue to a worker.
+/// Moves jobs from the front's queue to the workers.
 impl<S: ActorSystem> Workers<S> {
     /// Lets jobs leave the queue, until none is queued or running.
     pub(super) fn poll_served(self: &Arc<Self>, front: &ActorCell<S>, waker: &Waker) -> Poll<()> {
@@ -249,6 +250,7 @@ impl<S: ActorSystem> Workers<S> {
         self.hand_out(state);
     }
 
+    /// Assigns queued jobs to free workers. Then releases the lock, and delivers the jobs and the marks that have passed.
     fn hand_out(self: &Arc<Self>, mut state: MutexGuard<'_, PoolState<S>>) {
         // Dropped after the lock, because it may be the last reference.
         let Some(AnyLocal(front)) = &self.front.upgrade() else { return };
@@ -283,6 +285,7 @@ impl<S: ActorSystem> Workers<S> {
         wake(served);
     }
 
+    /// Queues a job at the worker that the roster has chosen. Without a job, the turn is a probe.
     fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, assignment: Assignment, job: Option<Box<Job<S>>>) {
         let cell = &*self.cells[assignment.worker];
         let turn = Turn::new(self, Some(assignment));
@@ -291,6 +294,8 @@ impl<S: ActorSystem> Workers<S> {
             Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),
             Some(job) if !cell.has_condition(job.head.method) => queue(cell, Turn::new(self, None).around(job)),
             Some(job) => {
+                // The call has a condition, so it waits at the front, where any worker can take it. The hook counts as a job of
+                // this worker, which then checks the condition.
                 front.set_aside(job.into());
                 cell.notify(Job::mark(()).meant_as(Purpose::Hook));
             }
@@ -301,6 +306,7 @@ impl<S: ActorSystem> Workers<S> {
     }
 }
 
+/// Queues a job at a worker, however full its mailbox is. If the worker refuses, the job fails.
 pub(super) fn queue<S: ActorSystem>(worker: &ActorCell<S>, job: Box<Job<S>>) {
     let method = job.head.method;
     let Err(refused) = worker.enqueue(job, EnqueueMode { inline: false, full: WhenFull::Ignore }) else { return };

@@ -28,7 +28,7 @@ use crate::{
     system::SharedContext,
 };
 
-/// Has `job` run on `clone`, by the worker of `turn`.
+/// Queues `job` at the worker of `turn`, which runs it on `clone`.
 pub(super) fn run_on_clone<S: ActorSystem>(mut job: Box<Job<S>>, clone: Box<CellState<S>>, turn: CloneTurn<S>) {
     // The clone serves one call, so the worker has nothing to interleave.
     let kind = if job.head.kind == MethodKind::Sync { MethodKind::Sync } else { MethodKind::Async };
@@ -51,6 +51,7 @@ pub(super) fn new_worker<S: ActorSystem>(
     })
 }
 
+/// The owner of a worker. It reports the ids of the worker's calls to the server.
 struct PartOfServer<S: ActorSystem>(Weak<Calls<S>>);
 
 impl<S: ActorSystem> StateOwner<S> for PartOfServer<S> {
@@ -87,6 +88,7 @@ impl<S: ActorSystem> AnyWork<S> for Option<OnClone<S>> {
     fn begin<'a>(&mut self, worker: &'a mut Access<S>) -> BoxFuture<'a, ()> {
         let (Some(mut call), Access::Alone(worker)) = (self.take(), worker) else { return nothing() };
         let clone = call.clone.enter(worker.actor());
+        // A method that interleaves expects a share of its state, although nothing else uses this clone.
         if call.job.head.kind == MethodKind::Shared
             && let Some(method) = call.job.head.method
             && let Some(entry) = call.turn.worker.entry(method)

@@ -18,6 +18,7 @@ const BEGINNING_MAX: usize = 128;
 /// Maximum number of workers that are kept for later calls.
 const IDLE_MAX: usize = 1024;
 
+/// The calls that run on clones. The front and its workers share this.
 pub(super) struct Calls<S: ActorSystem>(Mutex<CallsState<S>>);
 
 struct CallsState<S: ActorSystem> {
@@ -30,6 +31,7 @@ struct CallsState<S: ActorSystem> {
     beginning: usize,
     /// The number of running calls that the server's own inputs have made.
     inputs: usize,
+    /// Wakes the front. It is taken for that, and set again by `listen`.
     front: Option<Waker>,
     /// `false` if the front only has to learn when the last call has ended.
     is_each_end_needed: bool,
@@ -63,7 +65,7 @@ impl<S: ActorSystem> Default for Calls<S> {
 }
 
 impl<S: ActorSystem> Calls<S> {
-    /// Has the front woken by whatever happens from now on. Returns `true` if the server has failed.
+    /// Stores the front's waker for the next change that concerns it. Returns `true` if the server has failed.
     pub(super) fn listen(&self, front: &Waker, is_each_end_needed: bool) -> bool {
         let mut state = lock(&self.0);
         state.is_each_end_needed = is_each_end_needed;
@@ -187,7 +189,7 @@ impl<S: ActorSystem> Drop for CloneTurn<S> {
         if !self.has_begun && state.end_beginning(self.kind) {
             frees_room = true;
         }
-        // After a panic, the worker is about to end.
+        // A worker whose method has not returned is not reused: after a panic, it is about to end.
         if let Some(worker) = state.running.remove(&self.number)
             && self.has_returned
             && state.idle.len() < IDLE_MAX

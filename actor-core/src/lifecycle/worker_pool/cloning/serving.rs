@@ -32,11 +32,12 @@ pub(super) struct ClonerActivity<S: ActorSystem> {
     clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
     calls: Arc<Calls<S>>,
     next_number: u64,
-    /// Marks that have left the queue, each with the number of the call behind it. They hold up no job.
+    /// Marks that have left the queue, so that later jobs need not wait for them. Each has the number of the next call, and
+    /// passes when all calls below that number have ended.
     marks: VecDeque<(u64, Box<Job<S>>)>,
-    /// Calls with a condition that have left the queue while that of another call was in use.
+    /// Calls whose condition cannot be checked yet, because an earlier call with a condition has not reached an await.
     unchecked: VecDeque<Envelope<S>>,
-    /// What the running calls were told.
+    /// The latest request to stop, which the running calls have received.
     stop: Stop,
 }
 
@@ -50,7 +51,8 @@ impl<S: ActorSystem> Future for ClonerActivity<S> {
         let Some(mut original) = self.original.take() else { return Poll::Pending };
         let is_each_end_needed = self.front.actor_type.has_conditions || !self.marks.is_empty();
         let has_failed = self.calls.listen(cx.waker(), is_each_end_needed);
-        // Before the conditions are checked, which the calls below this number may have made true.
+        // All calls below this number have ended. It is read before the conditions are checked, so that a mark cannot
+        // overtake a waiting call whose condition one of them has made true.
         let ended_below =
             if self.marks.is_empty() { None } else { Some(self.calls.oldest().unwrap_or(self.next_number)) };
         let stop = self.wanted_stop(has_failed, cx);
@@ -67,6 +69,7 @@ impl<S: ActorSystem> Future for ClonerActivity<S> {
         let is_idle = self.calls.stop_listening_if_idle();
         if !is_idle || !self.marks.is_empty() || !self.unchecked.is_empty() {
             if is_idle {
+                // No running call is left that could wake the front.
                 cx.waker().wake_by_ref();
             }
             self.original = Some(original);
@@ -141,7 +144,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
             let Some(job) = original.first.take().or_else(|| self.next_job(original, &mut may_be_ready)) else {
                 return self.marks.len() > marks;
             };
-            // The front has each message in a job.
+            // A front's mailbox holds only jobs.
             if let Envelope::Job(job) = job {
                 self.hand_out(job, original);
             }
@@ -206,7 +209,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         run_on_clone(job, clone, turn);
         self.next_number += 1;
         if kind.has_condition {
-            // The call may have been set aside before the marks came.
+            // The call may have been set aside before the marks came, so they wait for it, too.
             for (behind, _) in &mut self.marks {
                 *behind = self.next_number;
             }
