@@ -8,9 +8,9 @@ pub(super) struct Load {
     pub(super) life: Life,
     /// The number of jobs that it was handed, and that have not ended.
     pub(super) running: usize,
-    /// The number of turns that [claim](Occupancy::Claim) it.
+    /// The number of turns that [claim](WorkerUse::Claim) it.
     claims: usize,
-    /// The number of turns that are [coming](Occupancy::Coming).
+    /// The number of turns that are [coming](WorkerUse::Coming).
     coming: usize,
     /// `true` if the present state was handed a job.
     pub(super) has_served: bool,
@@ -31,7 +31,7 @@ pub(super) enum Life {
 
 /// How far a turn keeps its worker from taking further jobs.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Occupancy {
+pub(super) enum WorkerUse {
     /// The worker can begin no other job, perhaps for long.
     Claim,
     /// The job interleaves, and is about to begin.
@@ -46,21 +46,21 @@ pub(super) struct Assignment {
     pub(super) worker: usize,
     /// The job's place in the order of the pool. `None` for a probe, which only waits for the worker.
     pub(super) number: Option<u64>,
-    pub(super) occupancy: Occupancy,
+    pub(super) usage: WorkerUse,
 }
 
 impl Load {
-    /// Notes that one turn of this worker goes from one occupancy to another.
-    pub(super) fn change(&mut self, from: Occupancy, to: Occupancy) {
+    /// Notes that one turn of this worker goes from one usage to another.
+    pub(super) fn change(&mut self, from: WorkerUse, to: WorkerUse) {
         match to {
-            Occupancy::Claim => self.claims += 1,
-            Occupancy::Coming => self.coming += 1,
-            Occupancy::Nothing => {}
+            WorkerUse::Claim => self.claims += 1,
+            WorkerUse::Coming => self.coming += 1,
+            WorkerUse::Nothing => {}
         }
         match from {
-            Occupancy::Claim => self.claims -= 1,
-            Occupancy::Coming => self.coming -= 1,
-            Occupancy::Nothing => {}
+            WorkerUse::Claim => self.claims -= 1,
+            WorkerUse::Coming => self.coming -= 1,
+            WorkerUse::Nothing => {}
         }
     }
 }
@@ -102,14 +102,14 @@ impl Loads {
     ///
     /// If the least loaded worker is about to begin a job, this waits for it. Otherwise one worker could take a whole burst
     /// while the threads of the others wake up, and then compute all of it on one core.
-    pub(super) fn for_share(&self, room: usize, begins_soon: impl Fn(usize) -> bool) -> Option<(usize, Occupancy)> {
+    pub(super) fn for_share(&self, room: usize, begins_soon: impl Fn(usize) -> bool) -> Option<(usize, WorkerUse)> {
         let mut workers = self.available.range(..(room, 0, 0)).copied().peekable();
         let (.., least_loaded) = *workers.peek()?;
         match workers.find(|(_, coming, worker)| *coming > 0 || begins_soon(*worker)) {
-            Some((_, 0, worker)) => Some((worker, Occupancy::Coming)),
+            Some((_, 0, worker)) => Some((worker, WorkerUse::Coming)),
             Some(_) => None,
             // All are busy with work of their own. The job queues at one of them, which takes no other meanwhile.
-            None => Some((least_loaded, Occupancy::Claim)),
+            None => Some((least_loaded, WorkerUse::Claim)),
         }
     }
 }

@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use super::load::{Assignment, Loads, Occupancy};
+use super::load::{Assignment, Loads, WorkerUse};
 use crate::{
     ActorSystem,
     call::parts::Purpose,
@@ -81,7 +81,7 @@ impl<S: ActorSystem> Roster<S> {
             // A job that does not interleave needs a worker to itself.
             needs_whole = !job.is_shared();
             chosen = if needs_whole {
-                self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, Occupancy::Claim))
+                self.loads.unused(0).find(|worker| self.begins_soon(*worker)).map(|worker| (worker, WorkerUse::Claim))
             } else {
                 self.loads.for_share(front.mailbox.room(), |worker| self.begins_soon(worker))
             };
@@ -98,28 +98,28 @@ impl<S: ActorSystem> Roster<S> {
             }
             return false;
         };
-        let Some((worker, occupancy)) = chosen else {
+        let Some((worker, usage)) = chosen else {
             // Only a mark leaves the queue without a worker.
             self.marks.push_back((self.next_number, job));
             return true;
         };
-        self.add_turn(Assignment { worker, number: Some(self.next_number), occupancy }, Some(job));
+        self.add_turn(Assignment { worker, number: Some(self.next_number), usage }, Some(job));
         self.next_number += 1;
         true
     }
 
     /// Claims a worker until it has done what it is doing now, and has checked the conditions of the waiting calls.
     pub(super) fn probe(&mut self, worker: usize) {
-        self.add_turn(Assignment { worker, number: None, occupancy: Occupancy::Claim }, None);
+        self.add_turn(Assignment { worker, number: None, usage: WorkerUse::Claim }, None);
     }
 
     fn add_turn(&mut self, assignment: Assignment, job: Option<Box<Job<S>>>) {
-        let Assignment { worker, number, occupancy } = assignment;
+        let Assignment { worker, number, usage } = assignment;
         if let Some(number) = number {
             self.running.insert((number, worker));
         }
         self.loads.update(worker, |load| {
-            load.change(Occupancy::Nothing, occupancy);
+            load.change(WorkerUse::Nothing, usage);
             if let Some(number) = number {
                 load.running += 1;
                 load.has_served = true;
@@ -129,10 +129,10 @@ impl<S: ActorSystem> Roster<S> {
         self.handovers.push((assignment, job));
     }
 
-    pub(super) fn end_turn(&mut self, Assignment { worker, number, occupancy }: Assignment) {
+    pub(super) fn end_turn(&mut self, Assignment { worker, number, usage }: Assignment) {
         let is_job = number.is_some_and(|number| self.running.remove(&(number, worker)));
         self.loads.update(worker, |load| {
-            load.change(occupancy, Occupancy::Nothing);
+            load.change(usage, WorkerUse::Nothing);
             if is_job {
                 load.running -= 1;
             }
@@ -170,7 +170,7 @@ impl<S: ActorSystem> Roster<S> {
             // The waiting call runs without a turn so far. It gets the number of the job that has caused the sweep, so that
             // the marks behind that job wait for this call, too.
             let number = Some(sweep_cause.min(self.next_number));
-            self.add_turn(Assignment { worker, number, occupancy: Occupancy::Claim }, None);
+            self.add_turn(Assignment { worker, number, usage: WorkerUse::Claim }, None);
             self.next_number += 1;
         }
         if self.cells[worker].mailbox.has_aside() {

@@ -3,7 +3,7 @@
 use std::{future::poll_fn, mem, sync::Arc, task::Poll, thread};
 
 use super::{
-    load::{Assignment, Occupancy},
+    load::{Assignment, WorkerUse},
     workers::Workers,
 };
 use crate::{
@@ -48,13 +48,13 @@ impl<S: ActorSystem> Turn<S> {
     }
 
     /// Tells the roster whether a job that interleaves computes or waits. Any other job claims its worker throughout.
-    fn set_occupancy(&mut self, occupancy: Occupancy) {
+    fn set_usage(&mut self, usage: WorkerUse) {
         if self.is_shared
             && let Some(assignment) = &mut self.assignment
-            && assignment.occupancy != occupancy
+            && assignment.usage != usage
         {
-            let before = mem::replace(&mut assignment.occupancy, occupancy);
-            self.workers.change(|roster| roster.loads.update(assignment.worker, |load| load.change(before, occupancy)));
+            let before = mem::replace(&mut assignment.usage, usage);
+            self.workers.change(|roster| roster.loads.update(assignment.worker, |load| load.change(before, usage)));
         }
     }
 }
@@ -103,7 +103,7 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
         let mut begin = || method = access.take().map(|access| self.job.work.begin(access));
         if turn.is_shared {
             // A `fn` of a reentrant actor runs at once.
-            turn.set_occupancy(Occupancy::Claim);
+            turn.set_usage(WorkerUse::Claim);
             turn.compute(&mut || without_budget(&mut begin));
         } else {
             begin();
@@ -111,10 +111,10 @@ impl<S: ActorSystem> AnyWork<S> for Handed<S> {
         let Some(mut method) = method else { return nothing() };
         Box::pin(poll_fn(move |cx| {
             let mut polled = Poll::Pending;
-            turn.set_occupancy(Occupancy::Claim);
+            turn.set_usage(WorkerUse::Claim);
             turn.compute(&mut || polled = method.as_mut().poll(cx));
             if polled.is_pending() {
-                turn.set_occupancy(Occupancy::Nothing)
+                turn.set_usage(WorkerUse::Nothing)
             } else {
                 turn.is_open = false
             }
