@@ -42,11 +42,14 @@ impl<K: Eq + Hash, V> WeakTable<K, V> {
     /// Returns the value for a key, or makes one if there is none that `is_usable`.
     pub(crate) fn get_usable_or_add(&self, key: K, is_usable: fn(&V) -> bool, make: impl FnOnce() -> V) -> Arc<V> {
         let mut values = lock(&self.values);
-        values.get(&key).and_then(Weak::upgrade).filter(|value| is_usable(value)).unwrap_or_else(|| {
-            let value = Arc::new(make());
-            self.add(&mut values, key, &value);
-            value
-        })
+        if let Some(value) = values.get(&key).and_then(Weak::upgrade)
+            && is_usable(&value)
+        {
+            return value;
+        }
+        let value = Arc::new(make());
+        self.add(&mut values, key, &value);
+        value
     }
 
     /// Adds a value, in place of any other with this key.

@@ -49,10 +49,11 @@ struct StreamReceiver<R> {
 impl<R: AsyncRead + Send + Unpin + 'static> Receiver for StreamReceiver<R> {
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
         let room = into.capacity() - into.len();
+        let room_min = if self.is_quiet { QUIET_LENGTH / 8 } else { READ_LENGTH / 4 };
         if into.capacity() == 0 && !self.has_filled {
             self.is_quiet = true;
             into.reserve(QUIET_LENGTH);
-        } else if room < if self.is_quiet { QUIET_LENGTH / 8 } else { READ_LENGTH / 4 } {
+        } else if room < room_min {
             self.is_quiet = false;
             into.reserve(READ_LENGTH);
         }

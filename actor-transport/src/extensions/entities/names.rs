@@ -17,7 +17,7 @@ pub(crate) const FORMAT_LABEL: (&str, &str) = ("entities/", "5");
 /// Returns `true` if the member hosts entities of this kind, and is of version 0.1.1 or before.
 pub(crate) fn is_former_host(member: &Member, kind: &str) -> bool {
     let format = member.labels().get(FORMAT_LABEL.0).and_then(|format| format.parse::<u8>().ok());
-    format < Some(5) && member.labels().contains_key(&label(kind))
+    format.is_none_or(|format| format < 5) && member.labels().contains_key(&label(kind))
 }
 
 /// The label of a type whose store belongs to a single node.

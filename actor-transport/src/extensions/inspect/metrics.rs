@@ -52,9 +52,8 @@ fn describe() {
     let calls = [Metric::SERVED, Metric::CALLED, Metric::SERVED_FAILED, Metric::CALLED_FAILED];
     let node = [Metric::RUNNING, Metric::DEAD_LETTERS, Metric::LATE_REPLIES, Metric::PROBLEMS, Metric::READY];
     let gateway = [Metric::SOCKETS, Metric::SUBSCRIBERS, Metric::REFUSALS];
-    for Metric(name, kind, help) in
-        [&calls[..], &node, &gateway, &[Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS]].concat()
-    {
+    let entities = [Metric::LOADED, Metric::STORE_TIME, Metric::STORE_ERRORS];
+    for Metric(name, kind, help) in [&calls[..], &node, &gateway, &entities].concat() {
         match kind {
             MetricKind::Counter => describe_counter!(name, Unit::Count, help),
             MetricKind::Gauge => describe_gauge!(name, Unit::Count, help),
@@ -97,7 +96,8 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
             let count = problems.iter().filter(|problem| problem.kind == *kind).count();
             gauge!(Metric::PROBLEMS.0, "kind" => kind.name()).set(count as f64);
         }
-        gauge!(Metric::READY.0).set(u8::from(!problems.iter().any(|problem| problem.blocks_readiness)));
+        let is_ready = !problems.iter().any(|problem| problem.blocks_readiness);
+        gauge!(Metric::READY.0).set(u8::from(is_ready));
         for (actor_type, running) in running_by_type(&inner).await {
             gauge!(Metric::RUNNING.0, "actor.type" => actor_type).set(running as f64);
         }
@@ -124,7 +124,8 @@ fn labels(method: &MethodInfo, error_type: Option<&'static str>) -> Vec<Label> {
 /// Records the latencies that were not published before.
 fn record(histogram: &Histogram, latencies: &[u64; LATENCY_BUCKETS], published: &mut [u64; LATENCY_BUCKETS]) {
     for (bucket, (now, before)) in latencies.iter().zip(published).enumerate() {
-        let more = now.saturating_sub(std::mem::replace(before, *now));
+        let more = now.saturating_sub(*before);
+        *before = *now;
         if more > 0 {
             histogram.record_many(middle(bucket), usize::try_from(more).unwrap_or(usize::MAX));
         }

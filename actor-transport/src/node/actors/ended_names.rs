@@ -49,8 +49,10 @@ impl Inner {
                 _ => return tracing::debug!(actor = %id, ?names, "a registered actor has ended"),
             };
             for name in names {
-                if let Some(known) = lock(&inner.kept.ended.0).get_mut(&name).filter(|(actor, _)| *actor == id) {
-                    known.1 = how;
+                if let Some((known_actor, known_how)) = lock(&inner.kept.ended.0).get_mut(&name)
+                    && *known_actor == id
+                {
+                    *known_how = how;
                 }
                 let name = OneLine(name);
                 let reason = OneLine(&reason);

@@ -68,10 +68,13 @@ impl Entrance {
     pub(super) async fn enter(&self, remote: &str) -> Option<(Turn, ConnectionSlot)> {
         let network = network_of(remote);
         let site = site_of(remote);
-        let is_unlimited = remote.parse().map_or(self.limits_only_ips, |ip: IpAddr| {
-            let ip = ip.to_canonical();
-            self.unlimited.contains(&ip) || (self.spares_loopback && ip.is_loopback())
-        });
+        let is_unlimited = match remote.parse::<IpAddr>() {
+            Ok(ip) => {
+                let ip = ip.to_canonical();
+                self.unlimited.contains(&ip) || (self.spares_loopback && ip.is_loopback())
+            }
+            Err(_) => self.limits_only_ips,
+        };
         loop {
             {
                 let (in_all, by_network) = &mut *lock(&self.open);
