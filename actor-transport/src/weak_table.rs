@@ -60,6 +60,7 @@ impl<K: Eq + Hash, V> WeakTable<K, V> {
     fn add(&self, values: &mut HashMap<K, Weak<V>>, key: K, value: &Arc<V>) {
         if values.len() == values.capacity() {
             values.retain(|_, value| value.strong_count() > 0);
+            // Room for as many again, so that a table that is nearly full is not swept at each insertion.
             values.reserve(values.len());
         }
         values.insert(key, Arc::downgrade(value));

@@ -7,7 +7,7 @@ use actor_wire::{lock, runtime::after_panic};
 use super::Inner;
 use crate::protocol::CloseReason;
 
-/// The id of each node's steps.
+/// The address of each node in memory, and the handles of the two steps that end it after a panic.
 static WATCHED: Mutex<Vec<(usize, [Arc<()>; 2])>> = Mutex::new(Vec::new());
 
 /// Watches a node until it is closed.

@@ -76,6 +76,7 @@ impl Runtimes {
         drop(future);
     }
 
+    /// Prepares a task for the watchdog and, in a simulation, for being suspended.
     fn wrapped(&self, task: BoxFuture<'static, ()>) -> WatchedTask {
         // The task may be left behind by one that blocks.
         wake_watchdog();
@@ -91,6 +92,7 @@ impl Runtimes {
         self.own.as_ref().map(|_| self.actors.enter())
     }
 
+    /// Returns the output of `work`, or `None` if `time` passes first.
     pub(crate) async fn within<T>(&self, time: Duration, work: impl Future<Output = T>) -> Option<T> {
         // The caller's runtime is preferred, because the node's may have ended.
         if self.timers.is_none() && Handle::try_current().is_ok() {

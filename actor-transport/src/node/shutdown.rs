@@ -48,7 +48,7 @@ impl Inner {
         let stages =
             Box::pin(async move { node.inner.runtimes.with_timers(node.inner.shut_down_in_stages(actors)).await });
         if self.is_called_by_own_actor() {
-            // The shutdown waits for this method, and for its actor's hook.
+            // The shutdown waits for the calling method and for its actor's hook, so that method must not wait for it.
             drop(self.runtimes.run(stages));
             return;
         }
@@ -59,6 +59,7 @@ impl Inner {
         if Handle::try_current().is_ok() {
             return stages.await;
         }
+        // The caller has no runtime, so the node's runs the stages. If that is stalled or has ended, close at once.
         let stages = Box::pin(async move {
             stages.await;
             Ok(())
@@ -81,6 +82,7 @@ impl Inner {
     /// Each stage has time of its own, so that a slow call takes none from the stages after it.
     async fn shut_down_in_stages(self: &Arc<Self>, mut actors: Shutdown<Node>) {
         if self.stage() == NodeStage::Closed {
+            // Another shutdown may still be saying goodbye.
             let _parting = self.parting.lock().await;
             self.drop_connections().await;
             let ending: Vec<_> = self.actors.all().into_iter().filter(AnyLocal::is_stopping).collect();
@@ -98,7 +100,8 @@ impl Inner {
         // Relayed links go first, because they need the others.
         let (relayed, direct): (Vec<_>, Vec<_>) = self.stop_all().into_iter().partition(|link| link.is_relayed());
         let mut ended = Some(self.last_ends(ending));
-        // After the goodbye, watchers and linked actors would take these ends for the loss of the node.
+        // Watched actors have to end before the goodbye. Otherwise their watchers and linked actors would see the loss of
+        // the node instead of their exit reasons.
         let watching: Vec<_> = relayed.iter().chain(&direct).filter(|link| link.watches.is_serving()).collect();
         if !watching.is_empty()
             && let Some(ended) = ended.take()
@@ -145,7 +148,8 @@ impl Inner {
         !endings.is_empty()
     }
 
-    /// Returns the ends of actors without references, with their deadlines. Each has the time of a hook only once.
+    /// Returns the ends of actors without references, with their deadlines. A deadline counts from when the end was
+    /// first seen, so repeated waits do not extend it.
     fn awaited_endings(&self) -> Vec<(Weak<Ending>, Instant)> {
         let endings = self.actors.endings().into_iter();
         let hook_time = Shutdown::<Node>::hook_time(&self.settings);

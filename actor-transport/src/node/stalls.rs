@@ -16,7 +16,7 @@ use actor_wire::{Instant, OnDrop, lock};
 
 #[derive(Default)]
 pub(crate) struct Stalls {
-    /// Number of threads that a method has kept since their reader was taken over.
+    /// Number of threads that are still blocked in a method after their reader was taken over.
     blocked_readers: AtomicUsize,
     /// The wakers of backstops, by deadline and number.
     backstops: Mutex<BTreeMap<(Instant, u64), Waker>>,
@@ -49,6 +49,7 @@ impl Stalls {
         let poll = |cx: &mut Context<'_>| {
             let earlier = lock(&self.backstops).insert(key, cx.waker().clone());
             wake_watchdog();
+            // Only `expire` removes the entry, so a missing one means that the deadline has passed.
             let has_expired = is_listed && earlier.is_none();
             is_listed = true;
             if has_expired { Poll::Ready(()) } else { Poll::Pending }

@@ -1,6 +1,6 @@
 //! The nodes of standalone actors: at most one for each runtime, which exists as long as it is in use.
 //!
-//! No handle guards such a node. Its actors keep it in memory, and the last of them takes it along.
+//! Dropping a handle does not close such a node. Its actors keep it in memory, and it is dropped with the last of them.
 
 use std::{
     future::pending,
@@ -38,7 +38,7 @@ pub(super) struct Standalone {
 #[track_caller]
 pub(crate) fn current(start: fn(Option<OwnRuntime>) -> Arc<Inner>) -> Node {
     let runtime = Handle::current().id();
-    // Dropped after the lock, which the end of a node needs.
+    // Declared first, so that it is dropped after the lock is released: dropping a node takes that lock.
     let known;
     let mut nodes = lock(&NODES);
     known = nodes.running.iter().find(|(id, _)| *id == runtime).and_then(|(_, node)| node.upgrade());

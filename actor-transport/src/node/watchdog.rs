@@ -14,7 +14,7 @@ use super::{
     link::{reader, takeover, writer},
 };
 
-/// For how long after a deadline the runtime's own timers have the chance to notice it.
+/// The watchdog handles a deadline only this long after it, so that the runtime's own timers come first.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(20);
 
 /// Watches a node until it is closed or dropped.
@@ -42,7 +42,7 @@ impl Watched for Inner {
         let rounds = if has_workers { look_at_rounds(&self.settings) } else { RoundsLook::default() };
         let deadlines = [self.runtimes.stalls.next_deadline(), next_tick(&self.settings)];
         let next_deadline = deadlines.into_iter().flatten().min().map(|deadline| {
-            // For its clock, which may be virtual.
+            // Entered so that `now` reads the runtime's clock, which may be virtual.
             let _runtime = self.runtimes.actors.enter();
             deadline.saturating_duration_since(now())
         });
@@ -60,7 +60,7 @@ impl Watched for Inner {
 
 /// Keeps a node's deadlines in place of a stalled worker of `runtime`, and gives its work to a spare one.
 fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
-    // For its clock, which may be virtual.
+    // Entered so that `now` reads the runtime's clock, which may be virtual.
     let _runtime = runtime.enter();
     let links = if runtime.id() == inner.runtimes.io.id() { inner.peers.links() } else { Vec::new() };
     if let Some(passed) = now().checked_sub(DEADLINE_MARGIN) {

@@ -74,6 +74,7 @@ impl Attempts {
         age: Duration,
     ) -> Vec<Finding> {
         let results = lock(&self.0);
+        // The addresses of all discoveries that have answered without an error.
         let discovered = results.discoveries.values().flatten().flatten().flatten();
         let (own, mut others): (Vec<_>, Vec<_>) =
             contacts.iter().chain(discovered).partition(|address| inner.is_at(&Endpoint::any(address)));
@@ -107,6 +108,7 @@ impl Attempts {
         let errors = results.discoveries.values().flatten().filter_map(|found| found.as_ref().err());
         failed.extend(errors.map(|error| format!("the discovery has failed: {error}")));
 
+        // A node that is one of its own contacts may be the first of its cluster.
         let is_first = !own.is_empty();
         let is_waiting = !pending.is_empty();
         let blocks = !is_first || (is_waiting && age < JOIN_TIME);

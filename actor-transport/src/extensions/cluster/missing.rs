@@ -1,4 +1,4 @@
-//! The members that have died, and whose places no others have taken.
+//! The members that have died, and that no new member has replaced.
 
 use std::time::Duration;
 

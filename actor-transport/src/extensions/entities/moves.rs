@@ -9,7 +9,7 @@ type HostOfKind = (NodeId, Box<str>);
 
 #[derive(Default)]
 pub(crate) struct Moves {
-    /// Members that have lost the store of a kind, and until when that counts. `None` for this node, which knows.
+    /// Members that have lost the store of a kind, and when that report expires. This node's own entries do not expire.
     without_store: Mutex<BTreeMap<HostOfKind, Option<Instant>>>,
 }
 
@@ -21,12 +21,12 @@ impl Moves {
             && without_store.get(&(node, kind.into())).is_some_and(|until| until.is_none_or(|until| now() < until))
     }
 
-    /// Returns `true` if this is news.
+    /// Records that a member has lost a store. Returns `true` if that was not known.
     pub(crate) fn has_lost_store(&self, node: NodeId, kind: &str, until: Option<Instant>) -> bool {
         lock(&self.without_store).insert((node, kind.into()), until).is_none()
     }
 
-    /// Returns `true` if this is news.
+    /// Records that a member has its store again. Returns `true` if it was listed as lost.
     pub(crate) fn has_store_again(&self, node: NodeId, kind: &str) -> bool {
         lock(&self.without_store).remove(&(node, kind.into())).is_some()
     }

@@ -50,6 +50,7 @@ pub(crate) fn owner(view: &ClusterView, id: &EntityId) -> Option<NodeId> {
 fn owner_among<'a>(members: impl Iterator<Item = &'a Member>, id: &EntityId) -> Option<NodeId> {
     // A node that belongs to no cluster has no labels.
     let mut members = members.filter(|member| !member.labels().is_empty()).peekable();
+    // Return early without members, before the label is allocated.
     members.peek()?;
     let label = label(id.kind());
     let entity = id.actor_id().node().to_bits() as u64;
@@ -127,7 +128,7 @@ pub(crate) async fn lets_go(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) ->
         let Ok(link) = inner.link_by_id(owner) else { break };
         match LOOK_UP.ask_within(&link, &Sought(look_up_name(id), None), ANSWER_TIME_MAX).await {
             Ok(found) => return found.node() != owner,
-            // It finishes its methods. If it is silent instead, its connection ends within seconds.
+            // The owner is still finishing its methods. If it is silent instead, its connection ends within seconds.
             Err(SystemError::ShuttingDown | SystemError::Deadline { .. }) if link.is_attached() => {}
             Err(_) => break,
         }

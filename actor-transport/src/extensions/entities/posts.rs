@@ -38,7 +38,7 @@ const HEAD_LENGTH: usize = 128;
 pub(crate) static POST: Operation<(PostAddress, Delivery), Receipt> =
     Operation::new(Permission::new("distributed_actor::Node::post"), Needs::Own);
 
-/// Does the same in parts, if a post or its result is longer than a message.
+/// Runs posts like `POST`, but travels in parts. It is used if a post or its result is longer than a message.
 pub(crate) static LONG_POST: Transfer =
     Operation::new(Permission::new("distributed_actor::Node::long_post"), Needs::Other(&POST.permission));
 
@@ -174,6 +174,7 @@ fn run(
     let bytes = &attempt.call().bytes;
     // The method's type may have moved to another module since the post was saved.
     let is_moved = |(method, _): &(&MethodInfo, _)| last_segments(method.name()).eq(last_segments(&signature.name()));
+    // Without a method of that hash, take the one whose type and name match, if there is exactly one.
     let found = actor.method_and_types(signature.hash).or_else(|| {
         let mut moved = actor.methods().into_iter().filter(is_moved);
         let first = moved.next()?;

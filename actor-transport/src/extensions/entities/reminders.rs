@@ -54,7 +54,7 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
     let requests = keys.into_iter().filter_map(|(member, keys)| {
         let link = inner.link_by_id(member).ok()?;
         let due = (kind.to_owned(), keys);
-        // A member that gets nothing reads the store itself.
+        // A member without this feature gets no request, and reads the store itself.
         let features = link.features()?;
         if features & REMINDERS == 0 {
             return None;

@@ -44,7 +44,7 @@ pub(crate) struct Part {
     is_last: bool,
 }
 
-/// Asks a peer.
+/// Sends a request to a peer in parts, and fetches all parts of the answer.
 pub(crate) async fn ask<R: Payload>(
     operation: &'static Transfer,
     link: &Arc<Link>,
@@ -84,8 +84,8 @@ pub(crate) async fn serve<A: Payload, R: Payload, F: Future<Output = Result<R, S
     length_max: usize,
     run: impl FnOnce(A) -> F,
 ) -> Result<Part, SystemError> {
-    // With the name, a peer cannot go on with a transfer through the permission of another operation.
     let transfers = link.state::<Transfers>();
+    // The name is part of the key, so that a peer cannot continue a transfer with the permission of another operation.
     let name = operation.name();
     let unknown = || operation.bad_arguments(&"its earlier parts are missing");
     let (answer, offset) = match step {
@@ -146,7 +146,7 @@ enum Half {
     Answer,
 }
 
-/// The bytes, and what ends their timer when it is dropped.
+/// The bytes, and a sender whose drop ends the task that would discard them after `PAUSE_MAX`.
 type Kept = (Vec<u8>, oneshot::Sender<()>);
 
 impl Transfers {

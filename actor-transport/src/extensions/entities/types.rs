@@ -83,6 +83,7 @@ async fn follow_members(inner: Arc<Inner>) {
     while views.changed().await.is_ok() {
         views.mark_unchanged();
         let view = board(&inner).view();
+        // A departed member is back, as after a network partition. It may have taken entities meanwhile.
         let is_division_over = lost.iter().any(|id| view.get(*id).is_some());
         lost = view.departed().iter().map(Member::id).collect();
         for hosted in &*Entities::of(&inner).hosts() {

@@ -275,7 +275,9 @@ struct Census<'a> {
     latest: (&'static str, u64),
     listed: Vec<ActorSummary>,
     stuck: Vec<ActorSummary>,
+    /// From the previous snapshot, by instance number: the first call in the queue, and when it was first seen there.
     waited: HashMap<u64, (u64, Instant)>,
+    /// The same for this snapshot, which the next one compares with.
     waiting: HashMap<u64, (u64, Instant)>,
 }
 

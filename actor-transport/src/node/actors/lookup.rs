@@ -19,10 +19,10 @@ use crate::{
 pub(crate) static LOOK_UP: Operation<Sought, ActorId> =
     Operation::new(Permission::new("distributed_actor::Node::lookup").public(), Needs::Own);
 
-/// By how many of its methods an actor is recognized that is looked up.
+/// Maximum number of method hashes with which a look-up checks the type of an actor.
 const METHODS_MAX: usize = 64;
 
-/// A name, and the hashes of methods of which its actor has to have one, unless there are none.
+/// The request of a look-up: a name, and hashes of methods. If there are any, the actor must have one of those methods.
 pub(crate) struct Sought(pub(crate) String, pub(crate) Option<Vec<u64>>);
 
 impl Payload for Sought {
@@ -72,6 +72,7 @@ async fn named_at(
     let call = Header::new(inner.settings.call_timeout);
     let link = match runtime::timeout(call.timeout, inner.link_at(address)).await {
         Ok(Ok(link)) => link,
+        // The node may have learned during the dial that the address is its own.
         Ok(Err(_)) if is_here() => return here(),
         Ok(Err(error)) => return Err(error),
         Err(_) => {

@@ -68,6 +68,7 @@ struct TablePart {
 impl TablePart {
     /// Returns the ends of actors without references that are under way. Those that begin later do not join them.
     fn endings(&mut self) -> &[(Weak<Ending>, Instant)] {
+        // Each actor that is ending holds a clone. The count of the weak reference falls to 0 when all have ended.
         if let Some(ending) = self.ending.take_if(|ending| Arc::strong_count(ending) > 1) {
             self.seen_ending.push((Arc::downgrade(&ending), now()));
         }
@@ -112,6 +113,7 @@ impl Actors {
         let _ended = part.ended.pop_front();
         part.actors.insert(instance, actor);
         let started = &mut part.started;
+        // The type moves to the front, where the next actor of the same type finds it at once.
         match started.iter().position(|(known, _)| std::ptr::eq(*known, type_name)) {
             Some(place) => started.swap(0, place),
             None => started.insert(0, (type_name, 0)),
@@ -277,6 +279,7 @@ impl Hasher for InstanceHasher {
     fn write_u64(&mut self, instance: u64) {
         const MIXED: u64 = 0xfe << 56;
         let mixed = instance.wrapping_mul(0x9e37_79b9_7f4a_7c15) & MIXED;
+        // A part has only every `SHARDS`th block. This closes the gaps between its blocks.
         let place = block_of(instance) / SHARDS as u64 * BLOCK + instance % BLOCK;
         self.0 ^= (place & !MIXED) | mixed;
     }

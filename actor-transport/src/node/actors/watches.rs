@@ -26,6 +26,7 @@ struct WatchTable {
     theirs: HashMap<u64, BoxFuture<'static, Terminated>>,
     /// The actors in `theirs` whose futures were woken.
     woken: BTreeSet<u64>,
+    /// Set once the link is lost. Later watches end with it at once.
     lost: Option<Terminated>,
 }
 
@@ -38,10 +39,12 @@ struct Watchers {
 }
 
 impl Watchers {
+    /// Returns the number of tasks that still wait.
     fn len(&self) -> usize {
         self.senders.len() - self.given_up
     }
 
+    /// Removes the tasks that have given up. Leaves room for as many as remain, so that `add` does not do this each time.
     fn tidy(&mut self) {
         self.senders.retain(|sender| !sender.is_closed());
         self.senders.reserve(self.senders.len());

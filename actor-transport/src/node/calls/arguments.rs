@@ -71,8 +71,9 @@ impl InvocationEncoder for NodeEncoder {
 pub struct NodeDecoder {
     body: Bytes,
     source: ArgumentSource,
-    /// How the caller writes the arguments, if not as this version of the method does, and the number of those read.
+    /// How the caller writes the arguments, if not as this version of the method does.
     written: Option<WrittenArguments>,
+    /// Number of arguments that were read.
     read: usize,
     /// The part of the node's memory that the arguments take up, in bytes.
     held: u64,

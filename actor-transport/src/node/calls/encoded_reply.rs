@@ -93,7 +93,8 @@ impl EncodedReply {
             let verdict = self.judge.as_ref().and_then(|judge| judge(error));
             encoded.report = Some(Box::new(ErrorReport { json, verdict, class }));
         } else if let Some(ReplyTo::Gateway(_)) = self.to {
-            // The gateway chooses the status by the error itself, which its JSON may not give back.
+            // The gateway needs the error's value to choose the status, and may not be able to decode that from the JSON.
+            // So it gets the binary encoding, too.
             let binary = self.encode(encodable, AS_BINARY).unwrap_or_default().body;
             let json = std::mem::replace(&mut encoded.body, binary);
             encoded.report = Some(Box::new(ErrorReport { json, verdict: None, class }));

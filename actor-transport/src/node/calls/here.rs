@@ -64,8 +64,9 @@ async fn await_room(
     }
     let withdraw = OnDrop(|| _ = actor.withdraw(message));
     let has_room = before(inner.runtimes.sleep_until(header.end()), room).await.is_some();
-    // It owns nothing.
+    // The future was not dropped, so disarm the guard. It owns nothing, so this leaks nothing.
     std::mem::forget(withdraw);
+    // A message that can no longer be withdrawn has begun, so it counts as delivered.
     if has_room || !actor.withdraw(message) { Ok(()) } else { Err(header.deadline_passed(Outcome::NotExecuted)) }
 }
 

@@ -31,7 +31,7 @@ pub(crate) struct CatchingUp {
 
 #[derive(Default)]
 struct WaitingRequests {
-    /// Each sends its request.
+    /// The functions that send the requests, in the order of the requests.
     by_number: BTreeMap<u64, Box<dyn FnOnce() + Send>>,
     last_number: u64,
 }
@@ -81,6 +81,7 @@ impl Inner {
         let (sender, mut sent) = oneshot::channel();
         let send: Box<dyn FnOnce() + Send> = Box::new(move || {
             if !sender.is_closed() {
+                // The first poll sends the request, so it happens here, in order. The caller then gets the future back.
                 if let Some(result) = now_or_never(request.as_mut()) {
                     request = Box::pin(std::future::ready(result));
                 }
@@ -111,6 +112,7 @@ impl Inner {
                 if unsent.is_some() {
                     return Err(call.deadline_passed(Outcome::NotExecuted));
                 }
+                // `release` has just taken the request, and is about to hand it back.
                 sent.await
             }
         };
@@ -121,6 +123,7 @@ impl Inner {
 impl CatchingUp {
     /// Sends the waiting requests, and lets later ones pass.
     fn release(&self) {
+        // New requests keep queueing while these are sent, so that none overtakes an earlier one.
         loop {
             let mut waiting = lock(&self.waiting);
             let requests = mem::take(&mut waiting.by_number);

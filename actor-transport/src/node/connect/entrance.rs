@@ -34,6 +34,7 @@ pub(super) struct Entrance {
     refusals: Arc<Semaphore>,
 }
 
+/// The number of open connections: in total, and by network.
 type OpenConnections = Mutex<(usize, HashMap<String, usize>)>;
 
 /// A slot for one connection, freed on drop.
@@ -45,7 +46,7 @@ pub(super) struct ConnectionSlot {
 impl Entrance {
     pub(super) fn new(inner: &Inner, listener: Option<&Address>) -> Self {
         let limit = inner.limits.connections_per_address_max;
-        // The clients on this machine are not one stranger, unless the user has lowered the limit.
+        // All clients on this machine share an address, so the limit applies to them only if the user has lowered it.
         let is_lowered = limit < Limits::default().connections_per_address_max;
         let is_local = listener.is_some_and(|address| inner.is_local(address));
         Self {

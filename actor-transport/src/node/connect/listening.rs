@@ -15,7 +15,8 @@ use actor_wire::{
 
 use crate::node::{Link, runtimes::Runtimes};
 
-/// The future that owns a listener. Aborting its task would free the address only some time later.
+/// The future that owns a listener. It is shared, so that `stop` can drop it at once. Aborting its task would free the
+/// address only some time later.
 type Accepting = Mutex<Option<BoxFuture<'static, ()>>>;
 
 #[derive(Default)]

@@ -29,6 +29,7 @@ pub(crate) struct Resolver(Mutex<HashMap<Address, Vec<BegunLookUp>>>);
 
 impl Resolver {
     pub(crate) async fn sockets_of(&self, transport: &Arc<dyn Transport>, address: &Address) -> Sockets {
+        // Continue a look-up that an earlier dial has given up, if there is one.
         let mut earlier = lock(&self.0).get_mut(address).and_then(Vec::pop).filter(|(begun, _)| is_recent(*begun));
         match earlier.as_mut().and_then(|(_, answer)| now_or_never(answer.as_mut())) {
             Some(Ok(sockets)) => return Ok(sockets),

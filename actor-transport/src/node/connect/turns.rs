@@ -20,8 +20,11 @@ pub(crate) struct Turns {
 
 #[derive(Default)]
 struct TurnQueue {
+    /// The number of the next connection. Smaller numbers are older.
     next: u64,
+    /// Number of connections that have a turn, over all addresses.
     having: usize,
+    /// Number of connections that wait for one.
     waiting: usize,
     addresses: HashMap<String, Visitors>,
 }
@@ -63,6 +66,7 @@ impl Turns {
         visitors.waiting.push_back((number, sender));
         let here = visitors.having.len();
         state.waiting += 1;
+        // Taking a turn from an address that has just one more would only swap their numbers.
         if state.having < self.at_once_max || state.take_from_address_above(here + 1) {
             state.give(remote);
         }

@@ -53,6 +53,7 @@ impl Link {
         self.promise_end(is_arriving).is_some()
     }
 
+    /// Returns until when the peer may send messages. A message that `is_arriving` extends that time.
     fn promise_end(&self, is_arriving: bool) -> Option<Instant> {
         let promise = self.state::<PromisedUntil>();
         let end = &mut *lock(&promise.0);
@@ -73,11 +74,13 @@ pub(crate) async fn await_promises(inner: &Inner) {
     }
 }
 
+/// Waits until the promise to one peer has run out, and a round trip that began afterwards has returned.
 async fn keep_promise(link: Arc<Link>) {
     let inner = &link.inner;
     let is_promised = |instance: &u64| {
         inner.kept.is_name_number(*instance) || inner.actors.get(*instance).is_some_and(|actor| actor.is_stored())
     };
+    // `true` while a part of a large message for a service or an entity has arrived.
     let has_part = || link.session.peek(Session::casts_arriving).iter().any(is_promised);
     // A peer that has long been sending other things has no message under way, unless one is behind its calls. Such a peer
     // need not send a receipt. The promise has reached it within `silence_max`, or else its connection would have ended.
@@ -94,6 +97,7 @@ async fn keep_promise(link: Arc<Link>) {
         if now() < end {
             sleep_until(end.min(later(now(), ARRIVAL_POLL)).into()).await;
         } else if asked_at.is_some_and(|asked_at| asked_at >= end) {
+            // The round trip began after the end, so all messages have arrived, unless the promise was extended since.
             lock(&link.state::<PromisedUntil>().0).take_if(|latest| *latest == end);
         } else {
             let begun = now();
@@ -126,6 +130,7 @@ pub(crate) fn give_receipt(link: &Arc<Link>) {
     }
 }
 
+/// Waits until no message that a forwarder has queued for the peer could be overtaken by the receipt.
 async fn await_departures(link: &Link) {
     let mut pauses = DEPARTURE_POLLS;
     let mut awaited = None;

@@ -19,7 +19,7 @@ const RECEIPT_POLL: Duration = Duration::from_millis(5);
 const ROUND_TRIP_POLLS: Pauses = Pauses::new(Duration::from_millis(1), Duration::from_millis(50));
 /// Pause between checks whether a connection has a moment without calls, in which the node can say goodbye.
 const GOODBYE_POLL: Duration = Duration::from_millis(1);
-/// Time to find such a moment, and again the least time for the peers to close their connections.
+/// Time to find such a moment. Afterwards, the peers have at least as long to close their connections.
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 /// After the goodbye, the node stops waiting for peers that send nothing for this long.
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
@@ -67,6 +67,8 @@ pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant) {
     }
 }
 
+/// Returns `true` if the peer has received everything. Once the finite streams have ended, this cuts the endless ones,
+/// and asks for a receipt.
 fn has_finished(session: &mut Session) -> bool {
     if session.sends_streams() {
         return false;
@@ -120,6 +122,7 @@ pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
 
 /// Waits until the messages that have not left a closed node are dead letters. The process may end next.
 pub(crate) async fn await_reports(inner: &Inner) {
+    // Each task that delivers or reports a message holds a clone. The wait goes on as long as their number falls.
     let left = || Arc::strong_count(&inner.deliveries) - 1;
     let mut least = usize::MAX;
     let mut deadline = now();

@@ -102,6 +102,7 @@ impl MemoryShare {
         self.change_held(change);
     }
 
+    /// Adds `change` to this connection's count only, and updates the number of holders.
     fn change_held(&self, change: u64) {
         let before = self.held.fetch_add(change, Ordering::Relaxed);
         let was_holder = before > SMALL;

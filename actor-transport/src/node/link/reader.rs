@@ -45,6 +45,7 @@ pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMu
 pub(crate) fn take_over(mut reader: Box<ReaderState>) {
     let link = &reader.guard.link;
     link.inner.runtimes.stalls.reader_blocked();
+    // The blocked task cannot end its round, for which a newer session of the peer would wait.
     link.session_order.end_round();
     reader.budget.spend();
     spawn(reader, ReaderStart::Takeover);
@@ -62,6 +63,7 @@ fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
 async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
     let mut is_serving = start == ReaderStart::Takeover;
     let link = &reader.guard.link.clone();
+    // Set when callers were woken for their replies, until the next read has returned.
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();
     if !is_serving {
@@ -109,12 +111,14 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         if stream.is_none() {
             looked = 0;
         }
+        // What has arrived on the first stream may be what a stream for large messages waits for, so retry those.
         if let Some(offset) = streams.bulk.iter().skip(looked).position(|bulk| bulk.waits) {
             *stream = Some(looked + offset);
             looked += offset + 1;
             continue;
         }
         looked = streams.bulk.len();
+        // Set if this task has let others run, which begins a new time slice.
         let mut waits = false;
         let (received_on, received) = poll_fn(|cx| {
             let received = streams.poll_receive(cx);

@@ -63,6 +63,7 @@ pub(crate) struct InboundStreams {
     turn: usize,
 }
 
+/// The received data of one stream.
 pub(crate) struct InboundStream {
     /// `true` until the stream has ended.
     pub(crate) open: bool,
@@ -75,13 +76,15 @@ pub(crate) struct InboundStream {
 }
 
 impl InboundStreams {
+    /// Returns the stream for large messages with this number, or the first stream for `None`.
     pub(crate) fn get(&mut self, stream: ByteStreamId) -> &mut InboundStream {
         stream.and_then(|stream| self.bulk.get_mut(stream)).unwrap_or(&mut self.main)
     }
 
+    /// Reads from the next stream that has data. Returns that stream, and the number of bytes, which is 0 at its end.
     pub(crate) fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<(ByteStreamId, Result<usize, TransportError>)> {
         let mut receiver = lock(&self.link.receiver);
-        // Without it, the link is closed, and this task is aborted.
+        // The receiver is gone only if the link is closed, and then this task is being aborted.
         let Some(receiver) = receiver.as_mut() else { return Poll::Pending };
         for _ in 0..=self.bulk.len() {
             let stream = self.turn.checked_sub(1);

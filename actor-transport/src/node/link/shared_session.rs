@@ -46,6 +46,7 @@ pub(crate) struct SharedSession {
     pub(crate) inbound: Arc<MemoryShare>,
     /// The session's share of the node's memory for data that waits to be sent.
     pub(crate) outbound: Arc<MemoryShare>,
+    /// When the session was created.
     pub(crate) begun: Instant,
 }
 
@@ -64,7 +65,7 @@ pub(crate) enum ReaderStage {
     Reading,
     /// It serves the peer's calls, and sends the replies when it has finished.
     Serving,
-    /// The callers that it has woken run. If none of them sends, the reader wakes the writer afterwards.
+    /// It waits while the callers run that it has woken. If none of them sends, it wakes the writer afterwards.
     Waking,
 }
 
@@ -76,7 +77,7 @@ pub(crate) enum SentBy {
     /// The last of the callers whose replies have arrived together, since most of them call again. A caller sends
     /// earlier if there is enough for a write. So 64 calls in flight take two writes, and a lone caller never waits.
     LastCaller,
-    /// No task yet: the operation adds no data, or its task goes on with another one, which decides.
+    /// No task yet: either the operation adds no data, or the same task runs another operation next.
     NextOperation,
 }
 
@@ -94,6 +95,7 @@ impl SharedSession {
         }
     }
 
+    /// Reads from the session. Wakes no task, and sends nothing.
     pub(crate) fn peek<R>(&self, look: impl FnOnce(&Session) -> R) -> R {
         look(&self.lock().session)
     }
@@ -115,7 +117,7 @@ impl SharedSession {
         news.take_from(&mut state.session);
         let replies = news.deliveries.iter().filter(|delivery| delivery.reply.is_some()).count();
         if replies > 0 {
-            // Under the lock, so that no caller takes itself for the last one.
+            // Counted under the lock, so that no caller concludes too early that it is the last one.
             self.untaken.fetch_add(replies, Ordering::Relaxed);
             state.has_replies = true;
         }
@@ -142,6 +144,7 @@ impl SharedSession {
             if has_served {
                 state.session.make_room_for_casts(|| self.inbound.is_plentiful());
             }
+            // If a deadline has moved, the writer has to run anyway to set its timer.
             let sends = has_served && !state.session.timeout_moved();
             self.unlock(state, if sends { SentBy::ThisTask } else { SentBy::Writer });
         }
@@ -167,11 +170,12 @@ impl SharedSession {
     /// Ends an operation. This is the only place that decides which task sends.
     fn unlock(&self, mut state: MutexGuard<'_, SessionState>, sent_by: SentBy) {
         let SessionState { session, reader, has_replies, stalled_bytes } = &mut *state;
-        // A new call changes nothing of what was received.
+        // `LastCaller` is for new calls, which do not change the amount of received data.
         if !matches!(sent_by, SentBy::LastCaller) {
             self.inbound.report(session.buffered_bytes());
         }
         self.outbound.report(session.unsent_bytes() + *stalled_bytes);
+        // A busy reader looks for data when it has finished, so no other task has to be woken for it.
         let is_due = *reader == ReaderStage::Reading && session.wants_transmit();
         let sends = match sent_by {
             SentBy::Writer | SentBy::NextOperation => false,
@@ -195,6 +199,7 @@ impl SharedSession {
         }
     }
 
+    /// Releases the lock, and then delivers the replies and wakes the tasks that the operation has left in the session.
     #[inline(never)]
     fn notify(&self, mut state: MutexGuard<'_, SessionState>) {
         let mut news = Notifications::default();
@@ -245,6 +250,7 @@ impl SharedSession {
     /// have missed the latest data.
     #[inline(never)]
     pub(crate) fn flush_now(&self) {
+        // This task does not wait for the transport, so it registers no waker.
         let cx = &mut Context::from_waker(Waker::noop());
         let is_done = match self.outbox.try_lock() {
             Ok(mut outbox) => matches!(self.flush(&mut outbox, cx), Flushed::Done),
@@ -260,6 +266,7 @@ impl SharedSession {
         self.flush(&mut self.outbox(), cx)
     }
 
+    /// Flushes the outbox. Bytes that stay in it keep counting towards the node's memory.
     fn flush(&self, outbox: &mut Outbox, cx: &mut Context<'_>) -> Flushed {
         let flushed = outbox.flush(cx, |outbox| self.fill(outbox));
         let stalled_bytes = if matches!(flushed, Flushed::Done) { 0 } else { outbox.len() };
@@ -334,7 +341,7 @@ pub(crate) struct Outbox {
     sender: Option<Box<dyn Sender>>,
     pub(crate) main: VecDeque<Bytes>,
     pub(crate) bulk: Vec<VecDeque<Bytes>>,
-    /// The progress of each stream.
+    /// The progress of each stream: first that of `main`, then those of `bulk`.
     progress: Vec<StreamProgress>,
     /// `true` if a stream is pending.
     has_pending: bool,
@@ -410,7 +417,7 @@ impl Outbox {
                 match polled {
                     Poll::Ready(Ok(())) => has_sent = true,
                     Poll::Ready(Err(error)) => return Flushed::Failed(error),
-                    // The progress of other streams does not count.
+                    // Only the first stalled stream is reported, so that the progress of others cannot hide its stall.
                     Poll::Pending => stalled = stalled.or(Some((stream, *taken))),
                 }
             }

@@ -19,7 +19,8 @@ use crossbeam_utils::atomic::AtomicCell;
 
 use super::reader_state::ReaderState;
 
-/// Without a destructor, a plain store puts it into a slot. It is `None` again when [`offer`] returns.
+/// A reader's state. It has no destructor, so storing it needs no code to drop the old value. That leaks nothing,
+/// because each place is `None` again when [`offer`] returns.
 type Offered = ManuallyDrop<Option<Box<ReaderState>>>;
 const NOTHING: Offered = ManuallyDrop::new(None);
 
@@ -51,6 +52,7 @@ pub(crate) fn offer<R>(reader: &mut Option<Box<ReaderState>>, call: impl FnOnce(
     impl Drop for TakeBack<'_> {
         #[inline]
         fn drop(&mut self) {
+            // Unless `allow` was called, the state is still offered. Otherwise it is in the slot, or was taken over.
             *self.0 = ManuallyDrop::into_inner(OFFERED.replace(NOTHING)).or_else(|| {
                 SLOT.with(|slot| {
                     slot.step();

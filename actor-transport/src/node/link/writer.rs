@@ -45,16 +45,18 @@ pub(crate) fn remind(link: &Arc<Link>) {
     if link.writer_turns.remind() < REMINDERS_MAX { link.session.writer.notify_one() } else { start(link) }
 }
 
+/// Sends data and handles timeouts until the link ends, or until this writer is replaced. `number` identifies it.
 async fn write(guard: LinkGuard, number: u32) {
     let link = &guard.link;
     let mut wake_at = None;
     let mut woken_by = WokenBy::Work;
     // Since when the transport has been stalled, and how often it had taken data by then.
     let mut stalled: Option<(Instant, u64)> = None;
+    // `true` if the link has closed and all its data was sent.
     let is_flushed = loop {
         let is_timer = woken_by == WokenBy::Timer;
-        // Callers that are ready to run append their calls first, so that one write sends all of them. Without this, a
-        // link with 64 calls in flight managed a third of the calls per second.
+        // Callers that are ready to run append their calls first, so that one write sends all of them. With 64 calls
+        // in flight, this triples the calls per second.
         let is_complete = link.writer_turns.take_hurry() && !link.session.expects_callers();
         let yields = if is_timer || is_complete { 0 } else { YIELDS_MAX };
         for _ in 0..yields {
@@ -71,6 +73,7 @@ async fn write(guard: LinkGuard, number: u32) {
         tell_ends(link);
         // Read once: if the process is paused during this turn, the next one notices that it is late.
         let began = now();
+        // The time by which this task is late does not count as a stall of the transport.
         if let Some((since, _)) = &mut stalled
             && let Some(planned) = wake_at
         {
@@ -115,7 +118,7 @@ async fn write(guard: LinkGuard, number: u32) {
                 break false;
             }
         }
-        // The peer has had its time, so the connection is not kept for it.
+        // After a timeout, do not wait any longer for the peer to take the remaining data.
         if has_timed_out {
             break false;
         }
@@ -143,7 +146,8 @@ async fn write(guard: LinkGuard, number: u32) {
     drop(guard);
 }
 
-/// Returns how long the transport may take no bytes. However patient a link was, its end is not.
+/// Returns how long the transport may take no bytes. An open link may have a limit of its own, but a closed one
+/// always has the node's.
 fn stall_max(link: &Link) -> Duration {
     if link.is_closed() {
         link.inner.limits.write_stall_max
@@ -152,7 +156,8 @@ fn stall_max(link: &Link) -> Duration {
     }
 }
 
-/// Returns `true` if this node would lose more than an idle connection, should a short pause of the peer end it.
+/// Returns `true` if this node would lose more than an idle connection if the link ended. Such a link does not rest,
+/// which means that it keeps pinging at the usual rate.
 fn is_depended_on(link: &Link) -> bool {
     let inner = &link.inner;
     let is_guest = false;

@@ -8,6 +8,7 @@ pub(crate) struct WriterTurns {
     writer: AtomicU32,
     /// How often the watchdog has woken it since its last turn.
     reminders: AtomicU32,
+    /// Set while the writer need not wait for more replies before it sends.
     is_hurried: AtomicBool,
 }
 
@@ -39,6 +40,7 @@ impl WriterTurns {
         self.is_hurried.swap(false, Relaxed)
     }
 
+    /// Returns `true` if the watchdog has woken the writer, and that has not run since.
     pub(crate) fn is_awaited(&self) -> bool {
         self.reminders.load(Relaxed) > 0
     }

@@ -158,6 +158,7 @@ impl<T> Publisher<T> {
     }
 }
 
+/// Returns `true` while the subscriber's stream exists. It holds the only other reference to the queue.
 fn is_subscribed<T>(queue: &Arc<Mutex<Queue<T>>>) -> bool {
     Arc::strong_count(queue) > 1
 }
@@ -228,6 +229,7 @@ impl<T> Stream for Subscription<T> {
             Some(End::Unloaded) => Some(stopped),
             Some(End::TooSlow) => Some(SystemError::Overloaded { what: "the subscriber was too slow".into() }),
         };
+        // An error is reported only once. After it, the stream just ends.
         queue.end = Some(End::Finished);
         Poll::Ready(error.map(Err))
     }

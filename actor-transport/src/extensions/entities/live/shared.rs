@@ -185,8 +185,10 @@ impl Evaluating {
     async fn run(&self, mut evaluate: Evaluate) -> SystemError {
         let mut states = self.feed.state.clone();
         let mut shifts = self.feed.shifts.clone();
+        // The version of the entity at the last evaluation, and its count of changes of who is present.
         let mut evaluated = None;
         let mut visits = 0;
+        // The version at which an error of the method has made the users leave.
         let mut left_at = None;
         let mut pauses = Pauses::OF_CALLS;
         while states.has_changed().is_ok() {
