@@ -54,7 +54,9 @@ impl Pipe {
             state.closed = true;
             [state.receiver.take(), state.sender.take()]
         };
-        wakers.into_iter().for_each(wake);
+        for waker in wakers {
+            wake(waker);
+        }
     }
 }
 
@@ -117,7 +119,8 @@ impl Sender for PipeSender {
             if !batch.is_empty() {
                 state.sender = Some(cx.waker().clone());
             }
-            (if moved { state.receiver.take() } else { None }, batch.is_empty())
+            let receiver = if moved { state.receiver.take() } else { None };
+            (receiver, batch.is_empty())
         };
         wake(receiver);
         if done { Poll::Ready(Ok(())) } else { Poll::Pending }

@@ -100,7 +100,11 @@ impl Driver {
     fn follow_announcements(&self) -> JoinSet<()> {
         let info = self.server.client.server_info();
         let is_in_cluster = info.cluster.is_some() || !info.connect_urls.is_empty();
-        is_in_cluster.then(|| follow(self.servers.clone(), self.server.authority.clone())).into_iter().collect()
+        let mut task = JoinSet::new();
+        if is_in_cluster {
+            task.spawn(follow(self.servers.clone(), self.server.authority.clone()));
+        }
+        task
     }
 
     async fn execute(&mut self, command: Command) -> Result<(), Lost> {
@@ -145,7 +149,8 @@ impl Driver {
     async fn move_to(&mut self, server: Server) -> Result<(), Lost> {
         let mut subscribers = Vec::new();
         for (subject, _) in &self.subscribers {
-            subscribers.push((subject.clone(), server.client.subscribe(subject.clone()).await.map_err(|_| Lost)?));
+            let subscriber = server.client.subscribe(subject.clone()).await.map_err(|_| Lost)?;
+            subscribers.push((subject.clone(), subscriber));
         }
         server.client.flush().await.map_err(|_| Lost)?;
         self.server.client.flush().await.map_err(|_| Lost)?;

@@ -45,7 +45,8 @@ impl Login {
         };
         match self {
             Self::Password { user, password } => {
-                (options["user"], options["pass"]) = (user.clone().into(), password.clone().into())
+                options["user"] = user.clone().into();
+                options["pass"] = password.clone().into();
             }
             Self::Token(token) => options["auth_token"] = token.clone().into(),
             Self::Seed(seed) => options["nkey"] = sign(seed)?.into(),
@@ -56,7 +57,8 @@ impl Login {
                 let is_value =
                     |lines: &&[&str]| lines.iter().map(|line| line.starts_with("---")).eq([true, false, true]);
                 let mut values = lines.windows(3).filter(is_value).map(|lines| lines[1]).filter(|it| !it.is_empty());
-                let (jwt, seed) = values.next().zip(values.next()).ok_or(io::ErrorKind::InvalidData)?;
+                let jwt = values.next().ok_or(io::ErrorKind::InvalidData)?;
+                let seed = values.next().ok_or(io::ErrorKind::InvalidData)?;
                 sign(seed)?;
                 options["jwt"] = jwt.into();
             }

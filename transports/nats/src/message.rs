@@ -54,7 +54,9 @@ fn payload(kind: Kind, position: u64, content: &[&[u8]]) -> Bytes {
     message.put_u32_le(0);
     message.put_u8(kind as u8);
     message.put_u64_le(position);
-    content.iter().for_each(|piece| message.put_slice(piece));
+    for piece in content {
+        message.put_slice(piece);
+    }
     let (checksum, checked) = message.split_at_mut(4);
     checksum.copy_from_slice(&crc32fast::hash(checked).to_le_bytes());
     message.freeze()

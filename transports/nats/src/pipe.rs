@@ -116,7 +116,8 @@ impl Pipe {
                 if state.peer.is_some() || state.closed.is_some() {
                     return Err(());
                 }
-                (state.peer, state.sendable) = (reply.cloned(), sendable);
+                state.peer = reply.cloned();
+                state.sendable = sendable;
             }
             Some((Kind::Data, position, bytes)) => state.add(position, &bytes),
             Some((Kind::Grant, sendable, _)) => state.sendable = state.sendable.max(sendable),
@@ -174,7 +175,8 @@ impl Pipe {
         into.put_slice(state.input.get(..length).unwrap_or_default());
         state.input.advance(length);
         let read = state.received - state.input.len() as u64;
-        if read + state.window - state.granted < state.window / 4 || state.end.is_some() {
+        let grantable = read + state.window - state.granted;
+        if grantable < state.window / 4 || state.end.is_some() {
             return Poll::Ready(Ok(None));
         }
         let is_used_up = state.granted - state.received < state.window / 2;
@@ -193,9 +195,12 @@ impl Pipe {
             return Poll::Ready(Err(fault.clone()));
         }
         let length = state.sendable.saturating_sub(state.sent).min(length_max as u64);
-        let Some(peer) = state.peer.clone().filter(|_| length > 0) else {
-            state.writer = Some(cx.waker().clone());
-            return Poll::Pending;
+        let peer = match &state.peer {
+            Some(peer) if length > 0 => peer.clone(),
+            _ => {
+                state.writer = Some(cx.waker().clone());
+                return Poll::Pending;
+            }
         };
         let position = state.sent;
         state.sent += length;
@@ -244,7 +249,12 @@ impl PipeState {
     }
 
     fn wake(&mut self) {
-        self.reader.take().into_iter().chain(self.writer.take()).for_each(Waker::wake);
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
+        }
+        if let Some(writer) = self.writer.take() {
+            writer.wake();
+        }
     }
 }
 

@@ -92,7 +92,7 @@ impl Routes {
             }
             _ => false,
         };
-        reply.filter(|_| !is_taken)
+        if is_taken { None } else { reply }
     }
 
     /// Handles a complaint of the server, such as `Permissions Violation for Publish to "subject"`.

@@ -75,7 +75,8 @@ impl Servers {
     /// Connects to the first server that accepts this node. If none does, returns the error of the first.
     pub(crate) async fn connect(&self) -> Result<Server, TransportError> {
         let order = lock(&self.order).clone();
-        self.connect_in_order(&order, if order.len() == 1 { CONNECT_TIME_MAX } else { TURN_TIME_MAX }).await
+        let patience = if order.len() == 1 { CONNECT_TIME_MAX } else { TURN_TIME_MAX };
+        self.connect_in_order(&order, patience).await
     }
 
     /// Connects to another server than the one at `authority` with this id, which retires. Tries until one accepts.

@@ -33,7 +33,10 @@ pub(crate) fn is_port_closed(error: &TransportError) -> bool {
 }
 
 fn refusal(code: u64) -> Option<Refusal> {
-    let alert = ALERTS.contains(&code).then_some(code & 0xff)?;
+    if !ALERTS.contains(&code) {
+        return None;
+    }
+    let alert = code & 0xff;
     refusal_of_alert(AlertDescription::from(u8::try_from(alert).ok()?))
 }
 

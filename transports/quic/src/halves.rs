@@ -67,7 +67,10 @@ impl<S: Send> Late<S> {
                 cx.waker().wake_by_ref();
             }
         }
-        self.streams.get_mut(stream).map_or(Poll::Pending, |stream| Poll::Ready(Ok(stream)))
+        match self.streams.get_mut(stream) {
+            Some(stream) => Poll::Ready(Ok(stream)),
+            None => Poll::Pending,
+        }
     }
 }
 
@@ -111,7 +114,8 @@ impl Receiver for QuicReceiver {
 }
 
 fn receive(stream: &mut RecvStream, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
-    let read = ready!(pin!(stream.read_chunk(READ_LENGTH, true)).poll(cx));
+    let is_ordered = true;
+    let read = ready!(pin!(stream.read_chunk(READ_LENGTH, is_ordered)).poll(cx));
     received(read.map(|chunk| chunk.map(|chunk| chunk.bytes)), into)
 }
 

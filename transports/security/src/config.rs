@@ -147,7 +147,8 @@ impl Tls {
 
     fn new(identity: Option<Identity>, trust: Trust) -> Result<Self, CertificateError> {
         let spiffe = SpiffeServers::default();
-        let current = Arc::new(Current::new(identity.as_ref(), &trust, false, &spiffe)?);
+        let takes_anonymous = false;
+        let current = Arc::new(Current::new(identity.as_ref(), &trust, takes_anonymous, &spiffe)?);
         let state = State { identity, trust, takes_anonymous: false, spiffe, current };
         Ok(Self { shared: Arc::new(RwLock::new(state)), files: None })
     }

@@ -91,7 +91,7 @@ impl DevelopmentCa {
     pub fn save(&self, directory: impl AsRef<Path>) -> Result<(), CertificateError> {
         let directory = directory.as_ref();
         self.write_to(directory)?;
-        write(&directory.join(KEY_FILE), &self.issuer.key().serialize_pem(), true)
+        write(&directory.join(KEY_FILE), &self.issuer.key().serialize_pem(), Secrecy::Private)
     }
 
     /// Issues a certificate for the node with this name, for `localhost`, and for the loopback addresses.
@@ -136,7 +136,7 @@ impl DevelopmentCa {
     /// # Errors
     /// If the file cannot be written.
     pub fn write_to(&self, directory: impl AsRef<Path>) -> Result<(), CertificateError> {
-        write(&directory.as_ref().join(CERTIFICATE_FILE), &self.certificate, false)
+        write(&directory.as_ref().join(CERTIFICATE_FILE), &self.certificate, Secrecy::Public)
     }
 }
 
@@ -180,8 +180,8 @@ impl IssuedCertificate {
     /// If a file cannot be written.
     pub fn write_to(&self, directory: impl AsRef<Path>) -> Result<(), CertificateError> {
         let directory = directory.as_ref();
-        write(&directory.join(format!("{}.pem", self.name)), &self.certificate, false)?;
-        write(&directory.join(format!("{}.key", self.name)), &self.key, true)
+        write(&directory.join(format!("{}.pem", self.name)), &self.certificate, Secrecy::Public)?;
+        write(&directory.join(format!("{}.key", self.name)), &self.key, Secrecy::Private)
     }
 }
 
@@ -197,16 +197,23 @@ impl std::fmt::Debug for IssuedCertificate {
     }
 }
 
-fn write(path: &Path, text: &str, is_private: bool) -> Result<(), CertificateError> {
+#[derive(Clone, Copy)]
+enum Secrecy {
+    Public,
+    /// On Unix, a new file can be read only by its owner.
+    Private,
+}
+
+fn write(path: &Path, text: &str, secrecy: Secrecy) -> Result<(), CertificateError> {
     let mut options = fs::OpenOptions::new();
     options.write(true).create(true).truncate(true);
     #[cfg(unix)]
-    if is_private {
+    if matches!(secrecy, Secrecy::Private) {
         use std::os::unix::fs::OpenOptionsExt;
         options.mode(0o600);
     }
     #[cfg(not(unix))]
-    let _ = is_private;
+    let _ = secrecy;
     let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| CertificateError::File { path: path.to_owned(), error })
 }

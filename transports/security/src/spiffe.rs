@@ -42,5 +42,8 @@ pub(crate) fn trust_domain(id: &str) -> Option<&str> {
             && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte))
     };
     let domain = parts.next().filter(|domain| is_valid(domain))?;
-    id.get(..SCHEME.len() + domain.len()).filter(|_| parts.all(is_valid))
+    if !parts.all(is_valid) {
+        return None;
+    }
+    id.get(..SCHEME.len() + domain.len())
 }

@@ -73,6 +73,9 @@ fn unmapped(kind: &str) -> Option<u32> {
     // Each line maps a range of ids, and ends with its length.
     let map = read(format!("/proc/self/{kind}_map"));
     let mapped: u64 = map.lines().filter_map(|line| line.split_whitespace().last()?.parse::<u64>().ok()).sum();
-    (mapped < u64::from(u32::MAX))
-        .then(|| read(format!("/proc/sys/kernel/overflow{kind}")).trim().parse().unwrap_or(OVERFLOW_ID))
+    if mapped >= u64::from(u32::MAX) {
+        return None;
+    }
+    let overflow_id = read(format!("/proc/sys/kernel/overflow{kind}"));
+    Some(overflow_id.trim().parse().unwrap_or(OVERFLOW_ID))
 }
