@@ -55,8 +55,11 @@ impl Heap {
     #[must_use]
     pub fn counted() -> Option<Self> {
         let stats = INSTRUMENTED_SYSTEM.stats();
+        if stats.allocations == 0 {
+            return None;
+        }
         // Other threads can allocate and free between these loads, so the figures can be slightly off.
-        (stats.allocations > 0).then(|| Self {
+        Some(Self {
             bytes: stats.bytes_allocated.saturating_sub(stats.bytes_deallocated),
             pieces: stats.allocations.saturating_sub(stats.deallocations),
             allocations: stats.allocations + stats.reallocations,

@@ -175,7 +175,8 @@ async fn accept(listener: TcpListener, target: String, faults: Faults, speeds: S
 async fn forward(client: TcpStream, target: String, handle: Handle, speeds: Speeds) {
     let Ok(server) = TcpStream::connect(target).await else { return };
     // Nagle's algorithm would add delays that the test did not ask for.
-    let _ = (client.set_nodelay(true), server.set_nodelay(true));
+    let _ = client.set_nodelay(true);
+    let _ = server.set_nodelay(true);
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();
     let there = mpsc::channel(PIECES_MAX);

@@ -79,8 +79,13 @@ impl ShakyStore {
 
     /// Puts another store behind a line that works until it is [set](Self::set_line).
     pub fn over(store: impl StateStore) -> Self {
-        let (requests, seen, line) = Default::default();
-        Self { store: Arc::new(store), is_steady: true, requests, seen, line }
+        Self {
+            store: Arc::new(store),
+            is_steady: true,
+            requests: Arc::default(),
+            seen: Arc::default(),
+            line: Arc::default(),
+        }
     }
 
     /// Returns the same store, behind a line of its own. Give each node one, to cut it off alone.

@@ -131,9 +131,10 @@ impl Plan<'_> {
     }
 
     pub(super) async fn start_with(self, build: impl Fn(NodeBuilder) -> NodeBuilder) -> (Node, Faults) {
-        let (again, address) = match self.address {
-            Some(address) => (true, address),
-            None => (false, self.ground.address(self.name)),
+        let was_in_use = self.address.is_some();
+        let address = match self.address {
+            Some(address) => address,
+            None => self.ground.address(self.name),
         };
         let began = Instant::now();
         self.ground.allow_lingering();
@@ -147,7 +148,7 @@ impl Plan<'_> {
                     return (node, faults);
                 }
                 // It can take a moment until an address is free again.
-                Err(_) if again && began.elapsed() < FREE_AFTER => sleep(Duration::from_millis(10)).await,
+                Err(_) if was_in_use && began.elapsed() < FREE_AFTER => sleep(Duration::from_millis(10)).await,
                 Err(error) => panic!("a node cannot listen at {address}: {error}"),
             }
         }
@@ -199,7 +200,7 @@ async fn watch_timers(late: Arc<Mutex<Duration>>) {
 /// Runs a test on its own runtime. Afterwards, checks that no connection and no task is left, and that callers were
 /// told the truth.
 pub fn run(subject: impl TransportUnderTest, test: Test) {
-    run_case(Box::new(subject), test, false);
+    run_case(Box::new(subject), test, Health::Unknown);
 }
 
 /// The number of open files that the suite asks the operating system for.
@@ -211,15 +212,30 @@ pub type Case<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 /// A test of the suite.
 pub type Test = fn(&Ground) -> Case<'_>;
 
-/// Runs a test. If the transport `is_faulty`, a test that hangs is given up early.
-pub(super) fn run_case(subject: Box<dyn TransportUnderTest>, test: Test, is_faulty: bool) {
+/// What earlier tests have shown about the transport.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Health {
+    Unknown,
+    /// One of the tests named `streams` has failed.
+    Faulty,
+}
+
+/// Runs a test. If the transport is known to be faulty, a test that hangs is given up early.
+pub(super) fn run_case(subject: Box<dyn TransportUnderTest>, test: Test, health: Health) {
+    let is_faulty = health == Health::Faulty;
     // Many tests run at once, each with several nodes. macOS lets a process open only 256 files, unless it asks for more.
     let _ = rlimit::increase_nofile_limit(OPEN_FILES);
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     runtime.block_on(async {
         let patience = Patience::new(subject.patience());
         let hung_after = subject.patience().saturating_mul(if is_faulty { 2 } else { HUNG_AFTER });
-        let ground = Ground { subject, faults: Mutex::default(), ledger: Ledger::new(), patience, may_linger: AtomicBool::new(false) };
+        let ground = Ground {
+            subject,
+            faults: Mutex::default(),
+            ledger: Ledger::new(),
+            patience,
+            may_linger: AtomicBool::new(false),
+        };
         let late = Arc::new(Mutex::new(Duration::ZERO));
         // Measure on two tasks: the test can be delayed by its own work, and its calls by the work of others.
         let watching = tokio::spawn(watch_timers(late.clone()));
@@ -236,9 +252,10 @@ pub(super) fn run_case(subject: Box<dyn TransportUnderTest>, test: Test, is_faul
         watching.abort();
         let tasks = || Handle::current().metrics().num_alive_tasks();
         // A transport may have to wait until its last data is delivered.
-        let patience = match ground.may_linger.load(Ordering::Relaxed) && !is_faulty {
-            true => Patience::new(ground.subject.patience().saturating_mul(LINGERS_FOR)),
-            false => ground.patience.long(),
+        let patience = if ground.may_linger.load(Ordering::Relaxed) && !is_faulty {
+            Patience::new(ground.subject.patience().saturating_mul(LINGERS_FOR))
+        } else {
+            ground.patience.long()
         };
         let at_rest = patience.limit(async {
             while ground.open() > 0 || tasks() > 0 {

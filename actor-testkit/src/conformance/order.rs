@@ -73,7 +73,9 @@ pub async fn a_small_call_passes_large_ones_to_other_actors(ground: &Ground) {
         while let Some(call) = large.try_join_next() {
             call.unwrap();
         }
-        passed += usize::from(!large.is_empty());
+        if !large.is_empty() {
+            passed += 1;
+        }
     }
     assert!(passed > 0, "{passed} small calls went by while the large ones were under way");
 }

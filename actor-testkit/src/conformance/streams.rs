@@ -94,7 +94,7 @@ pub async fn thousands_of_small_pieces_arrive_as_one_stream(ground: &Ground) {
 
 fn cut(rest: &mut Bytes, length: usize) -> Option<Bytes> {
     let piece = rest.split_to(length.min(rest.len()));
-    (!piece.is_empty()).then_some(piece)
+    if piece.is_empty() { None } else { Some(piece) }
 }
 
 pub async fn a_piece_of_megabytes_arrives_whole(ground: &Ground) {

@@ -9,7 +9,7 @@ use actor_wire::lock;
 
 use super::{
     TransportUnderTest,
-    ground::{Test, run_case},
+    ground::{Health, Test, run_case},
 };
 use crate::failure_text::failure_text;
 
@@ -38,13 +38,13 @@ impl Verdicts {
     /// Runs the test with this name.
     pub fn test(&self, subjects: Subjects<'_>, name: &str, test: Test) {
         if let Some((_, verdict)) = self.streams.iter().zip(&self.verdicts).find(|((stream, _), _)| *stream == name) {
-            let verdict = lock(verdict).get_or_insert_with(|| judge(subjects, test, false)).clone();
+            let verdict = lock(verdict).get_or_insert_with(|| judge(subjects, test, Health::Unknown)).clone();
             return verdict.unwrap_or_else(|failure| panic!("{failure}"));
         }
         // nextest starts a process for each test, so each would have to run all those named `streams` again.
         let cause = if std::env::var_os("NEXTEST").is_none() { self.first_failure(subjects) } else { None };
-        let Some((stream, cause)) = cause else { return run_case(subjects(), test, false) };
-        if let Err(failure) = judge(subjects, test, true) {
+        let Some((stream, cause)) = cause else { return run_case(subjects(), test, Health::Unknown) };
+        if let Err(failure) = judge(subjects, test, Health::Faulty) {
             panic!(
                 "{cause}\n\nThat is the failure of `streams::{stream}`. Mend it first. This test then failed with: {failure}"
             );
@@ -56,19 +56,21 @@ impl Verdicts {
         let all = || self.streams.iter().zip(&self.verdicts);
         // Threads share the work: each skips the tests that another one runs.
         for ((_, test), verdict) in all() {
-            if verdict
-                .try_lock()
-                .is_ok_and(|mut free| free.get_or_insert_with(|| judge(subjects, *test, false)).is_err())
-            {
+            let Ok(mut verdict) = verdict.try_lock() else { continue };
+            if verdict.get_or_insert_with(|| judge(subjects, *test, Health::Unknown)).is_err() {
                 break;
             }
         }
-        all().find_map(|((name, test), verdict)| {
-            Some((*name, lock(verdict).get_or_insert_with(|| judge(subjects, *test, false)).clone().err()?))
-        })
+        for ((name, test), verdict) in all() {
+            let result = lock(verdict).get_or_insert_with(|| judge(subjects, *test, Health::Unknown)).clone();
+            if let Err(failure) = result {
+                return Some((*name, failure));
+            }
+        }
+        None
     }
 }
 
-fn judge(subjects: Subjects<'_>, test: Test, is_faulty: bool) -> Result<(), String> {
-    catch_unwind(AssertUnwindSafe(|| run_case(subjects(), test, is_faulty))).map_err(|panic| failure_text(&*panic))
+fn judge(subjects: Subjects<'_>, test: Test, health: Health) -> Result<(), String> {
+    catch_unwind(AssertUnwindSafe(|| run_case(subjects(), test, health))).map_err(|panic| failure_text(&*panic))
 }

@@ -60,7 +60,11 @@ impl Faults {
 
     /// Breaks all existing connections.
     pub fn reset(&self) {
-        self.change(|state| state.connections.values_mut().for_each(|connection| connection.is_broken = true));
+        self.change(|state| {
+            for connection in state.connections.values_mut() {
+                connection.is_broken = true;
+            }
+        });
     }
 
     /// Clears all faults. Stalled data is delivered; lost data stays lost.
@@ -92,7 +96,9 @@ impl Faults {
             change(&mut state);
             state.take_wakers()
         };
-        wakers.into_iter().for_each(Waker::wake);
+        for waker in wakers {
+            waker.wake();
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, FaultState> {
@@ -169,9 +175,11 @@ pub(crate) enum Step {
 impl FaultState {
     fn heal(&mut self) {
         for course in &mut self.courses {
-            (course.fault, course.fragment) = (None, None);
+            course.fault = None;
+            course.fragment = None;
         }
-        (self.connecting_stalls, self.connecting_fails) = (false, false);
+        self.connecting_stalls = false;
+        self.connecting_fails = false;
     }
 
     /// Takes the wakers of all waiting tasks.
@@ -234,7 +242,9 @@ impl Handle {
             open.is_broken = true;
             open.halves.each_mut().map(|half| half.waker.take())
         };
-        wakers.into_iter().flatten().for_each(Waker::wake);
+        for waker in wakers.into_iter().flatten() {
+            waker.wake();
+        }
     }
 }
 

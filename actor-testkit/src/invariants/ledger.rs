@@ -223,13 +223,14 @@ impl Drop for Entry {
 impl Record {
     fn violation(&self, call: u64, executed: bool, late_max: Duration) -> Option<Violation> {
         let CallEnd::Told(told, at) = self.end else {
-            return (self.end == CallEnd::Open).then_some(Violation::Unended { call });
+            return if self.end == CallEnd::Open { Some(Violation::Unended { call }) } else { None };
         };
         let by = at.saturating_duration_since(self.deadline);
         match (told, executed) {
             (Told::Acknowledged | Told::Failed(Outcome::Executed), false) => Some(Violation::NotExecuted { call }),
             (Told::Failed(Outcome::NotExecuted), true) => Some(Violation::Executed { call }),
-            _ => (by > late_max).then_some(Violation::Late { call, by }),
+            _ if by > late_max => Some(Violation::Late { call, by }),
+            _ => None,
         }
     }
 }

@@ -42,13 +42,15 @@ impl Mail {
     /// If the network `was_healthy`, the nodes know the fate of each message, so none may be counted twice.
     pub(super) fn check(&self, clerks: &[ActorId], was_healthy: bool) -> Vec<String> {
         let all = std::mem::take(&mut *lock(&self.0));
-        let violation = |clerk: &ActorId| {
-            let counts = all.get(&clerk.to_string())?;
+        let mut violations = Vec::new();
+        for clerk in clerks {
+            let Some(counts) = all.get(&clerk.to_string()) else { continue };
             let known = counts.ran + counts.reported;
-            (known < counts.accepted || (was_healthy && known > counts.accepted))
-                .then(|| format!("invariant 7: messages to {clerk} around a shutdown: {counts:?}"))
-        };
-        clerks.iter().filter_map(violation).collect()
+            if known < counts.accepted || (was_healthy && known > counts.accepted) {
+                violations.push(format!("invariant 7: messages to {clerk} around a shutdown: {counts:?}"));
+            }
+        }
+        violations
     }
 
     fn count(&self, clerk: String, add: fn(&mut Counts)) {

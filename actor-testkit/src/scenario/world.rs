@@ -139,7 +139,9 @@ impl World {
 
     pub(super) fn crash(&self, node: &Node) {
         for here in &mut self.lock().nodes {
-            here.take_if(|here| here.id() == node.id());
+            if here.as_ref().is_some_and(|here| here.id() == node.id()) {
+                *here = None;
+            }
         }
         self.network.crash(node);
     }
@@ -254,14 +256,17 @@ impl World {
         // A node that has crashed may have lost what it had received.
         let clerks = self.clerks_of(&nodes);
         sleep(Duration::from_secs(1)).await;
-        let mut violations = self.mail.check(&clerks, false);
+        let was_healthy = false;
+        let mut violations = self.mail.check(&clerks, was_healthy);
         for (from, to) in nodes.iter().flat_map(|from| nodes.iter().map(move |to| (from, to))) {
             // A break that was planned earlier may still lie ahead.
             self.network.break_after(from, to, u64::MAX / 2);
         }
         while !nodes.is_empty() {
             let living = self.clerks_of(&nodes);
-            nodes.iter().for_each(|node| self.post(node, &living, random.below(2000)));
+            for node in &nodes {
+                self.post(node, &living, random.below(2000));
+            }
             sleep(Duration::from_micros(random.below(8000))).await;
             nodes.remove(0).shutdown().await;
         }
@@ -270,8 +275,11 @@ impl World {
         while tasks() > 0 && Instant::now() < end {
             sleep(Duration::from_millis(50)).await;
         }
-        violations.extend(self.mail.check(&clerks, true));
-        violations.extend((tasks() > 0).then(|| format!("invariant 4: {} tasks are left", tasks())));
+        let was_healthy = true;
+        violations.extend(self.mail.check(&clerks, was_healthy));
+        if tasks() > 0 {
+            violations.push(format!("invariant 4: {} tasks are left", tasks()));
+        }
         violations
     }
 
