@@ -139,6 +139,7 @@ impl ShakyStore {
         request: impl Future<Output = Result<T, StoreError>> + Send + 'static,
     ) -> BoxFuture<'_, Result<T, StoreError>> {
         let number = self.requests.fetch_add(1, Ordering::Relaxed);
+        // A multiplicative hash scatters the faults, and the same seed repeats them.
         let luck = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         let (delay, has_answer) = match luck % 200 {
             _ if self.is_steady => (1, true),

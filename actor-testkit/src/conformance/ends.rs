@@ -63,7 +63,7 @@ async fn succeeds<T>(
 }
 
 /// A listener, and the means to connect to it.
-pub(super) struct Place {
+pub(super) struct TestListener {
     pub(super) dialer: Dialer,
     pub(super) listener: Box<dyn Listener>,
 }
@@ -75,7 +75,7 @@ pub(super) struct Dialer {
     pub(super) patience: Patience,
 }
 
-impl Place {
+impl TestListener {
     pub(super) async fn new(ground: &Ground) -> Self {
         let transport = ground.transport("server");
         let address = ground.address("server");

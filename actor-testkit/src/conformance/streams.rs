@@ -14,7 +14,7 @@ use tokio::{
 };
 
 use super::{
-    ends::{ConnectionEnd, FIRST, Incoming, Outgoing, Place, fail},
+    ends::{ConnectionEnd, FIRST, Incoming, Outgoing, TestListener, fail},
     ground::Ground,
     worker::pattern,
 };
@@ -25,7 +25,7 @@ const SHORT: Duration = Duration::from_millis(50);
 const UNREAD_MAX: usize = 256 << 20;
 
 pub async fn an_address_can_be_listened_on_and_connected_to(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let address = place.dialer.address.clone();
     for scheme in [ground.transport("server").scheme(), place.dialer.transport.scheme()] {
         if address.scheme() != scheme {
@@ -40,7 +40,7 @@ pub async fn an_address_can_be_listened_on_and_connected_to(ground: &Ground) {
 }
 
 pub async fn both_ends_say_alike_what_the_connection_proves(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let (dialed, accepted) = place.ends().await;
     let differs = |method: &str, why: &str| {
         let did = format!("`Connection::{method}` returned different values at the two ends of a connection.");
@@ -63,7 +63,7 @@ pub async fn both_ends_say_alike_what_the_connection_proves(ground: &Ground) {
 }
 
 pub async fn bytes_arrive_in_order_both_ways_at_once(ground: &Ground) {
-    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let (mut one, mut other) = TestListener::new(ground).await.ends().await;
     let flow = async |outgoing: &mut Outgoing, incoming: &mut Incoming, seed: usize| {
         let all = pattern(1 << 20, seed);
         let sending = async {
@@ -84,7 +84,7 @@ pub async fn bytes_arrive_in_order_both_ways_at_once(ground: &Ground) {
 }
 
 pub async fn thousands_of_small_pieces_arrive_as_one_stream(ground: &Ground) {
-    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let (mut one, mut other) = TestListener::new(ground).await.ends().await;
     let all = pattern(16_384, 5);
     let mut rest = all.clone();
     let pieces: Vec<_> = (0..).map_while(|at| cut(&mut rest, 1 + at % 7)).collect();
@@ -98,13 +98,13 @@ fn cut(rest: &mut Bytes, length: usize) -> Option<Bytes> {
 }
 
 pub async fn a_piece_of_megabytes_arrives_whole(ground: &Ground) {
-    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let (mut one, mut other) = TestListener::new(ground).await.ends().await;
     let all = pattern(5 << 20, 9);
     tokio::join!(one.outgoing.send([all.clone()]), other.incoming.expect_only(&all));
 }
 
 pub async fn pieces_of_nothing_are_passed_over(ground: &Ground) {
-    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let (mut one, mut other) = TestListener::new(ground).await.ends().await;
     one.outgoing.send([]).await;
     one.outgoing.send([Bytes::new(), Bytes::new()]).await;
     one.outgoing.send([Bytes::new(), Bytes::from_static(b"a"), Bytes::new(), Bytes::from_static(b"b")]).await;
@@ -112,7 +112,7 @@ pub async fn pieces_of_nothing_are_passed_over(ground: &Ground) {
 }
 
 pub async fn a_receiver_that_does_not_read_holds_its_sender_up(ground: &Ground) {
-    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let (mut one, mut other) = TestListener::new(ground).await.ends().await;
     let piece = pattern(64 << 10, 3);
     // It takes a moment until all buffers on the way are full.
     for _ in 0..fill(&mut one.outgoing, &piece, SHORT * 4).await {
@@ -135,7 +135,7 @@ async fn fill(outgoing: &mut Outgoing, piece: &Bytes, time: Duration) -> usize {
 }
 
 pub async fn data_added_while_a_send_is_blocked_is_sent_after_it(ground: &Ground) {
-    let (mut one, mut other) = Place::new(ground).await.ends().await;
+    let (mut one, mut other) = TestListener::new(ground).await.ends().await;
     let piece = |number: usize| pattern(256 << 10, number * 17);
     let mut batch = VecDeque::new();
     let mut added = 0;
@@ -162,7 +162,7 @@ pub async fn data_added_while_a_send_is_blocked_is_sent_after_it(ground: &Ground
 }
 
 pub async fn an_end_is_seen_behind_all_that_was_sent(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     for speaker_dialed in [true, false] {
         let (mut speaker, mut other) = ordered(place.ends().await, speaker_dialed);
         let all = pattern(100_000, 8);
@@ -182,7 +182,7 @@ fn ordered((dialed, accepted): (ConnectionEnd, ConnectionEnd), speaker_dialed: b
 
 /// A dropped node has no running tasks, but the data that it sent last must still arrive.
 pub async fn an_end_that_is_dropped_is_noticed_by_a_reader(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     for speaker_dialed in [true, false] {
         let (mut speaker, mut other) = ordered(place.ends().await, speaker_dialed);
         let last = pattern(1000, 4);
@@ -194,7 +194,7 @@ pub async fn an_end_that_is_dropped_is_noticed_by_a_reader(ground: &Ground) {
 }
 
 pub async fn a_receiver_that_waits_is_woken_by_the_end(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let (mut speaker, mut other) = place.ends().await;
     tokio::join!(other.incoming.expect_close(), speaker.outgoing.close());
     let (speaker, mut other) = place.ends().await;
@@ -202,7 +202,7 @@ pub async fn a_receiver_that_waits_is_woken_by_the_end(ground: &Ground) {
 }
 
 pub async fn an_end_that_is_dropped_is_noticed_by_a_writer(ground: &Ground) {
-    let (mut one, other) = Place::new(ground).await.ends().await;
+    let (mut one, other) = TestListener::new(ground).await.ends().await;
     drop(other);
     let noticing = async {
         // Data that is sent before the disconnection is noticed is lost.
@@ -219,7 +219,7 @@ pub async fn an_end_that_is_dropped_is_noticed_by_a_writer(ground: &Ground) {
 
 pub async fn connecting_to_an_address_without_a_listener_fails(ground: &Ground) {
     ground.allow_lingering();
-    let Place { dialer, listener } = Place::new(ground).await;
+    let TestListener { dialer, listener } = TestListener::new(ground).await;
     drop(listener);
     // Some transports fail only when the connection is used, or after a timeout.
     let attempt = async { dialer.try_dial().await?.incoming.try_receive().await };
@@ -236,7 +236,7 @@ pub async fn connecting_to_an_address_without_a_listener_fails(ground: &Ground) 
 }
 
 pub async fn an_address_can_be_reused_after_its_listener_was_dropped(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let ends = place.ends().await;
     let address = place.dialer.address.clone();
     drop((place, ends));
@@ -262,11 +262,11 @@ pub async fn an_address_can_be_reused_after_its_listener_was_dropped(ground: &Gr
         let did = format!("`Listener::address` returned {} for a listener at {address}.", listener.address());
         fail(did, "A listener at the address of an earlier one must return that address.");
     }
-    Place::of(ground, listener).ends().await;
+    TestListener::of(ground, listener).ends().await;
 }
 
 pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let (mut full, _unread) = place.ends().await;
     let (mut one, mut other) = place.ends().await;
     let piece = pattern(64 << 10, 3);
@@ -292,7 +292,7 @@ pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
 /// Clients connect faster than the listener accepts.
 pub async fn many_connect_at_once(ground: &Ground) {
     const CONNECTIONS: u8 = 40;
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let mut tasks = JoinSet::new();
     for number in 0..CONNECTIONS {
         let dialer = place.dialer.clone();
@@ -320,7 +320,7 @@ async fn join_all(mut tasks: JoinSet<()>) {
 
 pub async fn accepting_a_connection_does_not_wait_for_earlier_handshakes(ground: &Ground) {
     ground.allow_lingering();
-    let mut place = Place::new(ground).await;
+    let mut place = TestListener::new(ground).await;
     let dialer = place.dialer.clone();
     let slow = tokio::spawn(async move { dialer.try_dial().await });
     // Accept the connection, but do not establish it.
@@ -332,7 +332,7 @@ pub async fn accepting_a_connection_does_not_wait_for_earlier_handshakes(ground:
 }
 
 pub async fn an_accept_that_is_dropped_loses_no_connection(ground: &Ground) {
-    let Place { dialer, mut listener } = Place::new(ground).await;
+    let TestListener { dialer, mut listener } = TestListener::new(ground).await;
     for _ in 0..6 {
         // Poll each accept once and drop it, until one succeeds.
         let accepting = async {
@@ -369,7 +369,7 @@ pub async fn an_accept_that_is_dropped_loses_no_connection(ground: &Ground) {
 /// Dropped attempts are cleaned up, and the next attempt works normally.
 pub async fn a_connect_that_is_dropped_leaves_nothing(ground: &Ground) {
     ground.allow_lingering();
-    let Place { dialer, mut listener } = Place::new(ground).await;
+    let TestListener { dialer, mut listener } = TestListener::new(ground).await;
     let patience = ground.patience().clone();
     let accepting = tokio::spawn(async move {
         while let Ok(mut connection) = listener.accept().await {

@@ -61,6 +61,7 @@ impl Verdicts {
                 break;
             }
         }
+        // This pass waits for the skipped tests, so that all threads report the same failure.
         for ((name, test), verdict) in all() {
             let result = lock(verdict).get_or_insert_with(|| judge(subjects, *test, Health::Unknown)).clone();
             if let Err(failure) = result {
@@ -71,6 +72,7 @@ impl Verdicts {
     }
 }
 
+/// Runs a test, and returns the text of its panic as the error.
 fn judge(subjects: Subjects<'_>, test: Test, health: Health) -> Result<(), String> {
     catch_unwind(AssertUnwindSafe(|| run_case(subjects(), test, health))).map_err(|panic| failure_text(&*panic))
 }

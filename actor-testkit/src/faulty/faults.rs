@@ -142,7 +142,9 @@ struct FaultState {
 /// The state of one direction, for all connections.
 #[derive(Default)]
 struct Course {
+    /// The number of bytes after which the fault hits each connection, and the fault.
     fault: Option<(u64, Fault)>,
+    /// Most bytes that pass in one piece.
     fragment: Option<usize>,
     passed: u64,
 }

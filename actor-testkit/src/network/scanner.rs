@@ -44,6 +44,7 @@ pub(super) enum Seen {
 
 impl Scanner {
     pub(super) fn feed(&mut self, bytes: &[u8], seen: &mut Vec<Seen>) {
+        // A frame may arrive in pieces. Its incomplete start stays in `pending` until the next call.
         let mut input = std::mem::take(&mut self.pending);
         input.extend_from_slice(bytes);
         let mut rest = &input[..];
