@@ -78,6 +78,7 @@ impl Receiver for PipeReceiver {
             (std::mem::take(&mut state.pieces), std::mem::take(&mut state.length), state.sender.take())
         };
         wake(sender);
+        // A piece that is not shared can replace an empty buffer, which saves a copy.
         for piece in pieces {
             match piece.try_into_mut() {
                 Ok(piece) if into.is_empty() => *into = piece,

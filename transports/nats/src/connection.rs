@@ -25,7 +25,7 @@ pub(crate) enum Security {
     Tls(transport_security::Tls),
 }
 
-/// Each message has a checksum already.
+/// Frames need no checksum, because each NATS message has one.
 const CARRIES: Carries = Carries { has_costly_writes: true, ..Carries::INTACT };
 
 /// Connects to the node that listens at a subject.
@@ -50,7 +50,7 @@ pub(crate) async fn dial(
     Ok(CARRIES.established(remote, halves, proven))
 }
 
-/// Returns the connection that another node has asked for. The node waits for the answer until it is established.
+/// Returns an incoming connection. The dialer gets its `Accept` only when this node establishes the connection.
 pub(crate) fn asked(link: Arc<Link>, Opening { peer, sendable }: Opening, security: Security) -> Box<dyn Connection> {
     // The server does not tell where a message comes from. All inboxes of a node begin with the same two words.
     let node = peer.rsplit_once('.').map_or(peer.as_str(), |(node, _)| node).to_owned();

@@ -32,6 +32,7 @@ const SPREAD_TIME: Duration = Duration::from_millis(250);
 
 /// What the users of a link ask for. Commands are carried out in order.
 pub(crate) enum Command {
+    /// A data message carries its permit from `Link::room`, which is released once the client has taken the message.
     Publish(OutboundMessage, Option<OwnedSemaphorePermit>),
     Subscribe(Subject),
     Unsubscribe(Subject),
@@ -64,6 +65,7 @@ impl Driver {
     }
 
     async fn serve(&mut self, commands: &mut UnboundedReceiver<Command>) -> Result<(), Lost> {
+        // Each of these sets has at most one task. Unlike a `JoinHandle`, a set aborts its task when it is dropped.
         let mut successor = JoinSet::new();
         let mut _announcements = self.follow_announcements();
         loop {
@@ -116,7 +118,7 @@ impl Driver {
             }
             Command::Unsubscribe(subject) => {
                 if let Some(at) = self.subscribers.iter().position(|(own, _)| *own == subject) {
-                    // Dropping it unsubscribes only later, after a probe of the same subject.
+                    // A dropped subscriber unsubscribes in the background, so a later probe of this subject could overtake it.
                     self.subscribers.remove(at).1.unsubscribe().await.map_err(|_| Lost)?;
                 }
             }

@@ -99,6 +99,7 @@ impl Subscription {
 
 impl Drop for Subscription {
     fn drop(&mut self) {
+        // A pipe has no subscription of its own at the server: one wildcard covers all inboxes.
         if !matches!(self.link.routes.remove(&self.subject), Some(Route::Pipe(_))) {
             self.link.send(Command::Unsubscribe(self.subject.clone()));
         }

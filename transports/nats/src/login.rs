@@ -7,7 +7,7 @@ use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use nkeys::KeyPair;
 use serde_json::Value;
 
-/// What one server, and the others of its cluster, want to know. No other server gets it: a peer may name any address.
+/// The credentials for one server and its cluster. No other server gets them, because a peer may name any address.
 #[derive(Clone)]
 pub(crate) enum Login {
     Password { user: String, password: String },

@@ -51,6 +51,7 @@ pub(crate) fn compose(
 
 fn payload(kind: Kind, position: u64, content: &[&[u8]]) -> Bytes {
     let mut message = BytesMut::with_capacity(HEAD_LENGTH + content.iter().map(|piece| piece.len()).sum::<usize>());
+    // Room for the checksum, which is filled in last.
     message.put_u32_le(0);
     message.put_u8(kind as u8);
     message.put_u64_le(position);

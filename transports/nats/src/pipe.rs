@@ -56,11 +56,13 @@ struct PipeState {
     peer: Option<Subject>,
     /// Bytes that have arrived and were not read yet.
     input: BytesMut,
+    /// Bytes that have arrived since the connection was opened.
     received: u64,
+    /// How many bytes a grant allows beyond those that were read. What exceeds `WINDOW_MIN` is taken from the budget.
     window: u64,
     /// Position up to which the peer may send.
     granted: u64,
-    /// How the input ends.
+    /// What the reader gets once `input` is empty: the end of the stream, or an error. `None` while more may arrive.
     end: Option<Result<(), Fault>>,
     sent: u64,
     /// Position up to which this end may send.
@@ -71,7 +73,7 @@ struct PipeState {
     writer: Option<Waker>,
 }
 
-/// What a sender may send next.
+/// The destination, the position in the stream and the length of the next data message.
 pub(crate) struct Allowance {
     pub(crate) peer: Subject,
     pub(crate) position: u64,
@@ -105,7 +107,9 @@ impl Pipe {
         subject == self.target || self.peer().is_some_and(|peer| peer.as_str() == subject)
     }
 
-    /// Handles a message of the peer. Fails if the sender has to be told that its connection was not made.
+    /// Handles a message of the peer. `message` is `None` if it could not be parsed.
+    ///
+    /// Fails for an `Accept` that comes too late: another node has accepted, or this end is closed. The caller refuses it.
     pub(crate) fn receive(&self, reply: Option<&Subject>, message: Option<(Kind, u64, Bytes)>) -> Result<(), ()> {
         let mut state = self.lock();
         match message {
@@ -175,6 +179,7 @@ impl Pipe {
         into.put_slice(state.input.get(..length).unwrap_or_default());
         state.input.advance(length);
         let read = state.received - state.input.len() as u64;
+        // Each grant costs a message, so wait until it frees a quarter of the window.
         let grantable = read + state.window - state.granted;
         if grantable < state.window / 4 || state.end.is_some() {
             return Poll::Ready(Ok(None));

@@ -76,7 +76,7 @@ impl Routes {
         lock(&self.table).by_subject.remove(subject.as_str())
     }
 
-    /// Delivers a message. Returns the inbox of its sender, if that has to be refused.
+    /// Delivers a message. Returns the inbox of its sender, if the caller has to send a refusal there.
     pub(crate) fn deliver(&self, message: Message) -> Option<Subject> {
         let route = lock(&self.table).by_subject.get(message.subject.as_str()).cloned();
         let reply = message.reply.filter(|reply| (1..=REPLY_LENGTH_MAX).contains(&reply.len()));

@@ -99,7 +99,7 @@ impl Servers {
     async fn connect_in_order(&self, order: &[String], patience: Duration) -> Result<Server, TransportError> {
         let mut first_error = None;
         for authority in order {
-            // Whether this attempt fails, is cancelled, or its connection ends later: the next begins with another server.
+            // Move this server to the end. However the attempt or its connection ends, the next one starts with another.
             lock(&self.order).sort_by_key(|server| server == authority);
             match self.connect_to(authority, patience).await {
                 Ok(server) => {
@@ -155,7 +155,7 @@ impl Servers {
 
     /// Remembers the servers that one has announced. The one that was tried last stays at the end.
     pub(crate) fn learn(&self, announced: Vec<String>) {
-        // What is unencrypted because it stays on this machine has to stay here.
+        // Without TLS, a user who named only loopback servers relies on traffic staying on this machine.
         let stays_local = !self.has_tls() && self.named.iter().all(|server| is_loopback(server));
         let mut order = lock(&self.order);
         let connected = order.pop();

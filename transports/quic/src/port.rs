@@ -67,7 +67,7 @@ impl Port {
         // Kept locked, so that no other caller returns before the port is free.
         let mut open = lock(&self.endpoint);
         let Some(endpoint) = open.take() else { return };
-        // A closed connection sends no more data.
+        // The first run sends pending data, which a closed connection would discard. The second notifies the peers.
         self.drivers.run_once();
         endpoint.close(0_u8.into(), &[]);
         self.drivers.run_once();
@@ -91,7 +91,7 @@ impl<T> Slots<T> {
     fn add(&self, value: T) -> Slot<T> {
         let slot = Arc::new(Mutex::new(Some(value)));
         let mut slots = lock(&self.0);
-        // Only when the list is full, so that adding takes constant time on average.
+        // Remove dead slots only when the list is full, so that adding takes constant time on average.
         if slots.len() == slots.capacity() {
             slots.retain(|slot| slot.strong_count() > 0);
             let used = slots.len();
@@ -149,10 +149,12 @@ impl Drivers {
 impl Runtime for Drivers {
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
         let slot = self.tasks.add(Driver { future, task: Waker::noop().clone() });
-        // A runtime that ends waits here for `run_once`, whose timers would panic afterwards.
+        // A runtime that shuts down drops this guard, which waits for the lock that `run_once` holds while it polls.
+        // So `run_once` never polls a driver after the shutdown, when its timers would panic.
         let task_slot = slot.clone();
         let empty_slot = OnDrop(move || *lock(&task_slot) = None);
         self.runtime.spawn(std::future::poll_fn(move |cx| {
+            // Moves the guard into the closure, so that it empties the slot when the task is dropped.
             let _ = &empty_slot;
             let mut slot = lock(&slot);
             let Some(driver) = &mut *slot else { return Poll::Ready(()) };

@@ -64,7 +64,8 @@ impl Peers {
     }
 }
 
-/// Returns the `uid` or `gid` that Linux reports for all that have none in this user namespace, unless each has one.
+/// Returns the `uid` or `gid` that Linux reports for users or groups that are not mapped into this user namespace.
+/// Returns `None` if all ids are mapped.
 fn unmapped(kind: &str) -> Option<u32> {
     if !cfg!(any(target_os = "linux", target_os = "android")) {
         return None;
