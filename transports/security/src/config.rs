@@ -149,7 +149,7 @@ impl Tls {
         let spiffe = SpiffeServers::default();
         let takes_anonymous = false;
         let current = Arc::new(Current::new(identity.as_ref(), &trust, takes_anonymous, &spiffe)?);
-        let state = State { identity, trust, takes_anonymous: false, spiffe, current };
+        let state = State { identity, trust, takes_anonymous, spiffe, current };
         Ok(Self { shared: Arc::new(RwLock::new(state)), files: None })
     }
 
