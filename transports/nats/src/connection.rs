@@ -10,10 +10,10 @@ use actor_transport::{
 use crate::{
     fault::Fault,
     halves::End,
-    link::Link,
     message::{Kind, PROTOCOL},
     pipe::{Pipe, WINDOW_MIN},
     routes::Opening,
+    uplink::Uplink,
 };
 
 /// The encryption between two nodes: none, or TLS with these certificates.
@@ -30,12 +30,12 @@ const CARRIES: Carries = Carries { has_costly_writes: true, ..Carries::INTACT };
 
 /// Connects to the node that listens at a subject.
 pub(crate) async fn dial(
-    link: &Arc<Link>,
+    uplink: &Arc<Uplink>,
     subject: &str,
     remote: String,
     security: &Security,
 ) -> Result<Box<dyn Connection>, TransportError> {
-    let (reader, writer) = ask(link, subject, Kind::Open).await?.split();
+    let (reader, writer) = ask(uplink, subject, Kind::Open).await?.split();
     let (halves, proven) = match security {
         Security::None => (stream_halves(reader, writer, TransportError::Io), Proven::default()),
         #[cfg(feature = "tls")]
@@ -51,13 +51,17 @@ pub(crate) async fn dial(
 }
 
 /// Returns an incoming connection. The dialer gets its `Accept` only when this node establishes the connection.
-pub(crate) fn asked(link: Arc<Link>, Opening { peer, sendable }: Opening, security: Security) -> Box<dyn Connection> {
+pub(crate) fn asked(
+    uplink: Arc<Uplink>,
+    Opening { peer, sendable }: Opening,
+    security: Security,
+) -> Box<dyn Connection> {
     // The server does not tell where a message comes from. All inboxes of a node begin with the same two words.
     let node = peer.rsplit_once('.').map_or(peer.as_str(), |(node, _)| node).to_owned();
     let handshake = Box::pin(async move {
-        let pipe = Arc::new(Pipe::accepting(link.new_inbox()?, peer.clone(), sendable, link.budget.clone()));
-        let subscription = link.attach(&pipe)?;
-        link.publish(&peer, Some(pipe.inbox()), Kind::Accept, WINDOW_MIN, b"");
+        let pipe = Arc::new(Pipe::accepting(uplink.new_inbox()?, peer.clone(), sendable, uplink.budget.clone()));
+        let subscription = uplink.attach(&pipe)?;
+        uplink.publish(&peer, Some(pipe.inbox()), Kind::Accept, WINDOW_MIN, b"");
         let (reader, writer) = End::new(pipe, subscription).split();
         Ok(match security {
             Security::None => (stream_halves(reader, writer, TransportError::Io), Proven::default()),
@@ -72,11 +76,11 @@ pub(crate) fn asked(link: Arc<Link>, Opening { peer, sendable }: Opening, securi
 }
 
 /// Sends a message to the node that listens at a subject, and waits until it accepts.
-pub(crate) async fn ask(link: &Arc<Link>, subject: &str, kind: Kind) -> Result<End, Fault> {
-    let pipe = Arc::new(Pipe::dialing(link.new_inbox()?, subject, link.budget.clone()));
-    let subscription = link.attach(&pipe)?;
+pub(crate) async fn ask(uplink: &Arc<Uplink>, subject: &str, kind: Kind) -> Result<End, Fault> {
+    let pipe = Arc::new(Pipe::dialing(uplink.new_inbox()?, subject, uplink.budget.clone()));
+    let subscription = uplink.attach(&pipe)?;
     let (position, content) = if kind == Kind::Open { (WINDOW_MIN, PROTOCOL) } else { (0, &b""[..]) };
-    link.publish(&subject.to_owned().into(), Some(pipe.inbox()), kind, position, content);
+    uplink.publish(&subject.to_owned().into(), Some(pipe.inbox()), kind, position, content);
     poll_fn(|cx| pipe.poll_opened(cx)).await?;
     Ok(End::new(pipe, subscription))
 }

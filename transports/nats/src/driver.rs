@@ -1,4 +1,4 @@
-//! The task that owns the client of a link, and moves it to another server when its own retires.
+//! The task that owns the client of an uplink, and moves it to another server when its own retires.
 
 use std::{
     future::poll_fn,
@@ -30,9 +30,9 @@ const LINGER_TIME: Duration = Duration::from_secs(1);
 /// If it is too short, a connection ends with an error, because each message has its position.
 const SPREAD_TIME: Duration = Duration::from_millis(250);
 
-/// What the users of a link ask for. Commands are carried out in order.
+/// What the users of an uplink ask for. Commands are carried out in order.
 pub(crate) enum Command {
-    /// A data message carries its permit from `Link::room`, which is released once the client has taken the message.
+    /// A data message carries its permit from `Uplink::room`, which is released once the client has taken the message.
     Publish(OutboundMessage, Option<OwnedSemaphorePermit>),
     Subscribe(Subject),
     Unsubscribe(Subject),
@@ -55,7 +55,7 @@ impl Driver {
         Self { server, servers, routes, subscribers: Vec::new() }
     }
 
-    /// Runs until the link is dropped or its server is lost.
+    /// Runs until the uplink is dropped or its server is lost.
     pub(crate) async fn run(mut self, mut commands: UnboundedReceiver<Command>) {
         if self.serve(&mut commands).await.is_err() {
             return self.routes.fail("the server has closed it, or does not answer");

@@ -15,9 +15,9 @@ use tokio_util::sync::PollSemaphore;
 
 use crate::{
     driver::Command,
-    link::{Link, Subscription},
     message::{HEAD_LENGTH, Kind, compose},
     pipe::Pipe,
+    uplink::{Subscription, Uplink},
 };
 
 /// Longest content of a message. Shorter than servers allow, so that connections take turns.
@@ -35,14 +35,14 @@ impl End {
     }
 
     pub(crate) fn split(self) -> (Reader, Writer) {
-        let content_length_max = CONTENT_LENGTH_MAX.min(self.link().payload_length_max.saturating_sub(HEAD_LENGTH));
-        let room = PollSemaphore::new(self.link().room.clone());
+        let content_length_max = CONTENT_LENGTH_MAX.min(self.uplink().payload_length_max.saturating_sub(HEAD_LENGTH));
+        let room = PollSemaphore::new(self.uplink().room.clone());
         let end = Arc::new(self);
         (Reader(end.clone()), Writer { end, content_length_max: content_length_max.max(1), room, shutdown: None })
     }
 
-    fn link(&self) -> &Link {
-        self.subscription.link()
+    fn uplink(&self) -> &Uplink {
+        self.subscription.uplink()
     }
 }
 
@@ -52,7 +52,7 @@ impl AsyncRead for Reader {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let grant = ready!(self.0.pipe.poll_read(cx, into))?;
         if let Some((position, peer)) = grant.zip(self.0.pipe.peer()) {
-            self.0.link().publish(&peer, None, Kind::Grant, position, b"");
+            self.0.uplink().publish(&peer, None, Kind::Grant, position, b"");
         }
         Poll::Ready(Ok(()))
     }
@@ -62,7 +62,7 @@ impl Drop for Reader {
     /// Tells the peer that nothing will be read any more.
     fn drop(&mut self) {
         if let Some(peer) = self.0.pipe.peer() {
-            self.0.link().publish(&peer, None, Kind::Refuse, 0, b"");
+            self.0.uplink().publish(&peer, None, Kind::Refuse, 0, b"");
         }
     }
 }
@@ -100,7 +100,7 @@ impl AsyncWrite for Writer {
             content.push(taken);
         }
         let message = compose(&allowance.peer, Some(self.end.pipe.inbox()), Kind::Data, allowance.position, &content);
-        self.end.link().send(Command::Publish(message, room));
+        self.end.uplink().send(Command::Publish(message, room));
         Poll::Ready(Ok(allowance.length))
     }
 
@@ -108,7 +108,7 @@ impl AsyncWrite for Writer {
         true
     }
 
-    /// Does not wait: the link's task writes each message as soon as it can.
+    /// Does not wait: the uplink's task writes each message as soon as it can.
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }
@@ -118,7 +118,7 @@ impl AsyncWrite for Writer {
         let Self { end, shutdown, .. } = &mut *self;
         let written = shutdown.get_or_insert_with(|| {
             let (done, written) = oneshot::channel();
-            end.link().send(Command::Flush(done));
+            end.uplink().send(Command::Flush(done));
             written
         });
         let _ = ready!(Pin::new(written).poll(cx));
@@ -130,7 +130,7 @@ impl AsyncWrite for Writer {
 impl Writer {
     fn close(&mut self) {
         if let Some((peer, position)) = self.end.pipe.close() {
-            self.end.link().publish(&peer, None, Kind::End, position, b"");
+            self.end.uplink().publish(&peer, None, Kind::End, position, b"");
         }
     }
 }

@@ -27,14 +27,14 @@ mod connection;
 mod driver;
 mod fault;
 mod halves;
-mod link;
-mod links;
 mod login;
 mod message;
 mod pipe;
 mod routes;
 mod servers;
 mod transport;
+mod uplink;
+mod uplinks;
 
 #[cfg(feature = "tls")]
 pub use transport_security::{Identity, Tls, Trust};

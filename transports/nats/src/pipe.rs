@@ -113,7 +113,7 @@ impl Pipe {
     pub(crate) fn receive(&self, reply: Option<&Subject>, message: Option<(Kind, u64, Bytes)>) -> Result<(), ()> {
         let mut state = self.lock();
         match message {
-            // Messages arrive twice while a link moves to another server.
+            // Messages arrive twice while an uplink moves to another server.
             Some((Kind::Accept, ..)) if reply.is_some() && reply == state.peer.as_ref() => {}
             Some((Kind::Data, position, bytes)) if position.saturating_add(bytes.len() as u64) <= state.received => {}
             Some((Kind::Accept, sendable, _)) if reply.is_some() => {

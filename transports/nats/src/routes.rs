@@ -1,4 +1,4 @@
-//! Passes the messages that arrive over a link to its pipes and listeners.
+//! Passes the messages that arrive over an uplink to its pipes and listeners.
 
 use std::{
     collections::HashMap,
@@ -15,12 +15,12 @@ use crate::{
     pipe::Pipe,
 };
 
-/// Longest subject that is answered. The inboxes of nodes have 40 bytes, and the server closes the link of a client that
+/// Longest subject that is answered. The inboxes of nodes have 40 bytes, and the server closes the uplink of a client that
 /// publishes to a very long subject.
 const REPLY_LENGTH_MAX: usize = 256;
 
 pub(crate) struct Routes {
-    /// The wildcard for all inboxes of the link.
+    /// The wildcard for all inboxes of the uplink.
     inboxes: Subject,
     table: Mutex<Table>,
 }
@@ -28,7 +28,7 @@ pub(crate) struct Routes {
 #[derive(Default)]
 struct Table {
     by_subject: HashMap<String, Route>,
-    /// Why the link has ended.
+    /// Why the uplink has ended.
     fault: Option<Fault>,
     /// What the server complained about last. It then often closes the connection.
     complaint: Option<Arc<str>>,

@@ -12,12 +12,12 @@ use tokio::{
 use crate::{
     connection::{Security, ask, asked, dial},
     fault::Fault,
-    link::{Link, Subscription},
-    links::Links,
     login::Login,
     message::Kind,
     routes::Opening,
     servers::Access,
+    uplink::{Subscription, Uplink},
+    uplinks::Uplinks,
 };
 
 /// Port of a server whose address has none.
@@ -48,7 +48,7 @@ const PROBE_TIME: Duration = Duration::from_secs(1);
 pub struct NatsTransport {
     security: Security,
     access: Access,
-    links: Arc<Links>,
+    uplinks: Arc<Uplinks>,
 }
 
 impl NatsTransport {
@@ -148,7 +148,7 @@ impl NatsTransport {
 
 impl Clone for NatsTransport {
     fn clone(&self) -> Self {
-        Self { security: self.security.clone(), access: self.access.clone(), links: Arc::default() }
+        Self { security: self.security.clone(), access: self.access.clone(), uplinks: Arc::default() }
     }
 }
 
@@ -171,7 +171,7 @@ impl Transport for NatsTransport {
             address: address.clone(),
             server,
             subject: subject.to_owned(),
-            transport: Self { links: self.links.clone(), ..self.clone() },
+            transport: Self { uplinks: self.uplinks.clone(), ..self.clone() },
             listening: None,
         };
         listener.listen().await?;
@@ -180,8 +180,8 @@ impl Transport for NatsTransport {
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         let (server, subject) = parts(address)?;
-        let link = self.links.get(&server, &self.access).await?;
-        dial(&link, subject, address.rest().to_owned(), &self.security).await
+        let uplink = self.uplinks.get(&server, &self.access).await?;
+        dial(&uplink, subject, address.rest().to_owned(), &self.security).await
     }
 
     fn is_exposed(&self, address: &Address) -> bool {
@@ -236,18 +236,18 @@ struct Listening {
 impl NatsListener {
     /// Subscribes to the subject, unless another node has done so.
     async fn listen(&mut self) -> Result<(), TransportError> {
-        let link = self.transport.links.get(&self.server, &self.transport.access).await?;
-        if self.is_answered(&link).await? {
+        let uplink = self.transport.uplinks.get(&self.server, &self.transport.access).await?;
+        if self.is_answered(&uplink).await? {
             let why = format!("another node listens at the subject `{}`", self.subject);
             return Err(io::Error::new(io::ErrorKind::AddrInUse, why).into());
         }
         let (sender, openings) = channel(BACKLOG);
-        let mut listening = Listening { openings, subscription: link.listen(&self.subject, sender)? };
+        let mut listening = Listening { openings, subscription: uplink.listen(&self.subject, sender)? };
         // This node's own answer shows that the server has accepted the subscription.
-        if !self.is_answered(&link).await? {
+        if !self.is_answered(&uplink).await? {
             // The reason may arrive after the answer. It ends the listener.
             if let (Ok(None), Some(complaint)) =
-                (timeout(PROBE_TIME, listening.openings.recv()).await, link.routes.complaint())
+                (timeout(PROBE_TIME, listening.openings.recv()).await, uplink.routes.complaint())
             {
                 return Err(Fault::Denied(complaint).into());
             }
@@ -259,8 +259,8 @@ impl NatsListener {
     }
 
     /// Returns `true` if a node answers at the subject. One that has vanished without a word does not.
-    async fn is_answered(&self, link: &Arc<Link>) -> Result<bool, TransportError> {
-        match timeout(PROBE_TIME, ask(link, &self.subject, Kind::Probe)).await {
+    async fn is_answered(&self, uplink: &Arc<Uplink>) -> Result<bool, TransportError> {
+        match timeout(PROBE_TIME, ask(uplink, &self.subject, Kind::Probe)).await {
             Ok(Err(Fault::Unanswered)) | Err(_) => Ok(false),
             Ok(Err(fault @ (Fault::Denied(_) | Fault::Server(_)))) => Err(fault.into()),
             Ok(_) => Ok(true),
@@ -282,8 +282,8 @@ impl Listener for NatsListener {
                 continue;
             };
             if let Some(opening) = listening.openings.recv().await {
-                let link = listening.subscription.link().clone();
-                return Ok(asked(link, opening, self.transport.security.clone()));
+                let uplink = listening.subscription.uplink().clone();
+                return Ok(asked(uplink, opening, self.transport.security.clone()));
             }
             self.listening = None;
         }

@@ -21,8 +21,8 @@ use crate::{
 const QUEUED_MAX: usize = 64;
 
 /// A connection to a server. Dropping it closes the connection, behind all that was sent.
-pub(crate) struct Link {
-    /// What all inboxes of this link begin with.
+pub(crate) struct Uplink {
+    /// What all inboxes of this uplink begin with.
     prefix: String,
     /// Longest payload that the server accepts.
     pub(crate) payload_length_max: usize,
@@ -35,11 +35,11 @@ pub(crate) struct Link {
 
 /// Receives the messages at a subject until it is dropped.
 pub(crate) struct Subscription {
-    link: Arc<Link>,
+    uplink: Arc<Uplink>,
     subject: Subject,
 }
 
-impl Link {
+impl Uplink {
     pub(crate) fn start(server: Server, servers: Arc<Servers>) -> Result<Self, Fault> {
         let prefix = format!("_INBOX.{:016x}", random()?);
         let inboxes = Subject::from(format!("{prefix}.*"));
@@ -49,9 +49,9 @@ impl Link {
         tokio::spawn(Driver::new(server, servers, routes.clone()).run(received));
         let budget = Arc::new(Budget::new());
         let room = Arc::new(Semaphore::new(QUEUED_MAX));
-        let link = Self { prefix, payload_length_max, budget, room, routes, commands };
-        link.send(Command::Subscribe(inboxes));
-        Ok(link)
+        let uplink = Self { prefix, payload_length_max, budget, room, routes, commands };
+        uplink.send(Command::Subscribe(inboxes));
+        Ok(uplink)
     }
 
     pub(crate) fn has_ended(&self) -> bool {
@@ -68,7 +68,7 @@ impl Link {
         self.send(Command::Publish(compose(to, reply, kind, position, &[content]), None));
     }
 
-    /// Queues a command. If the link has ended, its pipes report why.
+    /// Queues a command. If the uplink has ended, its pipes report why.
     pub(crate) fn send(&self, command: Command) {
         let _ = self.commands.send(command);
     }
@@ -87,21 +87,21 @@ impl Link {
 
     fn add(self: &Arc<Self>, subject: Subject, route: Route) -> Result<Subscription, Fault> {
         self.routes.add(&subject, route)?;
-        Ok(Subscription { link: self.clone(), subject })
+        Ok(Subscription { uplink: self.clone(), subject })
     }
 }
 
 impl Subscription {
-    pub(crate) fn link(&self) -> &Arc<Link> {
-        &self.link
+    pub(crate) fn uplink(&self) -> &Arc<Uplink> {
+        &self.uplink
     }
 }
 
 impl Drop for Subscription {
     fn drop(&mut self) {
         // A pipe has no subscription of its own at the server: one wildcard covers all inboxes.
-        if !matches!(self.link.routes.remove(&self.subject), Some(Route::Pipe(_))) {
-            self.link.send(Command::Unsubscribe(self.subject.clone()));
+        if !matches!(self.uplink.routes.remove(&self.subject), Some(Route::Pipe(_))) {
+            self.uplink.send(Command::Unsubscribe(self.subject.clone()));
         }
     }
 }
