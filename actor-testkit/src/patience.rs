@@ -79,7 +79,8 @@ impl Patience {
                     return Poll::Ready(Err(Stuck::Unwoken));
                 }
                 let before = idle;
-                (idle, seen) = (if progress == seen { idle + TICK } else { Duration::ZERO }, progress);
+                idle = if progress == seen { idle + TICK } else { Duration::ZERO };
+                seen = progress;
                 if before < self.time && idle >= self.time {
                     is_probed = true;
                     if poll(&mut Context::from_waker(&waker)).is_ready() {

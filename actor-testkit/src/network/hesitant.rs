@@ -15,7 +15,8 @@ use super::Random;
 pub(super) fn hesitant((receiver, sender): Halves, random: &mut Random) -> Halves {
     let mut pauses = || Pauses { random: Random::new(random.next()), has_paused: false };
     let receiver = HesitantReceiver { receiver, pauses: pauses() };
-    (Box::new(receiver), Box::new(HesitantSender { sender, buffer: VecDeque::new(), pauses: pauses() }))
+    let sender = HesitantSender { sender, buffer: VecDeque::new(), pauses: pauses() };
+    (Box::new(receiver), Box::new(sender))
 }
 
 struct Pauses {
