@@ -63,9 +63,10 @@ impl Patience {
         let mut tick: Option<Pin<Box<Sleep>>> = None;
         let mut idle = Duration::ZERO;
         let mut seen = self.progress.load(Ordering::Relaxed);
+        // Set from the poll without a wake until the next real wake. Progress in between shows that a wake was lost.
         let mut is_probed = false;
         poll_fn(|cx| {
-            // First, because a step that spins uses up the task's budget.
+            // Poll the timer first: a step that spins uses up tokio's budget, and the timer would then never fire.
             let has_ticked = tick.as_mut().is_some_and(|tick| tick.as_mut().poll(cx).is_ready());
             if own.take_wake(cx) {
                 is_probed = false;
@@ -127,6 +128,7 @@ impl fmt::Display for Patience {
     }
 }
 
+/// Wakes the task, and records the wake. That tells a step's own wakes apart from those of the timer.
 struct OwnWaker {
     is_woken: AtomicBool,
     task: Mutex<Waker>,

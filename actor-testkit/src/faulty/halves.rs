@@ -15,7 +15,7 @@ use super::faults::{Fault, Handle, Step, Way};
 pub(super) struct FaultyReceiver {
     /// `None` once the connection is broken, so that the peer notices.
     receiver: Option<Box<dyn Receiver>>,
-    /// Data of each stream that was read, but not passed on yet.
+    /// Data of each stream that was read, but not passed on yet. The main stream comes first, then the bulk streams.
     held: Vec<BytesMut>,
     handle: Arc<Handle>,
 }
@@ -96,6 +96,7 @@ pub(super) struct FaultySender {
     sender: Option<Box<dyn Sender>>,
     /// Data of each stream that was taken from its batch, but not sent yet.
     held: Vec<VecDeque<Bytes>>,
+    /// The original length of each entry of `held`. It counts as passed only when all of it is sent and flushed.
     held_length: Vec<usize>,
     has_ended: bool,
     handle: Arc<Handle>,

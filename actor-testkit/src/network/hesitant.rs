@@ -21,6 +21,7 @@ pub(super) fn hesitant((receiver, sender): Halves, random: &mut Random) -> Halve
 
 struct Pauses {
     random: Random,
+    /// Set after a pause, so that the next poll goes through.
     has_paused: bool,
 }
 

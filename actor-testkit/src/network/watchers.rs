@@ -28,6 +28,7 @@ pub(super) struct Hold {
 pub(super) struct Watchers {
     pub(super) holds: Vec<Hold>,
     next: u64,
+    /// The recordings, by the name of the actor's node and the actor's instance.
     pub(super) probes: BTreeMap<(String, u64), Recording>,
 }
 
