@@ -33,7 +33,8 @@ impl Origins {
 
     /// Returns these origins or, if there are none, those of a server at `host`.
     ///
-    /// Another site can give its own name the server's address. Its pages lack only the cookies, for which a hook may ask.
+    /// A hostile site can point its own domain at this server (DNS rebinding), and so choose `host`. A domain name is
+    /// therefore trusted only with a hook, which can check the cookies that such a page lacks.
     #[cfg(feature = "pages")]
     pub(crate) fn or_own(&self, host: &str, has_hook: bool) -> Self {
         let mut origins = self.clone();
