@@ -66,7 +66,8 @@ pub async fn calls_beyond_those_in_flight_wait_for_their_turn(ground: &Ground) {
 /// If two nodes have different limits, the smaller one applies to both.
 pub async fn the_smaller_limit_of_both_nodes_holds(ground: &Ground) {
     let small = |limits: &mut Limits| {
-        (limits.message_length_max, limits.inbound_bytes_max) = (10_000, 20_000);
+        limits.message_length_max = 10_000;
+        limits.inbound_bytes_max = 20_000;
         limits.chunk_length_max = 1024;
     };
     let server = ground.plan("server").limits(small).start().await.0;
@@ -86,7 +87,8 @@ pub async fn the_smaller_limit_of_both_nodes_holds(ground: &Ground) {
 pub async fn calls_beyond_the_queue_limit_fail_as_overloaded(ground: &Ground) {
     let server = ground.node("server").await;
     let few = |limits: &mut Limits| {
-        (limits.calls_in_flight_max, limits.calls_waiting_max) = (1, 2);
+        limits.calls_in_flight_max = 1;
+        limits.calls_waiting_max = 2;
     };
     let client = ground.plan("client").limits(few).start().await.0;
     let worker = Worker::new(ground.ledger());

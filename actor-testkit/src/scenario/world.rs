@@ -76,8 +76,10 @@ impl World {
         limits.inbound_bytes_max = [200_000, 1_000_000][random.below(2) as usize];
         // A ping would make up for a lost wake.
         if self.network.seed() % 2 == 1 {
-            (limits.ping_interval, limits.silence_max) = (NEVER, NEVER * 2);
-            (limits.write_stall_max, limits.message_stall_max) = (NEVER, NEVER);
+            limits.ping_interval = NEVER;
+            limits.silence_max = NEVER * 2;
+            limits.write_stall_max = NEVER;
+            limits.message_stall_max = NEVER;
             self.network.hesitate();
         }
         self.network.latency(Duration::from_micros(random.below(50_000)));
