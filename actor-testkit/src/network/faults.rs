@@ -41,11 +41,7 @@ impl Network {
 
     /// Holds back everything that `from` sends to `to`, until [`heal`](Self::heal).
     pub fn cut(&self, from: &Node, to: &Node) {
-        let mut state = self.lock();
-        let cut = (place(from), place(to));
-        if !state.cut.contains(&cut) {
-            state.cut.push(cut);
-        }
+        self.lock().cut.entry(place(from)).or_default().insert(place(to));
     }
 
     /// Ends all partitions. Data that was held back arrives.

@@ -73,8 +73,8 @@ struct NetworkState {
     /// What suspends the tasks of the latest node at each place.
     freezers: BTreeMap<String, Freezer>,
     watchers: Watchers,
-    /// Pairs of places, from and to, between which nothing arrives.
-    cut: Vec<(String, String)>,
+    /// For each place, the places at which nothing arrives from it.
+    cut: BTreeMap<String, BTreeSet<String>>,
     latency: Duration,
     jitter: Duration,
     /// `true` if any poll of a new connection may return `Pending` once.
@@ -142,7 +142,7 @@ fn place(node: &Node) -> String {
 impl NetworkState {
     fn is_cut(&self, from: &str, to: &str) -> bool {
         let is_paused = |place: &str| !self.paused.is_empty() && self.paused.contains(place);
-        is_paused(from) || is_paused(to) || self.cut.iter().any(|(cut_from, cut_to)| cut_from == from && cut_to == to)
+        is_paused(from) || is_paused(to) || self.cut.get(from).is_some_and(|places| places.contains(to))
     }
 
     /// Returns `true` if no other node has replaced this one at its place. `started` counts the nodes at each place.
