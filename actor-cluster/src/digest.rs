@@ -13,11 +13,16 @@ pub(crate) type Hashes = [u64; PARTS];
 pub(crate) fn hashes(known: impl Iterator<Item = (NodeId, u64)>) -> Hashes {
     let mut hashes = [0; PARTS];
     for (node, what) in known {
-        if let Some(hash) = hashes.get_mut(part(node)) {
-            *hash ^= of_node(node, what);
-        }
+        toggle(&mut hashes, node, what);
     }
     hashes
+}
+
+/// Adds a node and what is known of it to the hashes, or removes it if it was added before.
+pub(crate) fn toggle(hashes: &mut Hashes, node: NodeId, what: u64) {
+    if let Some(hash) = hashes.get_mut(part(node)) {
+        *hash ^= of_node(node, what);
+    }
 }
 
 /// Combines the hashes of all parts.

@@ -16,6 +16,7 @@ use actor_transport::{
     cluster::{Host, Member, MemberState, News},
 };
 use actor_wire::now;
+use bytes::Bytes;
 use tokio::time::sleep_until;
 
 use crate::{
@@ -45,6 +46,8 @@ pub(crate) struct Driver {
     told: NodeId,
     /// The members as users see them, except for their states.
     members: BTreeMap<NodeId, (u32, Member)>,
+    /// The former members as they were last posted.
+    departed: BTreeMap<NodeId, Member>,
     connected: BTreeSet<NodeId>,
     /// Members that could not be connected to.
     unreachable: BTreeSet<NodeId>,
@@ -81,13 +84,17 @@ impl Driver {
         let is_first = host.discoveries().is_empty() && host.contacts().iter().all(|at| own.addresses().contains(at));
         registry.catch_up_in_time(true, is_first);
         host.lend(registry.clone());
+        let reporter = registry.clone();
+        host.report_problems(Box::new(move || reporter.with(|state| state.vacancies.values().cloned().collect())));
         Self {
             registry,
             summary_at: now(),
-            told: NodeId::from_bits(0),
+            // Each member begins behind itself. Otherwise all would send to the same two, and the rest would get nothing.
+            told: own.id(),
             contacts: Contacts::new(&host, times.contact_pause_max),
             swim: Swim::new(identity, times, packet_length, now()),
             members: BTreeMap::new(),
+            departed: BTreeMap::new(),
             connected: BTreeSet::new(),
             unreachable: BTreeSet::new(),
             retried: NodeId::from_bits(0),
@@ -181,8 +188,8 @@ impl Driver {
     /// Sends pending messages, and publishes changes of the members.
     fn flush(&mut self) {
         let joined = self.swim.take_joined();
-        for joined in &joined {
-            self.joined(joined);
+        if !joined.is_empty() {
+            self.introduce(&joined);
         }
         while let Some((to, message)) = self.swim.poll_send() {
             if !self.host.is_connected(to.node) {
@@ -193,9 +200,22 @@ impl Driver {
         if self.swim.take_changed() {
             self.post();
         }
-        for joined in joined {
-            let summary = self.registry.summary(self.host.load());
-            self.send(joined.node, &Message::Registry(summary));
+        if !joined.is_empty() {
+            self.greet(&joined);
+        }
+    }
+
+    /// Exchanges entries of the registry with new members.
+    ///
+    /// A member ignores the summary of a node that it does not know yet. So this node also asks for its entries, and the
+    /// two are up to date as soon as both know each other.
+    fn greet(&mut self, joined: &[Identity]) {
+        let summary = Message::Registry(self.registry.summary(self.host.load()));
+        for Identity { node, .. } in joined {
+            if self.members.contains_key(node) {
+                self.send(*node, &summary);
+                self.tell(self.registry.ask_for_entries(*node));
+            }
         }
     }
 
@@ -212,10 +232,11 @@ impl Driver {
         self.registry.catch_up_in_time(self.members.is_empty(), false);
         let after = (Bound::Excluded(self.told), Bound::Unbounded);
         let turn = self.members.range(after).chain(&self.members).map(|(node, _)| *node).take(SUMMARIES);
-        for node in turn.take(self.members.len()).collect::<Vec<_>>() {
-            self.told = node;
+        let turn: Vec<_> = turn.take(self.members.len()).collect();
+        if let Some(last) = turn.last() {
+            self.told = *last;
             let summary = self.registry.summary(self.host.load());
-            self.send(node, &Message::Registry(summary));
+            self.send_to_each(turn, &Message::Registry(summary));
         }
         self.ask_loads();
     }
@@ -225,41 +246,52 @@ impl Driver {
             match outgoing {
                 Outgoing::To(node, packet) => self.send(node, &Message::Registry(packet)),
                 Outgoing::ToAll(packet) => {
-                    let message = Message::Registry(packet);
-                    for node in self.members.keys().copied().collect::<Vec<_>>() {
-                        self.send(node, &message);
-                    }
+                    let members = self.members.keys().copied().collect();
+                    self.send_to_each(members, &Message::Registry(packet));
                 }
             }
         }
     }
 
+    fn send_to_each(&mut self, nodes: Vec<NodeId>, message: &Message) {
+        let payload = message.encode();
+        for node in nodes {
+            self.send_payload(node, payload.clone());
+        }
+    }
+
     fn send(&mut self, node: NodeId, message: &Message) {
-        match self.host.send(node, message.encode()) {
+        self.send_payload(node, message.encode());
+    }
+
+    fn send_payload(&mut self, node: NodeId, payload: Bytes) {
+        match self.host.send(node, payload) {
             Ok(()) => {}
             Err(SystemError::NodeReplaced { .. }) => self.replaced(node),
             Err(error) => tracing::debug!(%node, error = %OneLine(error), "a message to a member could not be sent"),
         }
     }
 
-    fn joined(&mut self, identity: &Identity) {
-        let addresses = addresses(&identity.about);
-        self.host.introduce(identity.node, &addresses);
-        // The new member may have taken the place of an old one at the same address. Trying to connect to the old one
+    /// Gives the node the addresses of new members.
+    fn introduce(&mut self, joined: &[Identity]) {
+        let mut taken = BTreeSet::new();
+        for identity in joined {
+            let addresses = addresses(&identity.about);
+            self.host.introduce(identity.node, &addresses);
+            taken.extend(addresses.iter().map(|address| address.as_str().to_owned()));
+        }
+        // A new member may have taken the place of an old one at the same address. Trying to connect to the old one
         // shows that. Other members may have done so already and reported the old one as gone, so dead members are
         // tried as well.
-        let dead = self.swim.departed().filter(|(_, why)| *why == MemberState::Dead);
-        let dead = dead.map(|(identity, _)| (identity.node, self::addresses(&identity.about)));
-        let members = self.members.values().map(|(_, member)| (member.id(), member.addresses().to_vec()));
-        let replaced: BTreeSet<_> = members
+        let dead = self.departed.values().filter(|member| member.state() == MemberState::Dead);
+        let members = self.members.values().map(|(_, member)| member);
+        let replaced = members
             .chain(dead)
-            .filter(|(other, at)| *other != identity.node && at.iter().any(|address| addresses.contains(address)))
-            .filter(|(other, _)| !self.connected.contains(other))
-            .map(|(other, _)| other)
+            .filter(|other| other.addresses().iter().any(|address| taken.contains(address.as_str())))
+            .map(Member::id)
+            .filter(|other| !self.connected.contains(other))
             .collect();
-        for node in replaced {
-            self.send(node, &Message::Nothing);
-        }
+        self.send_to_each(replaced, &Message::Nothing);
     }
 
     fn connection(&mut self, node: NodeId, lost: Option<SystemError>) {
@@ -279,8 +311,8 @@ impl Driver {
             _ => {
                 if self.unreachable.insert(node) {
                     self.swim.suspect(now(), node);
+                    self.post();
                 }
-                self.post();
             }
         }
     }
@@ -328,18 +360,27 @@ impl Driver {
             self.registry.keep_members(|node| node == own || members.contains_key(&node));
         }
         self.contacts.set_alone(posted.is_empty());
-        let departed = swim.departed().map(|(identity, why)| member(identity, *why)).collect();
+        let departed = self.describe_departed();
         self.host.post(posted, departed);
         self.registry.changed();
+    }
+
+    /// Returns the former members, the latest one last. Only new ones have their addresses parsed.
+    fn describe_departed(&mut self) -> Vec<Member> {
+        let mut departed = Vec::new();
+        for (identity, why) in self.swim.departed() {
+            let known = self.departed.get(&identity.node);
+            departed.push(known.map_or_else(|| member(identity, *why), |known| known.with_state(*why)));
+        }
+        self.departed = departed.iter().map(|member| (member.id(), member.clone())).collect();
+        departed
     }
 
     fn leave(&mut self) {
         // Sent first, so that no member takes the gossip for news of a death. Also sent to connected nodes that are not
         // known as members yet.
         let members: BTreeSet<_> = self.members.keys().chain(&self.connected).copied().collect();
-        for node in members {
-            self.send(node, &Message::Leave);
-        }
+        self.send_to_each(members.into_iter().collect(), &Message::Leave);
         self.swim.leave(now());
         while let Some((to, message)) = self.swim.poll_send() {
             self.send(to.node, &message);

@@ -40,7 +40,7 @@ pub enum ProblemKind {
     MemberUnreachable,
     /// A member has died, and no other has taken its place.
     MemberDead,
-    /// A kind that only a later version knows.
+    /// Any other problem, such as a singleton that does not start, or a kind that only a later version knows.
     Other,
     /// A store has seen damage in its data, and still works.
     StoreDamaged,
@@ -78,6 +78,7 @@ impl ProblemKind {
         Self::FailingPost,
         Self::MemberUnreachable,
         Self::MemberDead,
+        Self::Other,
     ];
 
     /// Returns the name in metrics and JSON, such as `store_down`.

@@ -44,7 +44,7 @@ impl Claim {
     /// # Cancel safety
     /// Dropping the future changes nothing.
     pub async fn lost(&self) {
-        let mut changes = self.registry.shared().changes();
+        let mut changes = self.registry.shared().changes_of(&self.name);
         while self.holds() {
             if changes.changed().await.is_err() {
                 return;

@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -19,6 +20,10 @@ use crate::digest::{self, Hashes};
 
 /// How long to wait for requested entries before they are requested again.
 const WANT_TIME: Duration = Duration::from_secs(1);
+/// How many summaries a node answers with a comparison in each period. While many members join, nearly all summaries
+/// differ, and each comparison would bring the versions of all nodes.
+const COMPARISONS_MAX: u32 = 4;
+const COMPARISON_PERIOD: Duration = Duration::from_secs(1);
 /// How many own changes can wait to be sent. Beyond that, the other members learn only the latest version, and ask for
 /// the rest.
 const UNSENT_MAX: usize = 4096;
@@ -31,8 +36,12 @@ pub(crate) struct Directory {
     nodes: BTreeMap<NodeId, Copy>,
     /// The actors under each kind and key, and how often each was entered.
     index: Index,
-    /// The numbers of this node's entries, by actor.
-    own_numbers: BTreeMap<u64, Vec<u64>>,
+    /// The hashes of the nodes' versions. A node without entries counts like an unknown one.
+    hashes: Hashes,
+    /// When the present period of comparisons has begun, and how many there were in it.
+    comparisons: Option<(Instant, u32)>,
+    /// This node's entries: for each its actor, the hash of its key, and its number.
+    own_numbers: BTreeSet<(u64, u64, u64)>,
     /// Own changes that were not sent yet: the first ones after version `sent`.
     unsent: Vec<Change>,
     /// The latest own version that the other members were notified of.
@@ -48,8 +57,10 @@ impl Directory {
         Self {
             own,
             nodes: BTreeMap::from([(own, Copy::default())]),
-            index: BTreeMap::new(),
-            own_numbers: BTreeMap::new(),
+            index: Index::default(),
+            hashes: [0; digest::PARTS],
+            comparisons: None,
+            own_numbers: BTreeSet::new(),
             unsent: Vec::new(),
             sent: 0,
             age: 0,
@@ -76,7 +87,7 @@ impl Directory {
         let own = self.nodes.entry(self.own).or_default();
         let provisional: Vec<_> = own.entries().filter(|entry| entry.kind == Kind::ProvisionalName).cloned().collect();
         for entry in provisional {
-            self.remove(entry.instance, 1, |other| *other == entry);
+            self.remove_under(entry.instance, &entry.key, 1, |kind| kind == Kind::ProvisionalName);
             self.add(Entry { kind: Kind::Name, ..entry });
         }
     }
@@ -87,28 +98,43 @@ impl Directory {
             return None;
         }
         let instance = entry.instance;
+        let key_hash = digest::of_bytes(entry.key.as_bytes());
         let number = self.change(Change::Add(entry));
-        self.own_numbers.entry(instance).or_default().push(number);
+        self.own_numbers.insert((instance, key_hash, number));
         Some(number)
     }
 
     /// Removes the entries of an actor of this node for which `choose` returns `true`, at most `most` of them. Returns
     /// how many were removed.
     pub(crate) fn remove(&mut self, instance: u64, most: usize, choose: impl Fn(&Entry) -> bool) -> usize {
-        let Some(numbers) = self.own_numbers.get_mut(&instance) else { return 0 };
+        self.remove_within((instance, 0, 0)..=(instance, u64::MAX, u64::MAX), most, choose)
+    }
+
+    /// Acts like [`remove`](Self::remove) for the entries under one key, without a look at the actor's other ones.
+    pub(crate) fn remove_under(
+        &mut self,
+        instance: u64,
+        key: &str,
+        most: usize,
+        choose: impl Fn(Kind) -> bool,
+    ) -> usize {
+        let key_hash = digest::of_bytes(key.as_bytes());
+        let range = (instance, key_hash, 0)..=(instance, key_hash, u64::MAX);
+        self.remove_within(range, most, |entry| entry.key == key && choose(entry.kind))
+    }
+
+    fn remove_within(
+        &mut self,
+        range: RangeInclusive<(u64, u64, u64)>,
+        most: usize,
+        choose: impl Fn(&Entry) -> bool,
+    ) -> usize {
         let own = self.nodes.entry(self.own).or_default();
-        let mut chosen = Vec::new();
-        numbers.retain(|number| {
-            let goes = chosen.len() < most && own.entry(*number).is_some_and(&choose);
-            if goes {
-                chosen.push(*number);
-            }
-            !goes
-        });
-        if numbers.is_empty() {
-            self.own_numbers.remove(&instance);
-        }
-        for number in &chosen {
+        let candidates = self.own_numbers.range(range).copied();
+        let chosen = candidates.filter(|(_, _, number)| own.entry(*number).is_some_and(&choose));
+        let chosen: Vec<_> = chosen.take(most).collect();
+        for own_number @ (_, _, number) in &chosen {
+            self.own_numbers.remove(own_number);
             self.change(Change::Remove(*number));
         }
         chosen.len()
@@ -116,7 +142,7 @@ impl Directory {
 
     /// Returns the actors under a key, and how often each was entered.
     pub(crate) fn actors(&self, kind: Kind, key: &str) -> impl Iterator<Item = (ActorId, usize)> {
-        let found = self.index.get(&(kind, Arc::from(key)));
+        let found = self.index.actors.get(&(kind, Arc::from(key)));
         found.into_iter().flatten().map(|(actor, count)| (*actor, *count))
     }
 
@@ -127,6 +153,11 @@ impl Directory {
     pub(crate) fn named(&self, name: &str) -> Option<ActorId> {
         let mut claims = self.actors(Kind::Name, name).chain(self.actors(Kind::ProvisionalName, name));
         claims.next().map(|(actor, _)| actor)
+    }
+
+    /// Returns the keys whose actors have changed since the last call.
+    pub(crate) fn take_changed_keys(&mut self) -> BTreeSet<Arc<str>> {
+        std::mem::take(&mut self.index.changed)
     }
 
     /// Returns the load that a node last reported.
@@ -170,10 +201,9 @@ impl Directory {
             Packet::Summary { version, load, hash, age } if is_member(from) => {
                 self.tell_load(from, load);
                 let mut answers = self.wants(now, from, version);
-                let hashes = self.hashes();
-                let is_same = digest::whole(&hashes) == hash;
-                if !is_same {
-                    answers.push(Packet::Compare(Box::new(hashes)));
+                let is_same = digest::whole(&self.hashes) == hash;
+                if !is_same && self.admit_comparison(now) {
+                    answers.push(Packet::Compare(Box::new(self.hashes)));
                 }
                 self.has_elder |= age > self.age;
                 // Of two nodes that have just started, the later one has to catch up with the earlier one.
@@ -208,6 +238,7 @@ impl Directory {
             && let Some(mut copy) = self.nodes.remove(&node)
         {
             copy.clear(&mut self.index, node);
+            self.rehash(node, copy.version());
         }
     }
 
@@ -221,7 +252,8 @@ impl Directory {
         if !copy.continues(after) {
             return self.want(now, from);
         }
-        let known = copy.version() - after;
+        let former = copy.version();
+        let known = former - after;
         let mut names = Vec::new();
         for change in changes.into_iter().skip(usize::try_from(known).unwrap_or(usize::MAX)) {
             if let Change::Add(Entry { kind, key, .. }) = &change
@@ -231,21 +263,25 @@ impl Directory {
             }
             copy.apply(&mut self.index, from, change);
         }
+        self.rehash(from, former);
         self.yield_names(names);
         Vec::new()
     }
 
     fn receive_since(&mut self, now: Instant, node: NodeId, stretch: Stretch) -> Vec<Packet> {
-        let (copy, asks) = (self.nodes.entry(node).or_default(), stretch.asks);
+        let copy = self.nodes.entry(node).or_default();
+        let former = copy.version();
+        let asks = stretch.asks;
         let Some(names) = copy.advance(&mut self.index, node, stretch) else { return Vec::new() };
         // The rest is on its way.
         copy.asked = (!asks && !copy.is_complete()).then_some(now);
+        self.rehash(node, former);
         self.yield_names(names);
         if asks { self.want(now, node) } else { Vec::new() }
     }
 
     /// Asks for missing entries, unless they are already on their way.
-    fn want(&mut self, now: Instant, node: NodeId) -> Vec<Packet> {
+    pub(crate) fn want(&mut self, now: Instant, node: NodeId) -> Vec<Packet> {
         let copy = self.nodes.entry(node).or_default();
         if copy.asked.is_some_and(|asked| now.saturating_duration_since(asked) < WANT_TIME) {
             return Vec::new();
@@ -260,8 +296,10 @@ impl Directory {
             self.unsent.push(change.clone());
         }
         let own = self.nodes.entry(self.own).or_default();
+        let former = own.version();
         own.apply(&mut self.index, self.own, change);
-        own.version()
+        self.rehash(self.own, former);
+        self.own_version()
     }
 
     fn own_version(&self) -> u64 {
@@ -269,7 +307,7 @@ impl Directory {
     }
 
     fn told(&self, load: u64) -> Packet {
-        let hash = digest::whole(&self.hashes());
+        let hash = digest::whole(&self.hashes);
         Packet::Summary { version: self.own_version(), load, hash, age: self.age }
     }
 
@@ -278,16 +316,27 @@ impl Directory {
         *known = Load { load, times: known.times + 1 };
     }
 
-    /// Hashes the nodes that have entries. A node without entries counts like an unknown one.
-    fn hashes(&self) -> Hashes {
-        let known = self.nodes.iter().filter(|(_, copy)| copy.version() > 0);
-        digest::hashes(known.map(|(node, copy)| (*node, copy.version())))
+    /// Replaces a node's former version in the hashes by its present one.
+    fn rehash(&mut self, node: NodeId, former: u64) {
+        let present = self.nodes.get(&node).map_or(0, Copy::version);
+        for version in [former, present] {
+            if version > 0 {
+                digest::toggle(&mut self.hashes, node, version);
+            }
+        }
+    }
+
+    /// Counts a comparison. Returns `false` if there were enough in this period.
+    fn admit_comparison(&mut self, now: Instant) -> bool {
+        let period = self.comparisons.filter(|(began, _)| now.saturating_duration_since(*began) < COMPARISON_PERIOD);
+        let (began, count) = period.unwrap_or((now, 0));
+        self.comparisons = Some((began, count.saturating_add(1)));
+        count < COMPARISONS_MAX
     }
 
     /// Returns the versions of the nodes in those parts where the hashes of the other node differ.
     fn versions(&self, hashes: &Hashes) -> Vec<Packet> {
-        let own = self.hashes();
-        let differs = |node: NodeId| own.get(digest::part(node)) != hashes.get(digest::part(node));
+        let differs = |node: NodeId| self.hashes.get(digest::part(node)) != hashes.get(digest::part(node));
         let known = self.nodes.iter().filter(|(node, copy)| copy.version() > 0 && differs(**node));
         let known = known.map(|(node, copy)| (*node, copy.version())).collect();
         pieces(known, |_| 26).into_iter().map(Packet::Versions).collect()
@@ -309,7 +358,7 @@ impl Directory {
             let claims = self.actors(Kind::Name, &name).chain(self.actors(Kind::ProvisionalName, &name));
             let lost: Vec<_> = claims.map(|(actor, _)| actor).filter(|actor| actor.node() == own).collect();
             for actor in lost {
-                self.remove(actor.instance(), usize::MAX, |entry| entry.kind.is_name() && entry.key == name);
+                self.remove_under(actor.instance(), &name, usize::MAX, Kind::is_name);
             }
         }
     }

@@ -10,6 +10,7 @@ use std::{
 
 use actor_core::{ActorId, ActorRef, Callable, SystemError, broadcast};
 use actor_transport::{Node, cluster::Member};
+use tokio::sync::watch;
 
 use super::{
     copy::{ENTRIES_MAX, NAME_LENGTH_MAX},
@@ -142,7 +143,8 @@ impl Registry {
     /// # Cancel safety
     /// Dropping the future changes nothing.
     pub async fn ready(&self) {
-        self.until(|| self.shared.with(|state| state.directory.has_caught_up()).then_some(())).await;
+        let has_caught_up = || self.shared.with(|state| state.directory.has_caught_up());
+        self.until(self.shared.changes(), || has_caught_up().then_some(())).await;
     }
 
     /// Returns the actor with that name, waiting up to `time` for one on a node that this node can reach.
@@ -175,9 +177,22 @@ impl Registry {
         name: &str,
         time: Duration,
     ) -> Result<ActorRef<A>, SystemError> {
-        let found =
-            self.node.within(time, self.until(|| self.find(name).filter(|actor| self.is_reachable(actor)))).await;
+        let found = self.node.within(time, self.find_reachable(name)).await;
         found.flatten().ok_or_else(|| SystemError::UnknownName { name: name.to_owned().into() })
+    }
+
+    async fn find_reachable<A: Callable<System = Node> + ?Sized + 'static>(&self, name: &str) -> Option<ActorRef<A>> {
+        let reachable_or_gone = || match self.find(name) {
+            Some(actor) if !self.is_reachable(&actor) => None,
+            found => Some(found),
+        };
+        loop {
+            self.until(self.shared.changes_of(name), || self.find::<A>(name).map(drop)).await?;
+            // Only now do changes of the members matter.
+            if let Some(actor) = self.until(self.shared.changes(), reachable_or_gone).await? {
+                return Some(actor);
+            }
+        }
     }
 
     fn is_reachable<A: Callable<System = Node> + ?Sized>(&self, actor: &ActorRef<A>) -> bool {
@@ -185,8 +200,7 @@ impl Registry {
     }
 
     /// Waits until `find` finds something. Returns `None` when the node has left or ended.
-    async fn until<T>(&self, find: impl Fn() -> Option<T>) -> Option<T> {
-        let mut changes = self.shared.changes();
+    async fn until<T>(&self, mut changes: watch::Receiver<u64>, find: impl Fn() -> Option<T>) -> Option<T> {
         loop {
             changes.borrow_and_update();
             let found = find();

@@ -18,7 +18,14 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{claim::Claim, handle::Registry, packet::Kind, shared::Shared, singleton::Singleton};
+use super::{
+    claim::Claim,
+    handle::Registry,
+    packet::Kind,
+    shared::Shared,
+    singleton::Singleton,
+    vacancy::{MAKE_PANICKED, Vacancy},
+};
 use crate::digest;
 
 /// How often a holder renews its lease, and how often others look whether it does.
@@ -120,7 +127,8 @@ impl Registry {
     /// it is recorded in a store that all members can reach.
     ///
     /// So the actor runs as long as one node can reach the store, even if fewer than half of the nodes are left, and the
-    /// size of the cluster need not be known. Call it once on each node that may run the actor.
+    /// size of the cluster need not be known. Call it once on each node that may run the actor. If it has had no host for
+    /// 10 s because the store fails or `make` panics, [`Node::health`] and the log say so.
     ///
     /// ```
     /// # use distributed_actor::{MemoryStore, Node, cluster::Registry, distributed_actor};
@@ -151,7 +159,14 @@ impl Registry {
         let (offer, withdrawn) = Singleton::new();
         let name = name.into();
         let lease = Lease::new(self, store, &name);
-        let singleton = LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn) };
+        let singleton = LeasedSingleton {
+            registry: self.clone(),
+            name,
+            make,
+            lease,
+            withdrawn: Some(withdrawn),
+            has_panicked: false,
+        };
         self.shared().change(|state| {
             state.leases += 1;
             state.to_watch.push(Box::pin(singleton.run()));
@@ -189,6 +204,8 @@ struct Lease {
     until: Option<Instant>,
     asked: Option<Instant>,
     created: Instant,
+    /// Why the latest renewal has failed, if it has.
+    failure: Option<StoreError>,
     failure_lines: LogLimit,
 }
 
@@ -204,6 +221,7 @@ impl Lease {
             until: None,
             asked: None,
             created: now(),
+            failure: None,
             failure_lines: LogLimit::default(),
         }
     }
@@ -218,8 +236,11 @@ impl Lease {
 
     /// Asks the store if it is time to. A failure shows when the lease is no longer held.
     async fn renew(&mut self) {
-        if self.asked.is_none_or(|asked| now().saturating_duration_since(asked) >= PERIOD)
-            && let Err(error) = self.ask().await
+        if self.asked.is_some_and(|asked| now().saturating_duration_since(asked) < PERIOD) {
+            return;
+        }
+        self.failure = self.ask().await.err();
+        if let Some(error) = &self.failure
             && let Some(line) = self.failure_lines.admit(())
         {
             let (id, error) = (OneLine(&self.id), OneLine(error));
@@ -273,14 +294,18 @@ struct LeasedSingleton<M> {
     lease: Lease,
     /// `None` once the offer has been withdrawn.
     withdrawn: Option<oneshot::Receiver<()>>,
+    /// `true` if the latest call of `make` has panicked.
+    has_panicked: bool,
 }
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M> {
     async fn run(mut self) {
+        let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while self.is_offered() {
             self.lease.renew().await;
+            vacancy.look(|| self.obstacle());
             if self.lease.is_held() {
-                let pause = self.serve().await;
+                let pause = self.serve(&mut vacancy).await;
                 self.lease.release().await;
                 self.pause(pause).await;
             } else {
@@ -290,10 +315,21 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         self.registry.shared().change(|state| state.leases -= 1);
     }
 
+    /// Returns what keeps this member from starting the actor. Another holder of the lease is no obstacle: it runs one.
+    fn obstacle(&self) -> Option<String> {
+        match &self.lease.failure {
+            Some(error) => Some(format!("its store fails: {error}")),
+            None if self.has_panicked => Some(MAKE_PANICKED.into()),
+            None => None,
+        }
+    }
+
     /// Runs the actor until it ends, or has to. Returns how long this member pauses then.
-    async fn serve(&mut self) -> Duration {
+    async fn serve(&mut self, vacancy: &mut Vacancy) -> Duration {
         // This is application code.
-        let Ok(actor) = catch_panic(|| (self.make)()) else { return RETRY_PAUSE };
+        let made = catch_panic(|| (self.make)());
+        self.has_panicked = made.is_err();
+        let Ok(actor) = made else { return RETRY_PAUSE };
         if !self.lease.is_held() {
             return Duration::ZERO;
         }
@@ -306,6 +342,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
             }
             // Members may not have heard yet that the last one has ended.
             claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.as_str(), &actor).ok());
+            vacancy.look(|| None);
             self.pause(LOOK_PERIOD).await;
             self.lease.renew().await;
         }

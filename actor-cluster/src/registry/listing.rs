@@ -42,7 +42,7 @@ pub struct Listing<A: ?Sized + Callable<System = Node>> {
 
 impl<A: Callable<System = Node> + ?Sized + 'static> Listing<A> {
     pub(super) fn new(registry: Registry, key: Key<A>) -> Self {
-        Self { changes: Watched::new(registry.shared().changes()), registry, key, told: None }
+        Self { changes: Watched::new(registry.shared().changes_of(key.name())), registry, key, told: None }
     }
 
     /// Returns the current actors the first time, and then waits for a change.

@@ -17,7 +17,9 @@ mod shared;
 mod singleton;
 #[cfg(test)]
 mod tests;
+mod vacancy;
 mod votes;
+mod watchers;
 
 pub use self::{
     claim::Claim,

@@ -12,8 +12,9 @@ use tokio::sync::{Notify, watch};
 
 use super::{
     directory::Directory,
-    packet::{Entry, Kind, Outgoing, Packet},
+    packet::{Kind, Outgoing, Packet},
     votes::Elections,
+    watchers::Watchers,
 };
 
 /// How long members are asked for their loads after an actor was placed by load.
@@ -29,6 +30,7 @@ pub(crate) struct Shared {
     to_send: Notify,
     /// Counts changes of any kind.
     changes: watch::Sender<u64>,
+    watchers: Watchers,
 }
 
 pub(crate) struct State {
@@ -50,6 +52,8 @@ pub(crate) struct State {
     pub(crate) elections: Elections,
     /// How many names and singletons this node has in stores, or wants to have.
     pub(crate) leases: usize,
+    /// Why singletons that this node offers to run do not start, by their names.
+    pub(crate) vacancies: BTreeMap<String, String>,
     /// `true` if the node is about to leave. It stops its singletons first.
     pub(crate) is_leaving: bool,
     /// `true` if the node has left the cluster or has ended.
@@ -69,10 +73,16 @@ impl Shared {
             loads_wanted_until: None,
             elections: Elections::new(own, now()),
             leases: 0,
+            vacancies: BTreeMap::new(),
             is_leaving: false,
             has_ended: false,
         };
-        Self { state: Mutex::new(state), to_send: Notify::new(), changes: watch::Sender::new(0) }
+        Self {
+            state: Mutex::new(state),
+            to_send: Notify::new(),
+            changes: watch::Sender::new(0),
+            watchers: Watchers::default(),
+        }
     }
 
     /// Gives access to the state, without a notification.
@@ -88,9 +98,15 @@ impl Shared {
         result
     }
 
-    /// Returns a receiver that is notified of every change.
+    /// Returns a receiver that is notified of every change. For a wait of which there may be many, use
+    /// [`changes_of`](Self::changes_of).
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
+    }
+
+    /// Returns a receiver that is notified when the actors of a name or group change, and when this node's membership ends.
+    pub(crate) fn changes_of(&self, key: &str) -> watch::Receiver<u64> {
+        self.watchers.subscribe(key)
     }
 
     /// Removes the entries of an actor of this node that has ended.
@@ -104,8 +120,7 @@ impl Shared {
     /// Removes up to `most` entries of an actor of this node. Returns how many there were.
     pub(crate) fn remove(&self, most: usize, kind: Kind, key: &str, actor: ActorId) -> usize {
         self.change(|state| {
-            let is_meant = |entry: &Entry| entry.kind.is_name() == kind.is_name() && entry.key == key;
-            state.directory.remove(actor.instance(), most, is_meant)
+            state.directory.remove_under(actor.instance(), key, most, |other| other.is_name() == kind.is_name())
         })
     }
 
@@ -148,6 +163,12 @@ impl Shared {
         let mut state = self.lock();
         state.grow(now());
         state.directory.summary(load)
+    }
+
+    /// Returns the request to a member for those of its entries that are missing here.
+    pub(crate) fn ask_for_entries(&self, member: NodeId) -> Vec<Outgoing> {
+        let packets = self.lock().directory.want(now(), member);
+        packets.into_iter().map(|packet| Outgoing::To(member, packet)).collect()
     }
 
     /// Ends the time in which this node's claims are provisional, if no member was found to catch up with, or if
@@ -219,11 +240,16 @@ impl Shared {
     pub(crate) fn end(&self) {
         self.keep_members(|_| false);
         self.lock().has_ended = true;
+        self.watchers.wake_all();
         self.changed();
     }
 
     /// Wakes the tasks that wait for a change of the registry, or of the members.
     pub(crate) fn changed(&self) {
+        let keys = self.lock().directory.take_changed_keys();
+        for key in keys {
+            self.watchers.wake(&key);
+        }
         self.changes.send_modify(|count| *count += 1);
     }
 

@@ -15,7 +15,11 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{claim::Claim, handle::Registry};
+use super::{
+    claim::Claim,
+    handle::Registry,
+    vacancy::{MAKE_PANICKED, Vacancy},
+};
 use crate::digest;
 
 /// How often a member checks whether it has to act.
@@ -47,7 +51,8 @@ impl Registry {
     /// Offers to run an actor that exists once in the cluster. All members [find](Self::find) it under `name`.
     ///
     /// Call it once on each node that may run the actor; the others never do. `size` is the number of nodes in the
-    /// cluster, and has to be the same everywhere: more than half of them have to agree before `make` is called.
+    /// cluster, and has to be the same everywhere: more than half of them have to agree before `make` is called. No
+    /// `size` suits a cluster that grows to twice its nodes or more, so use `singleton_in` there.
     ///
     /// ```
     /// # use distributed_actor::{Node, cluster::Registry, distributed_actor};
@@ -71,7 +76,8 @@ impl Registry {
     ///
     /// The actor starts 6 s after more than half of the nodes have started. It moves, without its state, usually within
     /// a second when its node shuts down, and within 6 to 10 s when its node crashes. If it ends by itself, or `make`
-    /// panics, another node may start it at once, and this one after 5 s.
+    /// panics, another node may start it at once, and this one after 5 s. If it has had no host for 10 s,
+    /// [`Node::health`] and the log say why.
     ///
     /// # Guarantees
     /// No two nodes run it at the same time, whatever the network does. A node that has lost touch with half of the
@@ -96,6 +102,7 @@ impl Registry {
             stage: Stage::Idle(now()),
             withdrawn: Some(withdrawn),
             pauses: 0,
+            has_panicked: false,
         };
         // Runs on the node's own threads, so that application code cannot keep it from stopping the actor in time.
         self.shared().change(|state| state.to_watch.push(Box::pin(singleton.run())));
@@ -114,6 +121,8 @@ struct ElectedSingleton<A: DistributedActor<System = Node>, M> {
     withdrawn: Option<oneshot::Receiver<()>>,
     /// Counts the pauses, so that each one has a different length.
     pauses: u64,
+    /// `true` if `make` has panicked after the latest election on this node.
+    has_panicked: bool,
 }
 
 enum Stage<A: DistributedActor<System = Node>> {
@@ -132,9 +141,11 @@ enum Stage<A: DistributedActor<System = Node>> {
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A, M> {
     async fn run(mut self) {
+        let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while !self.registry.shared().with(|state| state.has_ended) {
             let stage = std::mem::replace(&mut self.stage, Stage::Idle(now()));
             self.stage = self.next(stage);
+            vacancy.look(|| self.obstacle());
             let pause = match self.stage {
                 Stage::Idle(_) if self.withdrawn.is_none() => return,
                 Stage::Idle(_) => LOOK_PERIOD / 2 + self.any_pause(LOOK_PERIOD),
@@ -213,11 +224,27 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         !is_known && self.registry.node().cluster().view().alive() * 2 > self.size
     }
 
+    /// Returns what keeps this member from starting the actor, if no member runs it.
+    fn obstacle(&self) -> Option<String> {
+        let alive = self.registry.node().cluster().view().alive();
+        let needs = format!("its `size` is {}, so it needs the votes of {} nodes", self.size, self.size / 2 + 1);
+        match self.stage {
+            Stage::Running { .. } => None,
+            Stage::Stopping(_) => Some("its former actor on this node has not ended yet".into()),
+            _ if alive * 2 <= self.size => {
+                Some(format!("{needs}, but this node reaches only {alive}, counting itself"))
+            }
+            _ if self.has_panicked => Some(MAKE_PANICKED.into()),
+            _ => Some(format!("{needs}, but too few have voted for this one; a node votes 6 s after its start")),
+        }
+    }
+
     fn start(&mut self) -> Stage<A> {
         let shared = self.registry.shared();
         // `make` is application code. It may panic, or take so long that this member is no longer the holder.
         let is_holder = || shared.with(|state| state.elections.is_holder(now(), &self.name));
         let made = catch_panic(|| Some((self.make)()).filter(|_| is_holder()));
+        self.has_panicked = made.is_err();
         let Ok(Some(actor)) = made else { return self.withdraw(RETRY_PAUSE) };
         let alive = self.registry.node().cluster().view().alive();
         if alive.checked_sub(1) == Some(self.size) {

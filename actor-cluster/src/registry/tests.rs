@@ -13,7 +13,7 @@ use super::{
     directory::Directory,
     packet::{Answer, Change, Entry, Kind, Packet, Progress, Stretch},
 };
-use crate::wire::Message;
+use crate::{digest, wire::Message};
 
 fn node(number: u128) -> NodeId {
     NodeId::from_bits(number)
@@ -289,4 +289,41 @@ fn versions_that_no_node_can_have_are_not_taken() {
     receive(Packet::Changes { after: u64::MAX, changes: vec![Change::Add(workers())] });
     receive(Packet::Want { node: node(1), known: progress((u64::MAX, u64::MAX)) });
     assert_eq!(names_of(&own, "workers"), []);
+}
+
+/// Members of all releases compare this hash, and the earlier ones compute it from all versions.
+#[test]
+fn the_hash_of_a_summary_is_that_of_the_versions_after_each_kind_of_change() {
+    let has_versions = |directory: &mut Directory, versions: &[(u128, u64)]| {
+        let expected = digest::whole(&digest::hashes(versions.iter().map(|(of, version)| (node(*of), *version))));
+        matches!(directory.summary(0), Packet::Summary { hash, .. } if hash == expected)
+    };
+    let [mut first, mut second, mut third] = [1, 2, 3].map(|number| Directory::new(node(number)));
+    assert!(has_versions(&mut first, &[]));
+    first.add(entry(Kind::Group, "workers", 1)).unwrap();
+    first.add(entry(Kind::Name, "king", 1)).unwrap();
+    assert_eq!(first.remove_under(1, "king", 1, Kind::is_name), 1);
+    second.add(entry(Kind::Group, "workers", 1)).unwrap();
+    for packet in first.take_changes() {
+        exchange((&mut first, node(1)), (&mut second, node(2)), packet);
+    }
+    assert!(has_versions(&mut second, &[(1, 3), (2, 1)]));
+    let summary = second.summary(0);
+    exchange((&mut second, node(2)), (&mut third, node(3)), summary);
+    assert!(has_versions(&mut third, &[(1, 3), (2, 1)]));
+    third.forget(node(1));
+    assert!(has_versions(&mut third, &[(2, 1)]));
+}
+
+#[test]
+fn many_summaries_that_differ_cause_only_a_few_comparisons_a_second() {
+    let mut directory = Directory::new(node(1));
+    let mut comparisons = |now| {
+        let summary = Packet::Summary { version: 0, load: 0, hash: 7, age: 0 };
+        let answers = (2..300).flat_map(|from| directory.receive(node(from), summary.clone(), (now, 0), |_| true));
+        answers.filter(|answer| matches!(answer, Packet::Compare(_))).count()
+    };
+    let now = Instant::now();
+    assert_eq!(comparisons(now), 4);
+    assert_eq!(comparisons(now + Duration::from_secs(1)), 4);
 }

@@ -4,11 +4,13 @@
 
 mod leases;
 mod many_entries;
+mod many_members;
 mod membership;
 mod partitions;
 mod placing;
 mod registry;
 mod singleton;
+mod singleton_faults;
 mod surface;
 mod timing;
 mod trouble;

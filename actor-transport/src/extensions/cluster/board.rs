@@ -20,10 +20,14 @@ use crate::Address;
 /// Maximum number of departed members that a view keeps.
 const DEPARTED_MAX: usize = 256;
 
+pub(super) type ProblemSource = Box<dyn Fn() -> Vec<String> + Send + Sync>;
+
 pub(crate) struct Board {
     own: Member,
     /// The value that the membership offers to users in addition to the view.
     pub(super) lent: OnceLock<Arc<dyn Any + Send + Sync>>,
+    /// Returns the problems that the membership knows of.
+    pub(super) problems: OnceLock<ProblemSource>,
     /// `None` once the node has ended.
     sender: Mutex<Option<watch::Sender<ClusterView>>>,
     views: watch::Receiver<ClusterView>,
@@ -37,8 +41,16 @@ impl Board {
     pub(crate) fn new(own: NodeId, name: String, addresses: Vec<Address>, labels: Labels) -> Self {
         let own = Member::new(own, name, addresses, labels, MemberState::Alive);
         let (sender, views) = watch::channel(ClusterView::new(own.id(), vec![own.clone()], Vec::new()));
-        let (lent, left, sender) = (OnceLock::new(), OnceLock::new(), Mutex::new(Some(sender)));
-        Self { own, lent, sender, views, left, attempts: Attempts::default(), missing: Mutex::default() }
+        Self {
+            own,
+            lent: OnceLock::new(),
+            problems: OnceLock::new(),
+            sender: Mutex::new(Some(sender)),
+            views,
+            left: OnceLock::new(),
+            attempts: Attempts::default(),
+            missing: Mutex::default(),
+        }
     }
 
     pub(crate) fn own(&self) -> &Member {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::{
     News,
+    board::ProblemSource,
     discovery::Discovery,
     member::Member,
     state::{ClusterState, board},
@@ -155,6 +156,12 @@ impl Host {
     /// first call has an effect.
     pub fn lend(&self, thing: Arc<dyn Any + Send + Sync>) {
         let _ = board(&self.inner).lent.set(thing);
+    }
+
+    /// Adds the messages that `source` returns to the node's [health](crate::Node::health). For `actor-cluster`.
+    #[doc(hidden)]
+    pub fn report_problems(&self, source: ProblemSource) {
+        let _ = board(&self.inner).problems.set(source);
     }
 
     /// Returns the load of the node: the number of its actors, plus the number of calls from other nodes that wait or

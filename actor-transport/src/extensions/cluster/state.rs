@@ -46,6 +46,9 @@ impl ClusterState {
         for member in self.board.dead() {
             problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
         }
+        if let Some(source) = self.board.problems.get() {
+            problems.extend(source().into_iter().map(|message| Problem::new(ProblemKind::Other, false, message)));
+        }
         problems
     }
 

@@ -1,0 +1,218 @@
+//! Singletons that do not start, and singletons that fail with a supervision tree.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use actor_testkit::{CapturedLog, Network, ShakyStore, StoreLine, alone_in_virtual_time, in_own_process};
+use distributed_actor::{
+    ActorRef, Context, MemoryStore, Node,
+    cluster::Registry,
+    distributed_actor,
+    supervision::{Child, StartError, Strategy, Supervisor, Tree},
+};
+use tokio::time::sleep;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+struct Scheduler;
+
+#[distributed_actor]
+impl Scheduler {
+    #[distributed]
+    fn ping(&self) {}
+}
+
+fn problems(node: &Node) -> Vec<String> {
+    node.health().iter().map(ToString::to_string).collect()
+}
+
+#[test]
+fn a_singleton_without_a_majority_says_so_in_the_health_and_the_log_until_it_starts() {
+    in_own_process(|| {
+        alone_in_virtual_time(async {
+            let log = CapturedLog::start();
+            let network = Network::seeded(1);
+            let [node, _other] = network.cluster(|builder| builder).await;
+            let _offer = Registry::of(&node).unwrap().singleton("scheduler", 5, || Scheduler);
+            sleep(SECOND * 30).await;
+            let why = "singleton `scheduler` does not start: its `size` is 5, so it needs the votes of 3 nodes, \
+                       but this node reaches only 2, counting itself";
+            assert_eq!(problems(&node), [why]);
+            assert!(node.is_ready());
+            assert_eq!(log.lines(&["WARN", why]).len(), 1);
+
+            let _third = network.node_with(|builder| builder.join([node.address()])).await;
+            sleep(SECOND * 3).await;
+            assert!(problems(&node)[0].contains("too few have voted"), "{:?}", problems(&node));
+            sleep(SECOND * 7).await;
+            assert_eq!(node.actor_count(), 1);
+            assert_eq!(node.health(), []);
+        });
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_start_and_the_moves_of_a_singleton_are_no_problem() {
+    let network = Network::seeded(1);
+    let nodes: [Node; 3] = network.cluster(|builder| builder).await;
+    let _offers = nodes.each_ref().map(|node| Registry::of(node).unwrap().singleton("scheduler", 3, || Scheduler));
+    for step in 0..300 {
+        if step == 150 {
+            network.crash(nodes.iter().find(|node| node.actor_count() == 1).unwrap());
+        }
+        sleep(SECOND / 10).await;
+        let all: Vec<_> = nodes.iter().flat_map(problems).collect();
+        assert!(!all.iter().any(|problem| problem.contains("singleton")), "{all:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_withdrawn_offer_of_a_singleton_is_no_longer_a_problem() {
+    let [node] = Network::seeded(1).cluster(|builder| builder).await;
+    let offer = Registry::of(&node).unwrap().singleton("scheduler", 3, || Scheduler);
+    sleep(SECOND * 11).await;
+    assert_eq!(node.health().len(), 1);
+    drop(offer);
+    sleep(SECOND).await;
+    assert_eq!(node.health(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_singleton_that_cannot_be_made_says_so_until_it_can() {
+    let [node] = Network::seeded(1).cluster(|builder| builder).await;
+    let registry = Registry::of(&node).unwrap();
+    let is_mended = Arc::new(AtomicBool::new(false));
+    let can_make = is_mended.clone();
+    let make = move || {
+        assert!(can_make.load(Ordering::Relaxed), "as planned");
+        Scheduler
+    };
+    let _elected = registry.singleton("elected", 1, make.clone());
+    let _stored = registry.singleton_in(MemoryStore::new(), "stored", make);
+    sleep(SECOND * 16).await;
+    let why = |name| format!("singleton `{name}` does not start: the function that makes it has panicked");
+    assert_eq!(problems(&node), [why("elected"), why("stored")]);
+    is_mended.store(true, Ordering::Relaxed);
+    sleep(SECOND * 7).await;
+    assert_eq!(node.health(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_singleton_whose_store_fails_says_so_until_it_works() {
+    let [node] = Network::seeded(1).cluster(|builder| builder).await;
+    let store = ShakyStore::steady();
+    store.set_line(StoreLine::Silent);
+    let _offer = Registry::of(&node).unwrap().singleton_in(store.clone(), "scheduler", || Scheduler);
+    sleep(SECOND * 13).await;
+    let found = problems(&node);
+    assert!(matches!(&found[..], [why] if why.contains("its store fails") && why.contains("in time")), "{found:?}");
+    store.set_line(StoreLine::Works);
+    sleep(SECOND * 3).await;
+    assert_eq!(node.actor_count(), 1);
+    assert_eq!(node.health(), []);
+}
+
+/// Counts the mailers that exist, and how many were made.
+#[derive(Default)]
+struct Mailers {
+    living: AtomicUsize,
+    living_max: AtomicUsize,
+    made: AtomicUsize,
+}
+
+struct Mailer(Arc<Mailers>);
+
+impl Mailer {
+    fn new(mailers: &Arc<Mailers>) -> Self {
+        mailers.made.fetch_add(1, Ordering::Relaxed);
+        let living = mailers.living.fetch_add(1, Ordering::Relaxed) + 1;
+        mailers.living_max.fetch_max(living, Ordering::Relaxed);
+        Self(mailers.clone())
+    }
+}
+
+#[distributed_actor]
+impl Mailer {
+    #[distributed]
+    fn crash(&self) {
+        panic!("as asked");
+    }
+
+    /// Takes longer than another member needs to start the singleton.
+    #[on_stop]
+    async fn flush(&mut self) {
+        sleep(SECOND * 3).await;
+    }
+}
+
+impl Drop for Mailer {
+    fn drop(&mut self) {
+        self.0.living.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// The recipe of `docs/clusters.md`.
+struct Office {
+    mailers: Arc<Mailers>,
+    tree: Option<Tree<Node>>,
+}
+
+#[distributed_actor]
+impl Office {
+    #[on_start]
+    async fn open(&mut self, #[ctx] ctx: &Context<Self>) -> Result<(), StartError> {
+        let mailers = self.mailers.clone();
+        let supervisor = Supervisor::builder(Strategy::OneForOne).intensity(0, SECOND);
+        let tree = supervisor.child(Child::new("mailer", move || Mailer::new(&mailers))).start(ctx.system()).await?;
+        ctx.link(tree.actor());
+        self.tree = Some(tree);
+        Ok(())
+    }
+
+    #[on_stop(always)]
+    async fn close(&mut self) {
+        if let Some(tree) = &self.tree {
+            tree.stop().await;
+        }
+    }
+
+    #[distributed]
+    fn mailer(&self) -> ActorRef<Mailer> {
+        self.tree.as_ref().unwrap().child("mailer").unwrap()
+    }
+
+    #[distributed]
+    fn crash(&self) {
+        panic!("as asked");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_singleton_and_its_linked_tree_end_together_before_the_next_ones_start() {
+    let network = Network::seeded(1);
+    let nodes: [Node; 3] = network.cluster(|builder| builder).await;
+    let mailers = Arc::new(Mailers::default());
+    let _offers = nodes.each_ref().map(|node| {
+        let mailers = mailers.clone();
+        Registry::of(node).unwrap().singleton("office", 3, move || Office { mailers: mailers.clone(), tree: None })
+    });
+    let registry = Registry::of(&nodes[0]).unwrap();
+    let office = async || {
+        sleep(SECOND * 10).await;
+        let office = registry.find::<Office>("office").unwrap();
+        assert_eq!(mailers.living.load(Ordering::Relaxed), 1);
+        office
+    };
+
+    office().await.crash().await.unwrap_err();
+    office().await.mailer().await.unwrap().crash().await.unwrap_err();
+    office().await.stop().await;
+    office().await;
+    assert_eq!(mailers.made.load(Ordering::Relaxed), 4);
+    assert_eq!(mailers.living_max.load(Ordering::Relaxed), 1);
+}
