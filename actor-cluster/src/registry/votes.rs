@@ -190,6 +190,8 @@ struct Candidate {
     asked: Option<Instant>,
     /// Until when each vote can be relied on, by voter.
     votes: BTreeMap<NodeId, Instant>,
+    /// How many of these votes end at each time. All answers to one question end together, so few times are still ahead.
+    ending: BTreeMap<Instant, usize>,
     /// The members that have abstained, and have not voted since.
     abstained: BTreeSet<NodeId>,
     has_won: bool,
@@ -197,7 +199,15 @@ struct Candidate {
 
 impl Candidate {
     fn new(now: Instant, size: usize) -> Self {
-        Self { size, since: now, asked: None, votes: BTreeMap::new(), abstained: BTreeSet::new(), has_won: false }
+        Self {
+            size,
+            since: now,
+            asked: None,
+            votes: BTreeMap::new(),
+            ending: BTreeMap::new(),
+            abstained: BTreeSet::new(),
+            has_won: false,
+        }
     }
 
     /// Returns `true` if it is time to ask all members, for the first time or again. They then count as asked.
@@ -216,8 +226,7 @@ impl Candidate {
         }
         match answer {
             Answer::Yes => {
-                let until = self.votes.entry(voter).or_insert(asked);
-                *until = (*until).max(asked + RELIANCE);
+                self.rely_on(voter, asked + RELIANCE);
                 self.abstained.remove(&voter);
                 self.has_won |= self.has_majority(now);
             }
@@ -225,6 +234,22 @@ impl Candidate {
                 self.abstained.insert(voter);
             }
             Answer::No => {}
+        }
+    }
+
+    /// Counts a member's vote until this time, unless it already counts for longer.
+    fn rely_on(&mut self, voter: NodeId, until: Instant) {
+        if self.votes.get(&voter).is_some_and(|former| *former >= until) {
+            return;
+        }
+        *self.ending.entry(until).or_default() += 1;
+        if let Some(former) = self.votes.insert(voter, until)
+            && let Some(count) = self.ending.get_mut(&former)
+        {
+            *count -= 1;
+            if *count == 0 {
+                self.ending.remove(&former);
+            }
         }
     }
 
@@ -241,7 +266,8 @@ impl Candidate {
     }
 
     fn has_majority(&self, now: Instant) -> bool {
-        self.votes.values().filter(|until| **until > now).count() * 2 > self.size
+        let valid = self.ending.iter().rev().take_while(|(until, _)| **until > now);
+        valid.map(|(_, count)| count).sum::<usize>() * 2 > self.size
     }
 }
 
