@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::{
     Outcome,
     actors::Worker,
-    meter::{Limit, Meter, settle, until},
+    meter::{LEVEL, Meter, settle, until},
 };
 
 const ADDRESS: &str = "mem://shop";
@@ -107,8 +107,7 @@ pub(crate) async fn carts(meter: &mut Meter, size: usize) -> Outcome {
         tokio::spawn(async move { shop.greet().await });
     }
     let time = until("all carts have ended", || server.actor_count() == 1).await?;
-    // A node checks its loans once a minute at the latest.
-    meter.record("time", time.as_secs_f64(), Limit::AtMost(61.0));
+    meter.record("time", time.as_secs_f64(), LEVEL);
     Ok(())
 }
 

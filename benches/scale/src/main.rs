@@ -89,6 +89,7 @@ impl Case {
     }
 
     fn run_once(&self, size: usize) -> Outcome<Vec<Figure>> {
+        eprintln!("{}, {size}", self.name);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
         let mut meter = Meter::default();
         let outcome = runtime.block_on((self.run)(&mut meter, size));

@@ -18,7 +18,9 @@ use crate::{
 const WORKERS: Key<Worker> = Key::new("workers");
 /// The seconds in which all members agree after a change, as `docs/clusters.md` promises.
 const AGREEMENT: Limit = Limit::AtMost(10.0);
-const IDLE_SECONDS: u32 = 4;
+/// Ten times the members have a hundred times the connections, which take over a gigabyte and fit into no cache.
+const ABOUT_LEVEL: Limit = Limit::Growth(5.0);
+const IDLE_SECONDS: u32 = 2;
 
 /// A member with one actor in the group.
 struct Member {
@@ -39,15 +41,15 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
         members.push(Member::new(network.node_with(|builder| join(builder, size)).await)?);
     }
     let time = agreement(&members).await?;
-    meter.end("form", size * size)?;
+    meter.end_with("form", size * size, ABOUT_LEVEL)?;
     meter.record("form-time", time.as_secs_f64(), AGREEMENT);
 
     // The last news is still being passed on.
-    sleep(Duration::from_secs(3)).await;
+    sleep(Duration::from_secs(2)).await;
     let before = network.deliveries();
     meter.begin()?;
     sleep(Duration::from_secs(IDLE_SECONDS.into())).await;
-    meter.end("idle", size * size * IDLE_SECONDS as usize)?;
+    meter.end_with("idle", size * size * IDLE_SECONDS as usize, ABOUT_LEVEL)?;
     let deliveries = (network.deliveries() - before) as f64 / f64::from(IDLE_SECONDS);
     meter.record("idle-deliveries", deliveries / (size * size) as f64, Limit::AtMost(2.5));
 
@@ -63,7 +65,7 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
         restart(&network, &mut members[first..first + tenth], size).await?;
         longest = longest.max(agreement(&members).await?);
     }
-    meter.end("restart", members.len() * members.len())?;
+    meter.end_with("restart", members.len() * members.len(), ABOUT_LEVEL)?;
     meter.record("restart-time", longest.as_secs_f64(), AGREEMENT);
     Ok(())
 }

@@ -6,9 +6,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::Outcome;
 
-/// How much more an item may cost at ten times the size. A scan of all items costs ten times as much, and cache misses
-/// alone can double or triple a time.
-const GROWTH_MAX: f64 = 4.0;
+/// A scan of all items costs ten times as much at ten times the size. Cache misses alone can double a time.
+pub(crate) const LEVEL: Limit = Limit::Growth(3.0);
 /// How often a condition is checked, and for how long, in virtual time.
 const LOOK_PERIOD: Duration = Duration::from_millis(100);
 const WAIT_MAX: Duration = Duration::from_secs(200);
@@ -28,8 +27,8 @@ pub(crate) struct Figure {
 }
 
 pub(crate) enum Limit {
-    /// About the same at both sizes.
-    Level,
+    /// At most this many times as much at ten times the size.
+    Growth(f64),
     /// At most this, at both sizes.
     AtMost(f64),
 }
@@ -43,12 +42,18 @@ impl Meter {
 
     /// Ends a step, and records the microseconds of processor time for each of its items.
     pub(crate) fn end(&mut self, step: &'static str, items: usize) -> Outcome {
+        self.end_with(step, items, LEVEL)
+    }
+
+    pub(crate) fn end_with(&mut self, step: &'static str, items: usize, limit: Limit) -> Outcome {
         let time = processor_time()? - self.began;
-        self.record(step, time.as_secs_f64() * 1e6 / items as f64, Limit::Level);
+        self.record(step, time.as_secs_f64() * 1e6 / items as f64, limit);
         Ok(())
     }
 
     pub(crate) fn record(&mut self, step: &'static str, value: f64, limit: Limit) {
+        // The largest cases take minutes.
+        eprintln!("    {step}: {value:.2}");
         self.figures.push(Figure { step, value, limit });
     }
 
@@ -62,11 +67,11 @@ impl Figure {
     pub(crate) fn check(&self, large: &Self) -> Result<(), String> {
         let worst = self.value.max(large.value);
         match self.limit {
-            Limit::Level if large.value > self.value * GROWTH_MAX => {
-                Err(format!("{:.2} grows to {:.2}, which is more than {GROWTH_MAX} times", self.value, large.value))
+            Limit::Growth(most) if large.value > self.value * most => {
+                Err(format!("{:.2} grows to {:.2}, which is more than {most} times", self.value, large.value))
             }
             Limit::AtMost(most) if worst > most => Err(format!("{worst:.2} is more than {most}")),
-            Limit::Level | Limit::AtMost(_) => Ok(()),
+            Limit::Growth(_) | Limit::AtMost(_) => Ok(()),
         }
     }
 }
