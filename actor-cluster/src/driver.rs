@@ -362,7 +362,7 @@ impl Driver {
         self.contacts.set_alone(posted.is_empty());
         let departed = self.describe_departed();
         self.host.post(posted, departed);
-        self.registry.changed();
+        self.registry.members_changed();
     }
 
     /// Returns the former members, the latest one last. Only new ones have their addresses parsed.

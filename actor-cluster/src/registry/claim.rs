@@ -44,9 +44,9 @@ impl Claim {
     /// # Cancel safety
     /// Dropping the future changes nothing.
     pub async fn lost(&self) {
-        let mut changes = self.registry.shared().changes_of(&self.name);
+        let mut subscription = self.registry.shared().changes_of(&self.name);
         while self.holds() {
-            if changes.changed().await.is_err() {
+            if subscription.changes.changed().await.is_err() {
                 return;
             }
         }

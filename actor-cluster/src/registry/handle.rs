@@ -2,9 +2,10 @@
 
 use std::{
     fmt,
-    pin::Pin,
+    future::poll_fn,
+    pin::{Pin, pin},
     sync::Arc,
-    task::{Context, Waker},
+    task::{Context, Poll, Waker},
     time::Duration,
 };
 
@@ -143,8 +144,12 @@ impl Registry {
     /// # Cancel safety
     /// Dropping the future changes nothing.
     pub async fn ready(&self) {
-        let has_caught_up = || self.shared.with(|state| state.directory.has_caught_up());
-        self.until(self.shared.changes(), || has_caught_up().then_some(())).await;
+        let mut changes = self.shared.changes();
+        while !self.shared.with(|state| state.has_ended || state.directory.has_caught_up()) {
+            if changes.changed().await.is_err() {
+                return;
+            }
+        }
     }
 
     /// Returns the actor with that name, waiting up to `time` for one on a node that this node can reach.
@@ -182,32 +187,27 @@ impl Registry {
     }
 
     async fn find_reachable<A: Callable<System = Node> + ?Sized + 'static>(&self, name: &str) -> Option<ActorRef<A>> {
-        let reachable_or_gone = || match self.find(name) {
-            Some(actor) if !self.is_reachable(&actor) => None,
-            found => Some(found),
-        };
+        let mut subscription = self.shared.changes_of(name);
         loop {
-            self.until(self.shared.changes_of(name), || self.find::<A>(name).map(drop)).await?;
-            // Only now do changes of the members matter.
-            if let Some(actor) = self.until(self.shared.changes(), reachable_or_gone).await? {
-                return Some(actor);
+            let mut member_changes = self.shared.member_changes();
+            let is_named = match self.find(name) {
+                Some(actor) if self.is_reachable(&actor) => return Some(actor),
+                found => found.is_some(),
+            };
+            if self.shared.with(|state| state.has_ended) {
+                return None;
+            }
+            // The members matter only while the name's node cannot be reached.
+            if is_named {
+                either_changed(&mut subscription.changes, &mut member_changes).await.ok()?;
+            } else {
+                subscription.changes.changed().await.ok()?;
             }
         }
     }
 
     fn is_reachable<A: Callable<System = Node> + ?Sized>(&self, actor: &ActorRef<A>) -> bool {
         self.node.cluster().view().get(actor.id().node()).is_some_and(Member::is_alive)
-    }
-
-    /// Waits until `find` finds something. Returns `None` when the node has left or ended.
-    async fn until<T>(&self, mut changes: watch::Receiver<u64>, find: impl Fn() -> Option<T>) -> Option<T> {
-        loop {
-            changes.borrow_and_update();
-            let found = find();
-            if found.is_some() || self.shared.with(|state| state.has_ended) || changes.changed().await.is_err() {
-                return found;
-            }
-        }
     }
 
     /// Returns the actor with that name, if this node knows of one. If that actor is not an `A`, the first call fails.
@@ -312,6 +312,20 @@ impl Registry {
             Ok(())
         })
     }
+}
+
+/// Waits until one of two channels has a new value.
+async fn either_changed(
+    one: &mut watch::Receiver<u64>,
+    other: &mut watch::Receiver<u64>,
+) -> Result<(), watch::error::RecvError> {
+    let mut one = pin!(one.changed());
+    let mut other = pin!(other.changed());
+    poll_fn(|cx| match one.as_mut().poll(cx) {
+        Poll::Pending => other.as_mut().poll(cx),
+        ready @ Poll::Ready(_) => ready,
+    })
+    .await
 }
 
 impl fmt::Debug for Registry {

@@ -10,7 +10,7 @@ use actor_core::{ActorId, ActorRef, Callable};
 use actor_transport::{Node, cluster::Watched};
 use futures_core::Stream;
 
-use super::{handle::Registry, key::Key};
+use super::{handle::Registry, key::Key, watchers::Subscription};
 
 /// A [`Stream`] of the actors of a group, with an item for each change.
 ///
@@ -38,11 +38,14 @@ pub struct Listing<A: ?Sized + Callable<System = Node>> {
     key: Key<A>,
     told: Option<Vec<ActorId>>,
     changes: Watched<u64>,
+    _subscription: Subscription,
 }
 
 impl<A: Callable<System = Node> + ?Sized + 'static> Listing<A> {
     pub(super) fn new(registry: Registry, key: Key<A>) -> Self {
-        Self { changes: Watched::new(registry.shared().changes_of(key.name())), registry, key, told: None }
+        let subscription = registry.shared().changes_of(key.name());
+        let changes = Watched::new(subscription.changes.clone());
+        Self { registry, key, told: None, changes, _subscription: subscription }
     }
 
     /// Returns the current actors the first time, and then waits for a change.

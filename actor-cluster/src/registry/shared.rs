@@ -14,7 +14,7 @@ use super::{
     directory::Directory,
     packet::{Kind, Outgoing, Packet},
     votes::Elections,
-    watchers::Watchers,
+    watchers::{Subscription, Watchers},
 };
 
 /// How long members are asked for their loads after an actor was placed by load.
@@ -30,6 +30,8 @@ pub(crate) struct Shared {
     to_send: Notify,
     /// Counts changes of any kind.
     changes: watch::Sender<u64>,
+    /// Counts changes of the members.
+    member_changes: watch::Sender<u64>,
     watchers: Watchers,
 }
 
@@ -81,6 +83,7 @@ impl Shared {
             state: Mutex::new(state),
             to_send: Notify::new(),
             changes: watch::Sender::new(0),
+            member_changes: watch::Sender::new(0),
             watchers: Watchers::default(),
         }
     }
@@ -104,9 +107,14 @@ impl Shared {
         self.changes.subscribe()
     }
 
-    /// Returns a receiver that is notified when the actors of a name or group change, and when this node's membership ends.
-    pub(crate) fn changes_of(&self, key: &str) -> watch::Receiver<u64> {
+    /// Subscribes to the changes of a name or group, and to the end of this node's membership.
+    pub(crate) fn changes_of(&self, key: &str) -> Subscription {
         self.watchers.subscribe(key)
+    }
+
+    /// Returns a receiver that is notified when the view of the members changes.
+    pub(crate) fn member_changes(&self) -> watch::Receiver<u64> {
+        self.member_changes.subscribe()
     }
 
     /// Removes the entries of an actor of this node that has ended.
@@ -244,7 +252,13 @@ impl Shared {
         self.changed();
     }
 
-    /// Wakes the tasks that wait for a change of the registry, or of the members.
+    /// Wakes the tasks that wait for a change of the members.
+    pub(crate) fn members_changed(&self) {
+        self.member_changes.send_modify(|count| *count += 1);
+        self.changed();
+    }
+
+    /// Wakes the tasks that wait for a change of the registry.
     pub(crate) fn changed(&self) {
         let keys = self.lock().directory.take_changed_keys();
         for key in keys {

@@ -1,43 +1,70 @@
 //! The tasks that wait for a change of one name or group.
 
-use std::{collections::BTreeMap, sync::Mutex};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    sync::{Arc, Mutex},
+};
 
 use actor_wire::lock;
 use tokio::sync::watch;
 
+type Channels = Arc<Mutex<BTreeMap<String, Channel>>>;
+
 /// A channel for each key that is watched, so that a change wakes only the watchers of its key.
 #[derive(Default)]
-pub(super) struct Watchers(Mutex<Channels>);
+pub(super) struct Watchers(Channels);
 
 #[derive(Default)]
-struct Channels {
-    by_key: BTreeMap<String, watch::Sender<u64>>,
-    /// The number of channels at which those without watchers are removed.
-    tidy_at: usize,
+struct Channel {
+    sender: watch::Sender<u64>,
+    subscriptions: usize,
+}
+
+/// One watcher's share in the channel of a key. The channel is removed with its last subscription.
+pub(crate) struct Subscription {
+    channels: Channels,
+    key: String,
+    pub(super) changes: watch::Receiver<u64>,
 }
 
 impl Watchers {
-    pub(super) fn subscribe(&self, key: &str) -> watch::Receiver<u64> {
+    pub(super) fn subscribe(&self, key: &str) -> Subscription {
         let mut channels = lock(&self.0);
-        if channels.by_key.len() >= channels.tidy_at {
-            channels.by_key.retain(|_, channel| !channel.is_closed());
-            channels.tidy_at = channels.by_key.len() * 2 + 1;
-        }
-        channels.by_key.entry(key.to_owned()).or_default().subscribe()
+        let channel = channels.entry(key.to_owned()).or_default();
+        channel.subscriptions += 1;
+        Subscription { channels: self.0.clone(), key: key.to_owned(), changes: channel.sender.subscribe() }
     }
 
     pub(super) fn wake(&self, key: &str) {
-        let channel = lock(&self.0).by_key.get(key).cloned();
-        if let Some(channel) = channel {
-            channel.send_modify(|count| *count += 1);
+        let sender = lock(&self.0).get(key).map(|channel| channel.sender.clone());
+        if let Some(sender) = sender {
+            sender.send_modify(|count| *count += 1);
         }
     }
 
     pub(super) fn wake_all(&self) {
-        let channels: Vec<_> = lock(&self.0).by_key.values().cloned().collect();
-        for channel in channels {
-            channel.send_modify(|count| *count += 1);
+        let senders: Vec<_> = lock(&self.0).values().map(|channel| channel.sender.clone()).collect();
+        for sender in senders {
+            sender.send_modify(|count| *count += 1);
         }
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        let mut channels = lock(&self.channels);
+        let Some(channel) = channels.get_mut(&self.key) else { return };
+        channel.subscriptions -= 1;
+        if channel.subscriptions == 0 {
+            channels.remove(&self.key);
+        }
+    }
+}
+
+impl fmt::Debug for Subscription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Subscription").field(&self.key).finish()
     }
 }
 
@@ -46,15 +73,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_that_are_no_longer_watched_are_forgotten_and_the_others_are_kept() {
+    fn a_key_is_forgotten_with_its_last_watcher() {
         let watchers = Watchers::default();
-        let kept = watchers.subscribe("kept");
-        for number in 0..1000 {
-            drop(watchers.subscribe(&number.to_string()));
-        }
-        assert!(lock(&watchers.0).by_key.len() <= 3);
-        assert!(!kept.has_changed().unwrap());
-        watchers.wake("kept");
-        assert!(kept.has_changed().unwrap());
+        let kept = watchers.subscribe("7");
+        let others: Vec<_> = (0..1000).map(|number| watchers.subscribe(&number.to_string())).collect();
+        drop(others);
+        assert_eq!(lock(&watchers.0).len(), 1);
+        assert!(!kept.changes.has_changed().unwrap());
+        watchers.wake("7");
+        assert!(kept.changes.has_changed().unwrap());
+        drop(kept);
+        assert!(lock(&watchers.0).is_empty());
     }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use actor_testkit::Network;
 use distributed_actor::{
-    ActorRef, Node, NodeBuilder,
+    ActorRef, Limits, Node, NodeBuilder,
     cluster::{Key, Registry},
     distributed_actor,
 };
@@ -107,6 +107,40 @@ async fn an_idle_member_gets_about_two_deliveries_a_second_from_each_other_membe
     assert!(each < 2.5, "{each}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_larger_ping_interval_lowers_the_traffic_of_idle_members() {
+    let mut limits = Limits::default();
+    limits.ping_interval = SECOND * 10;
+    let network = Network::seeded(1);
+    let _nodes: [Node; 20] = network.cluster(|builder| builder.limits(limits.clone())).await;
+    sleep(SECOND * 5).await;
+    let before = network.deliveries();
+    sleep(SECOND * 10).await;
+    let each = (network.deliveries() - before) as f64 / 10.0 / (20.0 * 19.0);
+    assert!(each < 1.0, "{each}");
+}
+
+/// Each reset loses what is on its way: greetings, requests for entries, and their answers.
+#[tokio::test(start_paused = true)]
+async fn members_agree_on_a_slow_network_that_has_broken_their_connections_while_they_joined() {
+    for seed in 1..4 {
+        let network = Network::seeded(seed);
+        network.latency(Duration::from_millis(80));
+        network.jitter(Duration::from_millis(40));
+        let mut members = Vec::new();
+        for _ in 0..12 {
+            members.push(Member::new(network.node_with(join).await));
+        }
+        for step in 0..60 {
+            sleep(SECOND / 20).await;
+            for (place, member) in members.iter().enumerate().skip(step % 3).step_by(3) {
+                network.reset(&member.node, &members[(place + 1 + step % 11) % 12].node);
+            }
+        }
+        agree_within(SECOND * 10, &members).await;
+    }
+}
+
 /// The third member reaches only the second one, which has to pass the entries on.
 #[tokio::test(start_paused = true)]
 async fn entries_reach_a_member_that_is_cut_off_from_their_node() {
@@ -191,4 +225,78 @@ async fn a_name_on_an_unreachable_member_is_found_when_that_can_be_reached_again
     assert!(timeout(SECOND * 2, &mut search).await.is_err());
     network.heal();
     assert_eq!(timeout(SECOND * 10, search).await.unwrap().unwrap().id(), worker.id());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_search_for_a_name_on_an_unreachable_member_is_not_woken_by_other_names() {
+    let network = Network::seeded(1);
+    let [first, _second, third] = network.cluster(|builder| builder).await;
+    let worker = first.spawn(Worker);
+    Registry::of(&first).unwrap().claim("worker", &worker).unwrap();
+    sleep(SECOND).await;
+    network.partition(&first, &third);
+    sleep(SECOND * 20).await;
+    let registry = Registry::of(&third).unwrap();
+    let seeker = registry.clone();
+    let mut watchers = Watchers::default();
+    watchers.spawn(async move { drop(seeker.find_within::<Worker>("worker", SECOND * 60).await.unwrap()) });
+    watchers.take_polls().await;
+
+    let successor = third.spawn(Worker);
+    for number in 0..100 {
+        registry.claim(number.to_string(), &successor).unwrap();
+        sleep(Duration::from_millis(1)).await;
+    }
+    // The view of the members may change meanwhile.
+    let polls = watchers.take_polls().await;
+    assert!(polls < 5, "{polls}");
+
+    worker.stop().await;
+    sleep(SECOND * 5).await;
+    assert!(watchers.tasks.try_join_next().is_none());
+    registry.claim("worker", &successor).unwrap();
+    timeout(SECOND / 10, watchers.tasks.join_all()).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn watchers_see_a_partition_its_healing_and_a_crash() {
+    let network = Network::seeded(1);
+    let [first, second] = network.cluster(|builder| builder).await;
+    let mut members = [Member::new(first), Member::new(second)];
+    members.sort_by_key(|member| member.node.id());
+    let [winner, loser] = &members;
+    let registry = Registry::of(&loser.node).unwrap();
+    let mut listing = registry.listing(&WORKERS);
+    let mut sees = async |count: usize| {
+        let wait = async { while listing.next().await.unwrap().len() != count {} };
+        // A timeout polls its future once more when it ends, which would hide a missed wake-up.
+        let began = Instant::now();
+        timeout(SECOND * 60, wait).await.unwrap();
+        assert!(began.elapsed() < SECOND * 60);
+    };
+    sees(2).await;
+    // The channel of a key outlives another one of its watchers.
+    drop(registry.listing(&WORKERS));
+    network.partition(&winner.node, &loser.node);
+    sees(1).await;
+
+    Registry::of(&winner.node).unwrap().claim("king", &winner.worker).unwrap();
+    let claim = registry.claim("king", &loser.worker).unwrap();
+    let mut lost = Box::pin(async move { claim.lost().await });
+    assert!(timeout(SECOND, &mut lost).await.is_err());
+    let moved = tokio::spawn(lost);
+    network.heal();
+    sees(2).await;
+    timeout(SECOND * 3, moved).await.unwrap().unwrap();
+
+    network.crash(&winner.node);
+    sees(1).await;
+    let claim = registry.claim("king", &loser.worker).unwrap();
+    let mut watchers = Watchers::default();
+    watchers.spawn(async move { claim.lost().await });
+    watchers.spawn(async move { assert!(listing.next().await.is_none_or(|workers| workers.is_empty())) });
+    watchers.spawn(async move { drop(registry.find_within::<Worker>("queen", SECOND * 60).await.unwrap_err()) });
+    watchers.take_polls().await;
+    loser.node.shutdown().await;
+    timeout(SECOND, watchers.tasks.join_all()).await.unwrap();
 }
