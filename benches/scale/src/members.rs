@@ -34,6 +34,7 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
     let network = Network::seeded(1);
     network.latency(Duration::from_millis(1));
     let tenth = size / 10;
+    let pairs = size * (size - 1);
 
     meter.begin()?;
     let mut members = Vec::new();
@@ -41,7 +42,7 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
         members.push(Member::new(network.node_with(|builder| join(builder, size)).await)?);
     }
     let time = agreement(&members).await?;
-    meter.end_with("form", size * size, ABOUT_LEVEL)?;
+    meter.end_with("form", pairs, ABOUT_LEVEL)?;
     meter.record("form-time", time.as_secs_f64(), AGREEMENT);
 
     // The last news is still being passed on.
@@ -49,9 +50,9 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
     let before = network.deliveries();
     meter.begin()?;
     sleep(Duration::from_secs(IDLE_SECONDS.into())).await;
-    meter.end_with("idle", size * size * IDLE_SECONDS as usize, ABOUT_LEVEL)?;
+    meter.end_with("idle", pairs * IDLE_SECONDS as usize, ABOUT_LEVEL)?;
     let deliveries = (network.deliveries() - before) as f64 / f64::from(IDLE_SECONDS);
-    meter.record("idle-deliveries", deliveries / (size * size) as f64, Limit::AtMost(2.5));
+    meter.record("idle-deliveries", deliveries / pairs as f64, Limit::AtMost(2.5));
 
     for member in members.split_off(size - tenth) {
         network.crash(&member.node);
@@ -65,7 +66,7 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
         restart(&network, &mut members[first..first + tenth], size).await?;
         longest = longest.max(agreement(&members).await?);
     }
-    meter.end_with("restart", members.len() * members.len(), ABOUT_LEVEL)?;
+    meter.end_with("restart", members.len() * (members.len() - 1), ABOUT_LEVEL)?;
     meter.record("restart-time", longest.as_secs_f64(), AGREEMENT);
     Ok(())
 }

@@ -47,6 +47,10 @@ impl Meter {
 
     pub(crate) fn end_with(&mut self, step: &'static str, items: usize, limit: Limit) -> Outcome {
         let time = processor_time()? - self.began;
+        // A kernel that keeps no such count reports zero, which would pass each check.
+        if time.is_zero() {
+            return Err(format!("the kernel has counted no processor time for the step `{step}`").into());
+        }
         self.record(step, time.as_secs_f64() * 1e6 / items as f64, limit);
         Ok(())
     }
