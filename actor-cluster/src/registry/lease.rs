@@ -3,7 +3,7 @@
 use std::{
     pin::Pin,
     sync::Arc,
-    task::{Context, Waker},
+    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
@@ -24,7 +24,7 @@ use super::{
     packet::Kind,
     shared::Shared,
     singleton::Singleton,
-    vacancy::{MAKE_PANICKED, Vacancy},
+    vacancy::{STILL_STOPPING, Vacancy},
 };
 use crate::digest;
 
@@ -128,7 +128,7 @@ impl Registry {
     ///
     /// So the actor runs as long as one node can reach the store, even if fewer than half of the nodes are left, and the
     /// size of the cluster need not be known. Call it once on each node that may run the actor. If it has had no host for
-    /// 10 s because the store fails or `make` panics, [`Node::health`] and the log say so.
+    /// 10 s because the store, `make` or the actor's start fails, [`Node::health`] and the log say so.
     ///
     /// ```
     /// # use distributed_actor::{MemoryStore, Node, cluster::Registry, distributed_actor};
@@ -159,14 +159,7 @@ impl Registry {
         let (offer, withdrawn) = Singleton::new();
         let name = name.into();
         let lease = Lease::new(self, store, &name);
-        let singleton = LeasedSingleton {
-            registry: self.clone(),
-            name,
-            make,
-            lease,
-            withdrawn: Some(withdrawn),
-            has_panicked: false,
-        };
+        let singleton = LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn) };
         self.shared().change(|state| {
             state.leases += 1;
             state.to_watch.push(Box::pin(singleton.run()));
@@ -200,6 +193,10 @@ struct Lease {
     latest: Option<(Epoch, Instant)>,
     /// `true` if that epoch belongs to this lease.
     is_own: bool,
+    /// The other lease that had the name at the latest answer of the store.
+    rival: Option<NodeId>,
+    /// `true` if that lease had it at the answer before, too. A node that fails to start a singleton gives it back sooner.
+    is_rival_steady: bool,
     /// Until when this node may rely on the lease.
     until: Option<Instant>,
     asked: Option<Instant>,
@@ -218,6 +215,8 @@ impl Lease {
             owner: NodeId::from_bits(registry.node().id().to_bits() ^ u128::from(number)),
             latest: None,
             is_own: false,
+            rival: None,
+            is_rival_steady: false,
             until: None,
             asked: None,
             created: now(),
@@ -260,12 +259,16 @@ impl Lease {
         match answer.map_err(|_| StoreError::new("the store has not answered in time"))??.pop() {
             Some(Claimed::Won { epoch, .. }) => {
                 (self.latest, self.is_own, self.until) = (Some((epoch, asked)), true, Some(asked + RELIANCE));
+                self.set_rival(None);
             }
             Some(Claimed::Held { epoch, owner }) => {
                 // An earlier request may have arrived without an answer.
                 self.is_own = owner == self.owner;
-                if !self.is_own {
+                if self.is_own {
+                    self.set_rival(None);
+                } else {
                     self.until = None;
+                    self.set_rival(Some(owner));
                 }
                 if self.latest.is_none_or(|(latest, _)| latest != epoch) {
                     self.latest = Some((epoch, now()));
@@ -274,6 +277,11 @@ impl Lease {
             None => return Err(StoreError::new("the store has not answered the claim")),
         }
         Ok(())
+    }
+
+    fn set_rival(&mut self, rival: Option<NodeId>) {
+        self.is_rival_steady = rival.is_some() && rival == self.rival;
+        self.rival = rival;
     }
 
     /// Gives the name up, so that others can have it at once.
@@ -294,8 +302,6 @@ struct LeasedSingleton<M> {
     lease: Lease,
     /// `None` once the offer has been withdrawn.
     withdrawn: Option<oneshot::Receiver<()>>,
-    /// `true` if the latest call of `make` has panicked.
-    has_panicked: bool,
 }
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M> {
@@ -303,11 +309,11 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while self.is_offered() {
             self.lease.renew().await;
-            vacancy.look(|| self.obstacle());
+            vacancy.look(|failure| self.obstacle(failure));
             if self.lease.is_held() {
                 let pause = self.serve(&mut vacancy).await;
                 self.lease.release().await;
-                self.pause(pause).await;
+                self.rest(pause, &mut vacancy).await;
             } else {
                 self.pause(LOOK_PERIOD).await;
             }
@@ -316,33 +322,35 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
     }
 
     /// Returns what keeps this member from starting the actor. Another holder of the lease is no obstacle: it runs one.
-    fn obstacle(&self) -> Option<String> {
+    fn obstacle(&self, failure: Option<String>) -> Option<String> {
         match &self.lease.failure {
             Some(error) => Some(format!("its store fails: {error}")),
-            None if self.has_panicked => Some(MAKE_PANICKED.into()),
-            None => None,
+            None if self.lease.is_rival_steady => None,
+            None => failure,
         }
     }
 
     /// Runs the actor until it ends, or has to. Returns how long this member pauses then.
     async fn serve(&mut self, vacancy: &mut Vacancy) -> Duration {
         // This is application code.
-        let made = catch_panic(|| (self.make)());
-        self.has_panicked = made.is_err();
-        let Ok(actor) = made else { return RETRY_PAUSE };
+        let Ok(actor) = catch_panic(|| (self.make)()) else {
+            vacancy.make_panicked();
+            return RETRY_PAUSE;
+        };
         if !self.lease.is_held() {
             return Duration::ZERO;
         }
         let actor = self.registry.node().spawn(actor);
         let (mut ended, mut claim) = (actor.terminated(), None::<Claim>);
-        let mut has_ended = || Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        let mut poll_end = || Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop()));
         while self.is_offered() && self.lease.is_held() {
-            if has_ended() {
+            if let Poll::Ready(how) = poll_end() {
+                vacancy.actor_ended(&how);
                 return RETRY_PAUSE;
             }
             // Members may not have heard yet that the last one has ended.
             claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.as_str(), &actor).ok());
-            vacancy.look(|| None);
+            vacancy.look(|failure| failure);
             self.pause(LOOK_PERIOD).await;
             self.lease.renew().await;
         }
@@ -351,13 +359,23 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         }
         drop(actor.stop());
         // Keeps the lease until the actor has ended, so that no other member starts one before.
-        while !has_ended() {
+        while poll_end().is_pending() {
+            vacancy.look(|_| Some(STILL_STOPPING.into()));
             sleep(LOOK_PERIOD / 10).await;
             if self.lease.is_held() {
                 self.lease.renew().await;
             }
         }
         Duration::ZERO
+    }
+
+    /// Leaves the singleton to other members for this time, and keeps the report up to date.
+    async fn rest(&mut self, time: Duration, vacancy: &mut Vacancy) {
+        let until = now() + time;
+        while self.is_offered() && now() < until {
+            vacancy.look(|failure| self.obstacle(failure));
+            self.pause(LOOK_PERIOD).await;
+        }
     }
 
     fn is_offered(&self) -> bool {

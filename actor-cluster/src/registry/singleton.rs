@@ -3,7 +3,7 @@
 use std::{
     fmt,
     pin::Pin,
-    task::{Context, Waker},
+    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
@@ -18,7 +18,7 @@ use tokio::{
 use super::{
     claim::Claim,
     handle::Registry,
-    vacancy::{MAKE_PANICKED, Vacancy},
+    vacancy::{STILL_STOPPING, Vacancy},
 };
 use crate::digest;
 
@@ -76,7 +76,7 @@ impl Registry {
     ///
     /// The actor starts 6 s after more than half of the nodes have started. It moves, without its state, usually within
     /// a second when its node shuts down, and within 6 to 10 s when its node crashes. If it ends by itself, or `make`
-    /// panics, another node may start it at once, and this one after 5 s. If it has had no host for 10 s,
+    /// panics, another node may start it at once, and this one after 5 s. If this node has seen no host for 10 s,
     /// [`Node::health`] and the log say why.
     ///
     /// # Guarantees
@@ -102,7 +102,6 @@ impl Registry {
             stage: Stage::Idle(now()),
             withdrawn: Some(withdrawn),
             pauses: 0,
-            has_panicked: false,
         };
         // Runs on the node's own threads, so that application code cannot keep it from stopping the actor in time.
         self.shared().change(|state| state.to_watch.push(Box::pin(singleton.run())));
@@ -121,8 +120,6 @@ struct ElectedSingleton<A: DistributedActor<System = Node>, M> {
     withdrawn: Option<oneshot::Receiver<()>>,
     /// Counts the pauses, so that each one has a different length.
     pauses: u64,
-    /// `true` if `make` has panicked after the latest election on this node.
-    has_panicked: bool,
 }
 
 enum Stage<A: DistributedActor<System = Node>> {
@@ -144,8 +141,8 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while !self.registry.shared().with(|state| state.has_ended) {
             let stage = std::mem::replace(&mut self.stage, Stage::Idle(now()));
-            self.stage = self.next(stage);
-            vacancy.look(|| self.obstacle());
+            self.stage = self.next(stage, &mut vacancy);
+            vacancy.look(|failure| self.obstacle(failure));
             let pause = match self.stage {
                 Stage::Idle(_) if self.withdrawn.is_none() => return,
                 Stage::Idle(_) => LOOK_PERIOD / 2 + self.any_pause(LOOK_PERIOD),
@@ -168,19 +165,23 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
     }
 
     /// Does what the present stage requires, and returns the next stage.
-    fn next(&mut self, mut stage: Stage<A>) -> Stage<A> {
+    fn next(&mut self, mut stage: Stage<A>, vacancy: &mut Vacancy) -> Stage<A> {
         let shared = self.registry.shared().clone();
         let is_offered = self.withdrawn.is_some() && !shared.with(|state| state.is_leaving);
         let (is_holder, has_lost) = shared.with(|state| {
             let now = now();
             (state.elections.is_holder(now, &self.name), state.elections.has_lost(now, &self.name))
         });
-        let has_ended = match &mut stage {
+        let end = match &mut stage {
             Stage::Running { ended, .. } | Stage::Stopping(ended) => {
-                Pin::new(ended).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+                Pin::new(ended).poll(&mut Context::from_waker(Waker::noop()))
             }
-            _ => false,
+            _ => Poll::Pending,
         };
+        if let (Stage::Running { .. }, Poll::Ready(how)) = (&stage, &end) {
+            vacancy.actor_ended(how);
+        }
+        let has_ended = end.is_ready();
         match stage {
             Stage::Idle(until) => {
                 let stands = is_offered
@@ -189,7 +190,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
                     && shared.elect(|elections, now| elections.stand(now, &self.name, self.size));
                 if stands { Stage::Candidate } else { Stage::Idle(until) }
             }
-            Stage::Candidate if is_holder && is_offered => self.start(),
+            Stage::Candidate if is_holder && is_offered => self.start(vacancy),
             Stage::Candidate if has_lost || !is_offered => {
                 let pause = ELECTION_PAUSE_MIN + self.any_pause(ELECTION_PAUSE_MORE);
                 self.withdraw(pause)
@@ -225,26 +226,28 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
     }
 
     /// Returns what keeps this member from starting the actor, if no member runs it.
-    fn obstacle(&self) -> Option<String> {
+    fn obstacle(&self, failure: Option<String>) -> Option<String> {
         let alive = self.registry.node().cluster().view().alive();
         let needs = format!("its `size` is {}, so it needs the votes of {} nodes", self.size, self.size / 2 + 1);
         match self.stage {
-            Stage::Running { .. } => None,
-            Stage::Stopping(_) => Some("its former actor on this node has not ended yet".into()),
+            Stage::Running { .. } => failure,
+            Stage::Stopping(_) => Some(STILL_STOPPING.into()),
             _ if alive * 2 <= self.size => {
                 Some(format!("{needs}, but this node reaches only {alive}, counting itself"))
             }
-            _ if self.has_panicked => Some(MAKE_PANICKED.into()),
+            _ if failure.is_some() => failure,
             _ => Some(format!("{needs}, but too few have voted for this one; a node votes 6 s after its start")),
         }
     }
 
-    fn start(&mut self) -> Stage<A> {
+    fn start(&self, vacancy: &mut Vacancy) -> Stage<A> {
         let shared = self.registry.shared();
         // `make` is application code. It may panic, or take so long that this member is no longer the holder.
         let is_holder = || shared.with(|state| state.elections.is_holder(now(), &self.name));
         let made = catch_panic(|| Some((self.make)()).filter(|_| is_holder()));
-        self.has_panicked = made.is_err();
+        if made.is_err() {
+            vacancy.make_panicked();
+        }
         let Ok(Some(actor)) = made else { return self.withdraw(RETRY_PAUSE) };
         let alive = self.registry.node().cluster().view().alive();
         if alive.checked_sub(1) == Some(self.size) {

@@ -1,6 +1,7 @@
 //! Singletons that do not start, and singletons that fail with a supervision tree.
 
 use std::{
+    io,
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicUsize, Ordering},
@@ -94,7 +95,7 @@ async fn a_singleton_that_cannot_be_made_says_so_until_it_can() {
     };
     let _elected = registry.singleton("elected", 1, make.clone());
     let _stored = registry.singleton_in(MemoryStore::new(), "stored", make);
-    sleep(SECOND * 16).await;
+    sleep(SECOND * 11).await;
     let why = |name| format!("singleton `{name}` does not start: the function that makes it has panicked");
     assert_eq!(problems(&node), [why("elected"), why("stored")]);
     is_mended.store(true, Ordering::Relaxed);
@@ -114,6 +115,86 @@ async fn a_singleton_whose_store_fails_says_so_until_it_works() {
     store.set_line(StoreLine::Works);
     sleep(SECOND * 3).await;
     assert_eq!(node.actor_count(), 1);
+    assert_eq!(node.health(), []);
+}
+
+/// Its start fails until the flag is set.
+struct Importer(Arc<AtomicBool>);
+
+#[distributed_actor]
+impl Importer {
+    #[on_start]
+    async fn open(&mut self) -> Result<(), io::Error> {
+        sleep(SECOND / 10).await;
+        if self.0.load(Ordering::Relaxed) { Ok(()) } else { Err(io::Error::other("no database")) }
+    }
+
+    #[distributed]
+    async fn work(&mut self, seconds: u32) {
+        sleep(SECOND * seconds).await;
+    }
+
+    #[distributed]
+    fn ping(&self) {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_singleton_whose_start_keeps_failing_says_so_without_a_break_until_it_starts() {
+    let nodes: [Node; 2] = Network::seeded(1).cluster(|builder| builder).await;
+    let store = MemoryStore::new();
+    let is_mended = Arc::new(AtomicBool::new(false));
+    let _offers = nodes.each_ref().map(|node| {
+        let registry = Registry::of(node).unwrap();
+        let is_mended = is_mended.clone();
+        let make = move || Importer(is_mended.clone());
+        [registry.singleton("elected", 2, make.clone()), registry.singleton_in(store.clone(), "stored", make)]
+    });
+    sleep(SECOND * 20).await;
+    for _ in 0..200 {
+        sleep(SECOND / 10).await;
+        let all: Vec<_> = nodes.iter().flat_map(problems).collect();
+        assert_eq!(all.iter().filter(|why| why.contains("no database")).count(), 4, "{all:?}");
+    }
+    is_mended.store(true, Ordering::Relaxed);
+    sleep(SECOND * 9).await;
+    assert_eq!(nodes.iter().flat_map(problems).count(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_old_panic_is_not_reported_while_a_node_behind_a_partition_runs_the_singleton() {
+    let network = Network::seeded(1);
+    let [broken, host] = network.cluster(|builder| builder).await;
+    let store = MemoryStore::new();
+    let fail = || -> Scheduler { panic!("as planned") };
+    network.partition(&broken, &host);
+    let _broken = Registry::of(&broken).unwrap().singleton_in(store.clone(), "scheduler", fail);
+    sleep(SECOND).await;
+    let _host = Registry::of(&host).unwrap().singleton_in(store, "scheduler", || Scheduler);
+    sleep(SECOND * 30).await;
+    assert_eq!(host.actor_count(), 1);
+    assert!(!problems(&broken).iter().any(|why| why.contains("singleton")), "{:?}", problems(&broken));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_singleton_in_a_store_that_waits_for_its_former_actor_says_so() {
+    let [node] = Network::seeded(1).cluster(|builder| builder).await;
+    let registry = Registry::of(&node).unwrap();
+    let store = MemoryStore::new();
+    let make = || Importer(Arc::new(AtomicBool::new(true)));
+    let former = registry.singleton_in(store.clone(), "importer", make);
+    let importer = registry.find_within::<Importer>("importer", SECOND).await.unwrap();
+    importer.work(20).cast().await.unwrap();
+    sleep(SECOND).await;
+    drop(former);
+    let _offer = registry.singleton_in(store, "importer", make);
+    sleep(SECOND * 12).await;
+    // The new offer has nothing to report, and must not hide the report of the former one.
+    for _ in 0..200 {
+        sleep(SECOND / 100).await;
+        let why = "singleton `importer` does not start: its former actor on this node has not ended yet";
+        assert_eq!(problems(&node), [why]);
+    }
+    sleep(SECOND * 10).await;
     assert_eq!(node.health(), []);
 }
 
@@ -215,4 +296,9 @@ async fn a_singleton_and_its_linked_tree_end_together_before_the_next_ones_start
     office().await;
     assert_eq!(mailers.made.load(Ordering::Relaxed), 4);
     assert_eq!(mailers.living_max.load(Ordering::Relaxed), 1);
+
+    // Only the link stops the tree of a singleton that is killed.
+    ActorRef::kill(&office().await).await.unwrap();
+    office().await;
+    assert_eq!(mailers.made.load(Ordering::Relaxed), 5);
 }
