@@ -3,7 +3,7 @@
 use std::{
     pin::Pin,
     sync::Arc,
-    task::{Context, Waker},
+    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
@@ -18,7 +18,14 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{claim::Claim, handle::Registry, packet::Kind, shared::Shared, singleton::Singleton};
+use super::{
+    claim::Claim,
+    handle::Registry,
+    packet::Kind,
+    shared::Shared,
+    singleton::Singleton,
+    vacancy::{STILL_STOPPING, Vacancy},
+};
 use crate::digest;
 
 /// How often a holder renews its lease, and how often others look whether it does.
@@ -120,7 +127,8 @@ impl Registry {
     /// it is recorded in a store that all members can reach.
     ///
     /// So the actor runs as long as one node can reach the store, even if fewer than half of the nodes are left, and the
-    /// size of the cluster need not be known. Call it once on each node that may run the actor.
+    /// size of the cluster need not be known. Call it once on each node that may run the actor. If it has had no host for
+    /// 10 s because the store, `make` or the actor's start fails, [`Node::health`] and the log say so.
     ///
     /// ```
     /// # use distributed_actor::{MemoryStore, Node, cluster::Registry, distributed_actor};
@@ -185,10 +193,16 @@ struct Lease {
     latest: Option<(Epoch, Instant)>,
     /// `true` if that epoch belongs to this lease.
     is_own: bool,
+    /// The other lease that had the name at the latest answer of the store.
+    rival: Option<NodeId>,
+    /// `true` if that lease had it at the answer before, too. A node that fails to start a singleton gives it back sooner.
+    is_rival_steady: bool,
     /// Until when this node may rely on the lease.
     until: Option<Instant>,
     asked: Option<Instant>,
     created: Instant,
+    /// Why the latest renewal has failed, if it has.
+    failure: Option<StoreError>,
     failure_lines: LogLimit,
 }
 
@@ -201,9 +215,12 @@ impl Lease {
             owner: NodeId::from_bits(registry.node().id().to_bits() ^ u128::from(number)),
             latest: None,
             is_own: false,
+            rival: None,
+            is_rival_steady: false,
             until: None,
             asked: None,
             created: now(),
+            failure: None,
             failure_lines: LogLimit::default(),
         }
     }
@@ -218,8 +235,11 @@ impl Lease {
 
     /// Asks the store if it is time to. A failure shows when the lease is no longer held.
     async fn renew(&mut self) {
-        if self.asked.is_none_or(|asked| now().saturating_duration_since(asked) >= PERIOD)
-            && let Err(error) = self.ask().await
+        if self.asked.is_some_and(|asked| now().saturating_duration_since(asked) < PERIOD) {
+            return;
+        }
+        self.failure = self.ask().await.err();
+        if let Some(error) = &self.failure
             && let Some(line) = self.failure_lines.admit(())
         {
             let (id, error) = (OneLine(&self.id), OneLine(error));
@@ -239,12 +259,16 @@ impl Lease {
         match answer.map_err(|_| StoreError::new("the store has not answered in time"))??.pop() {
             Some(Claimed::Won { epoch, .. }) => {
                 (self.latest, self.is_own, self.until) = (Some((epoch, asked)), true, Some(asked + RELIANCE));
+                self.set_rival(None);
             }
             Some(Claimed::Held { epoch, owner }) => {
                 // An earlier request may have arrived without an answer.
                 self.is_own = owner == self.owner;
-                if !self.is_own {
+                if self.is_own {
+                    self.set_rival(None);
+                } else {
                     self.until = None;
+                    self.set_rival(Some(owner));
                 }
                 if self.latest.is_none_or(|(latest, _)| latest != epoch) {
                     self.latest = Some((epoch, now()));
@@ -253,6 +277,11 @@ impl Lease {
             None => return Err(StoreError::new("the store has not answered the claim")),
         }
         Ok(())
+    }
+
+    fn set_rival(&mut self, rival: Option<NodeId>) {
+        self.is_rival_steady = rival.is_some() && rival == self.rival;
+        self.rival = rival;
     }
 
     /// Gives the name up, so that others can have it at once.
@@ -277,12 +306,14 @@ struct LeasedSingleton<M> {
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M> {
     async fn run(mut self) {
+        let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while self.is_offered() {
             self.lease.renew().await;
+            vacancy.look(|failure| self.obstacle(failure));
             if self.lease.is_held() {
-                let pause = self.serve().await;
+                let pause = self.serve(&mut vacancy).await;
                 self.lease.release().await;
-                self.pause(pause).await;
+                self.rest(pause, &mut vacancy).await;
             } else {
                 self.pause(LOOK_PERIOD).await;
             }
@@ -290,22 +321,36 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         self.registry.shared().change(|state| state.leases -= 1);
     }
 
+    /// Returns what keeps this member from starting the actor. Another holder of the lease is no obstacle: it runs one.
+    fn obstacle(&self, failure: Option<String>) -> Option<String> {
+        match &self.lease.failure {
+            Some(error) => Some(format!("its store fails: {error}")),
+            None if self.lease.is_rival_steady => None,
+            None => failure,
+        }
+    }
+
     /// Runs the actor until it ends, or has to. Returns how long this member pauses then.
-    async fn serve(&mut self) -> Duration {
+    async fn serve(&mut self, vacancy: &mut Vacancy) -> Duration {
         // This is application code.
-        let Ok(actor) = catch_panic(|| (self.make)()) else { return RETRY_PAUSE };
+        let Ok(actor) = catch_panic(|| (self.make)()) else {
+            vacancy.make_panicked();
+            return RETRY_PAUSE;
+        };
         if !self.lease.is_held() {
             return Duration::ZERO;
         }
         let actor = self.registry.node().spawn(actor);
         let (mut ended, mut claim) = (actor.terminated(), None::<Claim>);
-        let mut has_ended = || Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        let mut poll_end = || Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop()));
         while self.is_offered() && self.lease.is_held() {
-            if has_ended() {
+            if let Poll::Ready(how) = poll_end() {
+                vacancy.actor_ended(&how);
                 return RETRY_PAUSE;
             }
             // Members may not have heard yet that the last one has ended.
             claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.as_str(), &actor).ok());
+            vacancy.look(|failure| failure);
             self.pause(LOOK_PERIOD).await;
             self.lease.renew().await;
         }
@@ -314,13 +359,23 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         }
         drop(actor.stop());
         // Keeps the lease until the actor has ended, so that no other member starts one before.
-        while !has_ended() {
+        while poll_end().is_pending() {
+            vacancy.look(|_| Some(STILL_STOPPING.into()));
             sleep(LOOK_PERIOD / 10).await;
             if self.lease.is_held() {
                 self.lease.renew().await;
             }
         }
         Duration::ZERO
+    }
+
+    /// Leaves the singleton to other members for this time, and keeps the report up to date.
+    async fn rest(&mut self, time: Duration, vacancy: &mut Vacancy) {
+        let until = now() + time;
+        while self.is_offered() && now() < until {
+            vacancy.look(|failure| self.obstacle(failure));
+            self.pause(LOOK_PERIOD).await;
+        }
     }
 
     fn is_offered(&self) -> bool {

@@ -12,8 +12,9 @@ use tokio::sync::{Notify, watch};
 
 use super::{
     directory::Directory,
-    packet::{Entry, Kind, Outgoing, Packet},
+    packet::{Kind, Outgoing, Packet},
     votes::Elections,
+    watchers::{Subscription, Watchers},
 };
 
 /// How long members are asked for their loads after an actor was placed by load.
@@ -29,6 +30,9 @@ pub(crate) struct Shared {
     to_send: Notify,
     /// Counts changes of any kind.
     changes: watch::Sender<u64>,
+    /// Counts changes of the members.
+    member_changes: watch::Sender<u64>,
+    watchers: Watchers,
 }
 
 pub(crate) struct State {
@@ -50,6 +54,8 @@ pub(crate) struct State {
     pub(crate) elections: Elections,
     /// How many names and singletons this node has in stores, or wants to have.
     pub(crate) leases: usize,
+    /// Why singletons that this node offers to run do not start, by their names.
+    pub(crate) vacancies: BTreeMap<String, String>,
     /// `true` if the node is about to leave. It stops its singletons first.
     pub(crate) is_leaving: bool,
     /// `true` if the node has left the cluster or has ended.
@@ -69,10 +75,17 @@ impl Shared {
             loads_wanted_until: None,
             elections: Elections::new(own, now()),
             leases: 0,
+            vacancies: BTreeMap::new(),
             is_leaving: false,
             has_ended: false,
         };
-        Self { state: Mutex::new(state), to_send: Notify::new(), changes: watch::Sender::new(0) }
+        Self {
+            state: Mutex::new(state),
+            to_send: Notify::new(),
+            changes: watch::Sender::new(0),
+            member_changes: watch::Sender::new(0),
+            watchers: Watchers::default(),
+        }
     }
 
     /// Gives access to the state, without a notification.
@@ -88,9 +101,20 @@ impl Shared {
         result
     }
 
-    /// Returns a receiver that is notified of every change.
+    /// Returns a receiver that is notified of every change. For a wait of which there may be many, use
+    /// [`changes_of`](Self::changes_of).
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changes.subscribe()
+    }
+
+    /// Subscribes to the changes of a name or group, and to the end of this node's membership.
+    pub(crate) fn changes_of(&self, key: &str) -> Subscription {
+        self.watchers.subscribe(key)
+    }
+
+    /// Returns a receiver that is notified when the view of the members changes.
+    pub(crate) fn member_changes(&self) -> watch::Receiver<u64> {
+        self.member_changes.subscribe()
     }
 
     /// Removes the entries of an actor of this node that has ended.
@@ -104,8 +128,7 @@ impl Shared {
     /// Removes up to `most` entries of an actor of this node. Returns how many there were.
     pub(crate) fn remove(&self, most: usize, kind: Kind, key: &str, actor: ActorId) -> usize {
         self.change(|state| {
-            let is_meant = |entry: &Entry| entry.kind.is_name() == kind.is_name() && entry.key == key;
-            state.directory.remove(actor.instance(), most, is_meant)
+            state.directory.remove_under(actor.instance(), key, most, |other| other.is_name() == kind.is_name())
         })
     }
 
@@ -148,6 +171,12 @@ impl Shared {
         let mut state = self.lock();
         state.grow(now());
         state.directory.summary(load)
+    }
+
+    /// Returns the request to a member for those of its entries that are missing here.
+    pub(crate) fn ask_for_entries(&self, member: NodeId) -> Vec<Outgoing> {
+        let packets = self.lock().directory.want(now(), member);
+        packets.into_iter().map(|packet| Outgoing::To(member, packet)).collect()
     }
 
     /// Ends the time in which this node's claims are provisional, if no member was found to catch up with, or if
@@ -219,11 +248,22 @@ impl Shared {
     pub(crate) fn end(&self) {
         self.keep_members(|_| false);
         self.lock().has_ended = true;
+        self.watchers.wake_all();
         self.changed();
     }
 
-    /// Wakes the tasks that wait for a change of the registry, or of the members.
+    /// Wakes the tasks that wait for a change of the members.
+    pub(crate) fn members_changed(&self) {
+        self.member_changes.send_modify(|count| *count += 1);
+        self.changed();
+    }
+
+    /// Wakes the tasks that wait for a change of the registry.
     pub(crate) fn changed(&self) {
+        let keys = self.lock().directory.take_changed_keys();
+        for key in keys {
+            self.watchers.wake(&key);
+        }
         self.changes.send_modify(|count| *count += 1);
     }
 

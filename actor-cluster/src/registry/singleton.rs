@@ -3,7 +3,7 @@
 use std::{
     fmt,
     pin::Pin,
-    task::{Context, Waker},
+    task::{Context, Poll, Waker},
     time::{Duration, Instant},
 };
 
@@ -15,7 +15,11 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{claim::Claim, handle::Registry};
+use super::{
+    claim::Claim,
+    handle::Registry,
+    vacancy::{STILL_STOPPING, Vacancy},
+};
 use crate::digest;
 
 /// How often a member checks whether it has to act.
@@ -47,7 +51,8 @@ impl Registry {
     /// Offers to run an actor that exists once in the cluster. All members [find](Self::find) it under `name`.
     ///
     /// Call it once on each node that may run the actor; the others never do. `size` is the number of nodes in the
-    /// cluster, and has to be the same everywhere: more than half of them have to agree before `make` is called.
+    /// cluster, and has to be the same everywhere: more than half of them have to agree before `make` is called. No
+    /// `size` suits a cluster that grows to twice its nodes or more, so use `singleton_in` there.
     ///
     /// ```
     /// # use distributed_actor::{Node, cluster::Registry, distributed_actor};
@@ -71,7 +76,8 @@ impl Registry {
     ///
     /// The actor starts 6 s after more than half of the nodes have started. It moves, without its state, usually within
     /// a second when its node shuts down, and within 6 to 10 s when its node crashes. If it ends by itself, or `make`
-    /// panics, another node may start it at once, and this one after 5 s.
+    /// panics, another node may start it at once, and this one after 5 s. If this node has seen no host for 10 s,
+    /// [`Node::health`] and the log say why.
     ///
     /// # Guarantees
     /// No two nodes run it at the same time, whatever the network does. A node that has lost touch with half of the
@@ -132,9 +138,11 @@ enum Stage<A: DistributedActor<System = Node>> {
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A, M> {
     async fn run(mut self) {
+        let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while !self.registry.shared().with(|state| state.has_ended) {
             let stage = std::mem::replace(&mut self.stage, Stage::Idle(now()));
-            self.stage = self.next(stage);
+            self.stage = self.next(stage, &mut vacancy);
+            vacancy.look(|failure| self.obstacle(failure));
             let pause = match self.stage {
                 Stage::Idle(_) if self.withdrawn.is_none() => return,
                 Stage::Idle(_) => LOOK_PERIOD / 2 + self.any_pause(LOOK_PERIOD),
@@ -157,19 +165,23 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
     }
 
     /// Does what the present stage requires, and returns the next stage.
-    fn next(&mut self, mut stage: Stage<A>) -> Stage<A> {
+    fn next(&mut self, mut stage: Stage<A>, vacancy: &mut Vacancy) -> Stage<A> {
         let shared = self.registry.shared().clone();
         let is_offered = self.withdrawn.is_some() && !shared.with(|state| state.is_leaving);
         let (is_holder, has_lost) = shared.with(|state| {
             let now = now();
             (state.elections.is_holder(now, &self.name), state.elections.has_lost(now, &self.name))
         });
-        let has_ended = match &mut stage {
+        let end = match &mut stage {
             Stage::Running { ended, .. } | Stage::Stopping(ended) => {
-                Pin::new(ended).poll(&mut Context::from_waker(Waker::noop())).is_ready()
+                Pin::new(ended).poll(&mut Context::from_waker(Waker::noop()))
             }
-            _ => false,
+            _ => Poll::Pending,
         };
+        if let (Stage::Running { .. }, Poll::Ready(how)) = (&stage, &end) {
+            vacancy.actor_ended(how);
+        }
+        let has_ended = end.is_ready();
         match stage {
             Stage::Idle(until) => {
                 let stands = is_offered
@@ -178,7 +190,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
                     && shared.elect(|elections, now| elections.stand(now, &self.name, self.size));
                 if stands { Stage::Candidate } else { Stage::Idle(until) }
             }
-            Stage::Candidate if is_holder && is_offered => self.start(),
+            Stage::Candidate if is_holder && is_offered => self.start(vacancy),
             Stage::Candidate if has_lost || !is_offered => {
                 let pause = ELECTION_PAUSE_MIN + self.any_pause(ELECTION_PAUSE_MORE);
                 self.withdraw(pause)
@@ -213,11 +225,29 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         !is_known && self.registry.node().cluster().view().alive() * 2 > self.size
     }
 
-    fn start(&mut self) -> Stage<A> {
+    /// Returns what keeps this member from starting the actor, if no member runs it.
+    fn obstacle(&self, failure: Option<String>) -> Option<String> {
+        let alive = self.registry.node().cluster().view().alive();
+        let needs = format!("its `size` is {}, so it needs the votes of {} nodes", self.size, self.size / 2 + 1);
+        match self.stage {
+            Stage::Running { .. } => failure,
+            Stage::Stopping(_) => Some(STILL_STOPPING.into()),
+            _ if alive * 2 <= self.size => {
+                Some(format!("{needs}, but this node reaches only {alive}, counting itself"))
+            }
+            _ if failure.is_some() => failure,
+            _ => Some(format!("{needs}, but too few have voted for this one; a node votes 6 s after its start")),
+        }
+    }
+
+    fn start(&self, vacancy: &mut Vacancy) -> Stage<A> {
         let shared = self.registry.shared();
         // `make` is application code. It may panic, or take so long that this member is no longer the holder.
         let is_holder = || shared.with(|state| state.elections.is_holder(now(), &self.name));
         let made = catch_panic(|| Some((self.make)()).filter(|_| is_holder()));
+        if made.is_err() {
+            vacancy.make_panicked();
+        }
         let Ok(Some(actor)) = made else { return self.withdraw(RETRY_PAUSE) };
         let alive = self.registry.node().cluster().view().alive();
         if alive.checked_sub(1) == Some(self.size) {
