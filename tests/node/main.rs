@@ -20,6 +20,7 @@ mod authority;
 mod calls;
 mod contract;
 mod credentials;
+mod cycles;
 mod determinism;
 mod ends;
 mod errors;

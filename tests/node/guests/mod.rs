@@ -4,6 +4,7 @@ mod identity;
 mod limits;
 mod model;
 mod rights;
+mod rounds;
 
 use std::time::Duration;
 

@@ -17,6 +17,7 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
         let guests = [scene.guest().await, scene.guest().await, scene.guest().await];
         // The server keeps all carts alive. The model says which guest holds each of them.
         let mut carts: Vec<(ActorRef<Shelf>, Option<Holder>)> = Vec::new();
+        let mut rounds = super::rounds::Rounds::begin(&scene, &guests, seed).await;
         for step in 0..60 {
             let random = split_mix(seed.wrapping_mul(1000).wrapping_add(step)) as usize;
             let (number, place) = (random % 3, (random >> 8) % carts.len().max(1));
@@ -30,6 +31,7 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
                 3 => scene.network.reset(guest, &scene.server),
                 4 => {
                     scene.server.dismiss(guest.id());
+                    rounds.dismissed(number).await;
                     carts.iter_mut().for_each(|(_, holder)| drop(holder.take_if(|(holder, _)| *holder == number)));
                 }
                 _ if carts.iter().any(|(_, holder)| holder.as_ref().is_some_and(|(holder, _)| *holder == number)) => {
@@ -41,6 +43,7 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
                 _ => {}
             }
             settle().await;
+            rounds.step(seed).await;
             for (cart, holder) in &carts {
                 let (id, holds): (ActorId, _) =
                     (*cart.id(), holder.as_ref().is_some_and(|(holder, _)| *holder == number));
@@ -49,5 +52,6 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
                 assert_eq!(is_unknown(guessed.bump().await), !holds, "seed {seed}, step {step}");
             }
         }
+        rounds.end(seed).await;
     }
 }

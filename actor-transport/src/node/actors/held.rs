@@ -23,11 +23,12 @@ pub(crate) type ReferenceCounts = Vec<(ActorId, u64)>;
 pub(crate) struct HeldActor {
     id: ActorId,
     table: Arc<HeldActors>,
-    /// The number of references to the actor that each peer has sent.
-    received: Mutex<HashMap<NodeId, u64>>,
     /// `true` if the actor is that of a guest.
     pub(crate) is_of_guest: AtomicBool,
 }
+
+/// Marks an actor as passed on to a peer, until this is dropped.
+pub(crate) struct PassedOn(Arc<HeldActor>);
 
 #[derive(Default)]
 pub(crate) struct HeldActors {
@@ -38,53 +39,135 @@ pub(crate) struct HeldActors {
 
 #[derive(Default)]
 struct HeldTable {
-    actors: HashMap<ActorId, Weak<HeldActor>>,
+    actors: HashMap<ActorId, Entry>,
+    /// The actors that each peer keeps alive for this node.
+    by_lender: HashMap<NodeId, HashSet<ActorId>>,
+    /// How many of the actors run on each node.
+    counts: HashMap<NodeId, usize>,
+    /// The actors that have become [suspect](Entry::is_suspect), and that no task works on yet.
+    suspects: HashSet<ActorId>,
     /// Dropped references that were not reported to the peers yet.
     released: BTreeMap<NodeId, ReferenceCounts>,
     /// `true` once a task reports dropped references.
     is_reporting: bool,
 }
 
+#[derive(Default)]
+struct Entry {
+    actor: Weak<HeldActor>,
+    /// The lenders: the peers that have sent references to the actor, each with their number.
+    received: HashMap<NodeId, u64>,
+    /// To how many peers the actor is passed on.
+    borrowers: usize,
+    /// The lenders that have come while it was passed on. They may have it only from this node.
+    late: HashSet<NodeId>,
+    /// `true` if a reference has arrived while the actor was passed on, and so may have gone round.
+    is_suspect: bool,
+}
+
 impl HeldActors {
     /// Returns the actor, if this node has a reference to it that came in a message.
     pub(crate) fn get(&self, id: &ActorId) -> Option<Arc<HeldActor>> {
-        lock(&self.table).actors.get(id)?.upgrade()
+        lock(&self.table).actors.get(id)?.actor.upgrade()
     }
 
     /// Returns the actor for a reference that has just arrived, and `true` if the caller has to start the task that
     /// reports dropped references.
     pub(crate) fn get_or_insert(self: &Arc<Self>, id: &ActorId) -> (Arc<HeldActor>, bool) {
-        let mut table = lock(&self.table);
-        if let Some(held) = table.actors.get(id).and_then(Weak::upgrade) {
+        let table = &mut *lock(&self.table);
+        let entry = table.actors.entry(*id).or_insert_with(|| {
+            *table.counts.entry(id.node()).or_default() += 1;
+            Entry::default()
+        });
+        if let Some(held) = entry.actor.upgrade() {
             return (held, false);
         }
-        let held =
-            Arc::new(HeldActor { id: *id, table: self.clone(), received: Mutex::default(), is_of_guest: false.into() });
-        table.actors.insert(*id, Arc::downgrade(&held));
+        let held = Arc::new(HeldActor { id: *id, table: self.clone(), is_of_guest: false.into() });
+        entry.actor = Arc::downgrade(&held);
         (held, !mem::replace(&mut table.is_reporting, true))
     }
 
     /// Returns the actors that `peer` keeps alive for this node.
     pub(crate) fn from(&self, peer: NodeId) -> Vec<Arc<HeldActor>> {
-        // Filtered without the lock, because dropping the last clone of one of them takes it.
-        let mut actors: Vec<_> = lock(&self.table).actors.values().filter_map(Weak::upgrade).collect();
-        actors.retain(|held| held.is_from(peer));
+        let table = lock(&self.table);
+        let ids = table.by_lender.get(&peer).into_iter().flatten();
+        let mut actors: Vec<_> = ids.filter_map(|id| table.actors.get(id)?.actor.upgrade()).collect();
+        drop(table);
         sort_by_key(&mut actors, |held| held.id);
         actors
     }
 
-    /// Returns `true` if this node has references to actors of a node with this id that was no guest.
-    pub(crate) fn has_trusted_at(&self, node: NodeId) -> bool {
-        let table = lock(&self.table);
-        let actors: Vec<_> =
-            table.actors.iter().filter(|(id, _)| id.node() == node).map(|(_, held)| held.upgrade()).collect();
-        drop(table);
-        actors.iter().flatten().any(|held| !held.is_of_guest.load(Ordering::Relaxed) && held.is_from(node))
+    /// Returns `true` if `peer` keeps an actor alive for this node.
+    pub(crate) fn has_from(&self, peer: NodeId) -> bool {
+        lock(&self.table).by_lender.contains_key(&peer)
     }
 
-    /// Returns the nodes on which the actors run.
-    pub(crate) fn nodes(&self) -> HashSet<NodeId> {
-        lock(&self.table).actors.keys().map(ActorId::node).collect()
+    /// Returns `true` if this node has references to actors of a node with this id that was no guest.
+    pub(crate) fn has_trusted_at(&self, node: NodeId) -> bool {
+        self.from(node).iter().any(|held| held.id.node() == node && !held.is_of_guest.load(Ordering::Relaxed))
+    }
+
+    /// Returns `true` if one of the actors runs on this node.
+    pub(crate) fn has_at(&self, node: NodeId) -> bool {
+        lock(&self.table).counts.contains_key(&node)
+    }
+
+    /// Takes the actors that have become suspect, ordered by id.
+    pub(crate) fn take_suspects(&self) -> Vec<ActorId> {
+        let mut suspects: Vec<_> = mem::take(&mut lock(&self.table).suspects).into_iter().collect();
+        sort_by_key(&mut suspects, |id| *id);
+        suspects
+    }
+
+    /// Returns `true` if a reference to the actor may have gone round, and that is not dealt with yet.
+    pub(crate) fn is_suspect(&self, id: &ActorId) -> bool {
+        lock(&self.table).actors.get(id).is_some_and(|entry| entry.is_suspect)
+    }
+
+    /// Returns how many peers keep the actor alive for this node.
+    pub(crate) fn lender_count(&self, id: &ActorId) -> usize {
+        lock(&self.table).actors.get(id).map_or(0, |entry| entry.received.len())
+    }
+
+    /// Returns the lenders that the actor had before it was passed on. Returns `None` if it has no others.
+    pub(crate) fn lenders_before_late(&self, id: &ActorId) -> Option<Vec<NodeId>> {
+        let table = lock(&self.table);
+        let entry = table.actors.get(id).filter(|entry| !entry.late.is_empty())?;
+        Some(entry.received.keys().filter(|lender| !entry.late.contains(lender)).copied().collect())
+    }
+
+    /// Releases the references of the lenders that have come since the actor was passed on.
+    pub(crate) fn release_late(&self, id: &ActorId) {
+        self.release_lenders(id, |entry| entry.late.iter().copied().collect());
+    }
+
+    /// Releases the references of all lenders but the actor's own node.
+    pub(crate) fn release_indirect(&self, id: &ActorId) {
+        self.release_lenders(id, |entry| entry.received.keys().copied().filter(|peer| *peer != id.node()).collect());
+    }
+
+    fn release_lenders(&self, id: &ActorId, choose: impl FnOnce(&Entry) -> Vec<NodeId>) {
+        self.release(|table| {
+            let Some(entry) = table.actors.get_mut(id) else { return };
+            let chosen = choose(entry);
+            let received: Vec<_> = chosen.iter().filter_map(|peer| entry.received.remove_entry(peer)).collect();
+            entry.clear_suspicion();
+            for (peer, references) in received {
+                table.end_loan(peer, id, references);
+            }
+        });
+    }
+
+    /// Runs `change`, and has the references reported that it releases.
+    fn release(&self, change: impl FnOnce(&mut HeldTable)) {
+        let mut table = lock(&self.table);
+        let had_none = table.released.is_empty();
+        change(&mut table);
+        let is_first = had_none && !table.released.is_empty();
+        drop(table);
+        if is_first {
+            self.dropped.notify_one();
+        }
     }
 
     /// Waits until references were dropped.
@@ -98,37 +181,101 @@ impl HeldActors {
     }
 }
 
+impl HeldTable {
+    /// Removes an actor without references. If one has arrived in the meantime, that has taken over the entry.
+    fn remove(&mut self, id: &ActorId) {
+        if self.actors.get(id).is_none_or(|entry| entry.actor.strong_count() > 0) {
+            return;
+        }
+        for (peer, references) in self.actors.remove(id).unwrap_or_default().received {
+            self.end_loan(peer, id, references);
+        }
+        if let Some(count) = self.counts.get_mut(&id.node()) {
+            *count -= 1;
+            if *count == 0 {
+                self.counts.remove(&id.node());
+            }
+        }
+    }
+
+    fn end_loan(&mut self, peer: NodeId, id: &ActorId, references: u64) {
+        self.released.entry(peer).or_default().push((*id, references));
+        if let Some(actors) = self.by_lender.get_mut(&peer) {
+            actors.remove(id);
+            if actors.is_empty() {
+                self.by_lender.remove(&peer);
+            }
+        }
+    }
+}
+
+impl Entry {
+    fn clear_suspicion(&mut self) {
+        self.late = HashSet::new();
+        self.is_suspect = false;
+    }
+}
+
 impl HeldActor {
     pub(crate) fn id(&self) -> ActorId {
         self.id
     }
 
     pub(crate) fn is_from(&self, peer: NodeId) -> bool {
-        lock(&self.received).contains_key(&peer)
+        lock(&self.table.table).actors.get(&self.id).is_some_and(|entry| entry.received.contains_key(&peer))
     }
 
-    pub(crate) fn arrived_from(&self, peer: NodeId) {
-        *lock(&self.received).entry(peer).or_default() += 1;
+    /// Counts a reference that `peer` has sent. Returns `true` if the caller has to start a task that
+    /// [takes the suspects](HeldActors::take_suspects). That is never so if `peer` is the actor's own node.
+    pub(crate) fn arrived_from(&self, peer: NodeId) -> bool {
+        let table = &mut *lock(&self.table.table);
+        let Some(entry) = table.actors.get_mut(&self.id) else { return false };
+        let references = entry.received.entry(peer).or_default();
+        *references += 1;
+        let is_new = *references == 1;
+        if is_new {
+            table.by_lender.entry(peer).or_default().insert(self.id);
+        }
+        if entry.borrowers == 0 || peer == self.id.node() {
+            return false;
+        }
+        if is_new {
+            entry.late.insert(peer);
+        }
+        if mem::replace(&mut entry.is_suspect, true) {
+            return false;
+        }
+        let is_first = table.suspects.is_empty();
+        table.suspects.insert(self.id);
+        is_first
+    }
+
+    /// Releases a reference that `peer` has just sent, without borrowing the actor from it.
+    pub(crate) fn hand_back(&self, peer: NodeId) {
+        self.table.release(|table| table.released.entry(peer).or_default().push((self.id, 1)));
+    }
+
+    pub(crate) fn pass_on(self: &Arc<Self>) -> PassedOn {
+        if let Some(entry) = lock(&self.table.table).actors.get_mut(&self.id) {
+            entry.borrowers += 1;
+        }
+        PassedOn(self.clone())
     }
 }
 
 impl Drop for HeldActor {
     fn drop(&mut self) {
-        let received = mem::take(&mut *lock(&self.received));
-        let is_first = {
-            let mut table = lock(&self.table.table);
-            // A reference that has arrived in the meantime has an entry of its own, which stays.
-            if table.actors.get(&self.id).is_some_and(|held| held.strong_count() == 0) {
-                table.actors.remove(&self.id);
+        self.table.release(|table| table.remove(&self.id));
+    }
+}
+
+impl Drop for PassedOn {
+    fn drop(&mut self) {
+        if let Some(entry) = lock(&self.0.table.table).actors.get_mut(&self.0.id) {
+            entry.borrowers -= 1;
+            if entry.borrowers == 0 {
+                entry.clear_suspicion();
             }
-            let is_first = table.released.is_empty() && !received.is_empty();
-            for (peer, references) in &received {
-                table.released.entry(*peer).or_default().push((self.id, *references));
-            }
-            is_first
-        };
-        if is_first {
-            self.table.dropped.notify_one();
         }
     }
 }

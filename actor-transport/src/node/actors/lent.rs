@@ -11,7 +11,7 @@ use actor_core::{ActorId, ActorSystem, AnyLocal, Hold, NodeId, later};
 use actor_wire::{Instant, lock, now, sort_by};
 use tokio::sync::Notify;
 
-use super::held::{HeldActor, ReferenceCounts};
+use super::held::{HeldActor, PassedOn, ReferenceCounts};
 use crate::{
     Limits,
     node::{Link, Node, guests::Guest},
@@ -47,6 +47,8 @@ struct Loans {
 /// An actor that is kept alive for one peer.
 struct Loan {
     keep: KeepAlive<Node>,
+    /// Set for an actor of another node, if the peer may come to lend it to this one.
+    _passed_on: Option<PassedOn>,
     /// References that were sent to the peer, and that it has not released.
     references: u64,
     /// Changes with each reference that is sent or released, because a peer's answer may take long and then be out of date.
@@ -132,7 +134,11 @@ impl LentActors {
                 )
                 .into());
             }
-            loans.insert(id, Loan { keep, references: 1, version, check_at });
+            let passed_on = match &keep {
+                KeepAlive::Held(held) if !is_guest => Some(held.pass_on()),
+                _ => None,
+            };
+            loans.insert(id, Loan { keep, _passed_on: passed_on, references: 1, version, check_at });
             *count += 1;
         }
         Ok(())

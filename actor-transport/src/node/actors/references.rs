@@ -5,7 +5,10 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -14,8 +17,9 @@ use actor_wire::{now, runtime};
 use bytes::Bytes;
 
 use super::{
+    cycles::break_cycles,
     held::{HeldActor, ReferenceCounts},
-    lent::{CHECK_PAUSE, KeepAlive},
+    lent::{CHECK_PAUSE, KeepAlive, LoanVersions},
 };
 use crate::{
     Address,
@@ -48,7 +52,8 @@ const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
 const RELEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Keeps actors alive that another node has kept alive for the peer.
-static HOLD: Operation<Vec<ActorId>, ()> = Operation::new(Permission::new("distributed_actor::Node::hold"), Needs::Own);
+pub(super) static HOLD: Operation<Vec<ActorId>, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::hold"), Needs::Own);
 
 // These two need no permission, because they concern references that this node has sent or received already.
 
@@ -90,8 +95,15 @@ impl Inner {
     /// Holds an actor for a reference that `peer` has sent as a plain id.
     pub(crate) fn hold_from(self: &Arc<Self>, peer: NodeId, id: &ActorId) -> Arc<HeldActor> {
         let held = self.held_actor(id);
-        held.arrived_from(peer);
+        self.count_loan(&held, peer);
         held
+    }
+
+    /// Counts a reference for which `peer` keeps the actor alive.
+    fn count_loan(self: &Arc<Self>, held: &HeldActor, peer: NodeId) {
+        if held.arrived_from(peer) {
+            self.clone().run_until_closed(break_cycles);
+        }
     }
 
     /// Returns the actor for a reference that has just arrived.
@@ -115,7 +127,9 @@ impl Inner {
         }
         if was_attached && self.peers.attached(peer).is_none() {
             self.peers.departed(peer, has_ended, self.limits.reconnect_time_max);
-            self.forget_departed();
+            if self.peers.count_departure() {
+                self.forget_departed();
+            }
         }
         let held = self.held.from(peer);
         self.hold_at_their_nodes(peer, &held);
@@ -154,7 +168,7 @@ impl Inner {
     }
 
     pub(crate) fn forget_departed(&self) {
-        self.peers.forget_departed(|| self.held.nodes());
+        self.peers.forget_departed(|node| self.held.has_at(node));
     }
 
     /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
@@ -173,7 +187,7 @@ impl Inner {
                 for batch in held.chunks(BATCH_MAX) {
                     let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
                     if HOLD.ask(&link, &ids).await.is_ok() {
-                        batch.iter().for_each(|held| held.arrived_from(node));
+                        batch.iter().for_each(|held| inner.count_loan(held, node));
                     }
                 }
             });
@@ -181,7 +195,7 @@ impl Inner {
     }
 
     /// Tries to reconnect to a peer. Returns `false` if the time for it has passed, or if the peer was restarted.
-    async fn comes_back(self: &Arc<Self>, peer: NodeId) -> bool {
+    pub(super) async fn comes_back(self: &Arc<Self>, peer: NodeId) -> bool {
         let mut left = self.limits.reconnect_time_max;
         while !left.is_zero() {
             let began = now();
@@ -326,10 +340,14 @@ impl Link {
 
     /// Counts a reference that the peer has sent.
     fn has_sent(&self, held: &HeldActor) {
-        if self.guest.is_some() && held.id().node() == self.peer {
+        if self.guest.is_some() {
+            // A guest has all other references from this node. Borrowing one back would keep its actor alive forever.
+            if held.id().node() != self.peer {
+                return held.hand_back(self.peer);
+            }
             held.is_of_guest.store(true, Ordering::Relaxed);
         }
-        held.arrived_from(self.peer);
+        self.inner.count_loan(held, self.peer);
     }
 
     /// Holds an actor for a reference that the peer has sent as a plain id.
@@ -418,16 +436,28 @@ async fn check(inner: Arc<Inner>) {
         let Some(due) = inner.lent.due() else { return };
         for (peer, loans) in due {
             let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
-            for asked in loans.chunks(BATCH_MAX) {
-                let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
-                match HOLDS.ask(&link, &ids).await {
-                    Ok(holds) => inner.lent.checked(peer, asked, &holds),
-                    // The peer is asked again next time.
-                    Err(_) => break,
-                }
+            // Each peer has a task, so that none waits for the answers of others.
+            if !link.state::<IsChecked>().0.swap(true, Ordering::AcqRel) {
+                inner.clone().run_until_closed(|_| check_peer(link, loans));
             }
         }
     }
+}
+
+/// `true` while the peer of a link is asked about its references.
+#[derive(Default)]
+struct IsChecked(AtomicBool);
+
+async fn check_peer(link: Arc<Link>, loans: LoanVersions) {
+    for asked in loans.chunks(BATCH_MAX) {
+        let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
+        match HOLDS.ask(&link, &ids).await {
+            Ok(holds) => link.inner.lent.checked(link.peer(), asked, &holds),
+            // The peer is asked again next time.
+            Err(_) => break,
+        }
+    }
+    link.state::<IsChecked>().0.store(false, Ordering::Release);
 }
 
 /// Tells peers which references were dropped.

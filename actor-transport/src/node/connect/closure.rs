@@ -160,7 +160,7 @@ impl Closure {
 
     fn is_needed(&self, inner: &Inner) -> bool {
         let Some(peer) = lock(&self.latest).as_ref().map(|(peer, _)| *peer) else { return false };
-        inner.lent.has(peer) || !inner.held.from(peer).is_empty() || self.link().is_some_and(|link| link.is_in_use())
+        inner.lent.has(peer) || inner.held.has_from(peer) || self.link().is_some_and(|link| link.is_in_use())
     }
 
     fn link(&self) -> Option<Arc<Link>> {

@@ -1,7 +1,7 @@
 //! The nodes that are known, the links to them, and their addresses.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -28,6 +28,8 @@ const PEERS_MAX: usize = 65_536;
 /// reached, those without a link are forgotten. Nodes that the user has named, that this node has dialed or has
 /// references to are kept.
 const HEARSAY_MAX: usize = 8192;
+/// Departed peers are looked for when one in this many has departed.
+const DEPARTED_SHARE: usize = 16;
 /// The longest pause between attempts to reach a member of the cluster, so that calls succeed soon after a partition
 /// ends. Also applies to addresses without a listener, because such an attempt is short.
 const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -47,6 +49,14 @@ struct PeerTable {
     orders: SessionOrders,
     /// Number of peers known only by hearsay.
     hearsay: usize,
+    /// Number of members of the cluster.
+    members: usize,
+    /// How many peers, and how many of those known by hearsay, were left when room was last made among them. They have
+    /// links, so looking again is of no use before as many others have come.
+    peers_left: usize,
+    hearsay_left: usize,
+    /// Number of departures since departed peers were last looked for.
+    departures: usize,
     /// No node is forgotten before this time.
     forget_next: Option<Instant>,
     closed: bool,
@@ -321,15 +331,25 @@ impl Peers {
         table.forget_next = Some(table.forget_next.map_or(at, |next| next.min(at)));
     }
 
+    /// Counts a departure. Returns `true` if enough have come together to be worth a look at all peers.
+    pub(crate) fn count_departure(&self) -> bool {
+        let mut table = lock(&self.table);
+        table.departures += 1;
+        let is_time = table.departures * DEPARTED_SHARE >= table.peers.len();
+        if is_time {
+            table.departures = 0;
+        }
+        is_time
+    }
+
     /// Forgets the departed peers whose time has come, except for those to which this node has references.
-    pub(crate) fn forget_departed(&self, referenced: impl FnOnce() -> HashSet<NodeId>) {
+    pub(crate) fn forget_departed(&self, is_referenced: impl Fn(NodeId) -> bool) {
         let now = now();
-        if lock(&self.table).forget_next.is_none_or(|next| next > now) {
+        let mut table = lock(&self.table);
+        if table.forget_next.is_none_or(|next| next > now) {
             return;
         }
-        let referenced = referenced();
-        let mut table = lock(&self.table);
-        table.retain(|node, peer| peer.forget_at.is_none_or(|at| at > now) || referenced.contains(node));
+        table.retain(|node, peer| peer.forget_at.is_none_or(|at| at > now) || is_referenced(*node));
         table.forget_next = table.peers.values().filter_map(|peer| peer.forget_at).min();
     }
 
@@ -415,17 +435,15 @@ impl Peers {
     /// Records whether the node is a member of the cluster.
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);
-        if is_member {
-            table.named(node).is_member = true;
-        } else if let Some(peer) = table.peers.get_mut(&node) {
-            peer.is_member = false;
-        }
+        let peer = if is_member { Some(table.named(node)) } else { table.peers.get_mut(&node) };
+        let was_member = peer.is_some_and(|peer| std::mem::replace(&mut peer.is_member, is_member));
+        table.members = table.members + usize::from(is_member) - usize::from(was_member);
     }
 
     /// Returns `true` for a peer from outside the cluster, if there is one.
     pub(crate) fn is_outsider(&self, node: NodeId) -> bool {
         let table = lock(&self.table);
-        !table.peers.get(&node).is_some_and(|peer| peer.is_member) && table.peers.values().any(|peer| peer.is_member)
+        table.members > 0 && !table.peers.get(&node).is_some_and(|peer| peer.is_member)
     }
 
     /// Adds addresses of a node that a peer has named.
@@ -479,8 +497,9 @@ impl PeerTable {
     fn heard_of(&mut self, node: NodeId) -> &mut KnownNode {
         if !self.peers.contains_key(&node) {
             self.make_room();
-            if self.hearsay >= HEARSAY_MAX {
+            if self.hearsay >= HEARSAY_MAX.max(2 * self.hearsay_left) {
                 self.retain(|_, peer| peer.is_wanted);
+                self.hearsay_left = self.hearsay;
             }
             self.hearsay += 1;
         }
@@ -507,8 +526,9 @@ impl PeerTable {
     }
 
     fn make_room(&mut self) {
-        if self.peers.len() >= PEERS_MAX {
+        if self.peers.len() >= PEERS_MAX.max(2 * self.peers_left) {
             self.retain(|_, _| false);
+            self.peers_left = self.peers.len();
         }
     }
 
@@ -516,6 +536,7 @@ impl PeerTable {
     fn retain(&mut self, keep: impl Fn(&NodeId, &KnownNode) -> bool) {
         self.peers.retain(|node, peer| peer.link.is_some() || keep(node, peer));
         self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
+        self.members = self.peers.values().filter(|peer| peer.is_member).count();
     }
 }
 
