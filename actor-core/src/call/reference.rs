@@ -16,8 +16,9 @@ use actor_wire::{lock, now_or_never, runtime::coop::unconstrained};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _, ser::Error as _};
 
 use crate::{
-    ActorSystem, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold, IdOf,
-    Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    ActorSystem, AnyLocal, BoxFuture, Callable, Context, Credential, DecodeContext, DistributedActor, FailureOf, Hold,
+    IdOf, Local, Protocol, ProtocolContext, Proxy, Target, Terminated, Trial, WeakLocal,
+    cell::ActorCell,
     lifecycle::end_listeners::Ended,
     system::{RemoteNotes, TargetPlace, abilities, internals, protocol::SupertraitOf},
 };
@@ -144,6 +145,9 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// A supervisor may restart a stopped actor. The actor has then not ended, but continues with a new state. To end
     /// such an actor, ask its supervisor.
     ///
+    /// An entity is unloaded, on whichever node it runs. Its queued calls and later ones load it again. The result is
+    /// [`Terminated::Stopped`] once it was unloaded, or if it was not loaded.
+    ///
     /// If the actor's node refuses the request, the actor goes on running. The result is then [`Terminated::NodeLost`], with the
     /// text of [`Unauthorized`](crate::SystemError::Unauthorized). Another actor system says so in the same way if it cannot stop or
     /// watch remote actors, but it reports no refusal.
@@ -151,23 +155,17 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     #[doc = include_str!("../examples/stop.md")]
     pub fn stop(&self) -> Termination {
         let target = self.target();
-        match target.as_local() {
-            Some(local) => {
-                local.0.stop();
-                Termination { ended: Ended::Waiting(local.0.ended()) }
-            }
-            None => {
-                // Watch first: a watch sent after the stop could arrive when the actor is already forgotten.
-                let ended = watched(target);
-                ended.unless_refused(abilities::request_stop(target.system(), target.id()))
-            }
-        }
+        let Some(local) = target.as_local() else { return stop_remote(target, abilities::request_stop) };
+        local.0.stop();
+        Termination::after_stop(&local.0)
     }
 
     /// Waits until the actor has ended, and returns how it ended. Does not keep it alive.
     ///
     /// The actor is watched from this call on, not from the first poll. If it ends in between, the reported reason is
     /// still correct.
+    ///
+    /// An entity never ends, so this waits forever, also if the entity is unloaded or its node is lost.
     ///
     #[doc = include_str!("../examples/terminated.md")]
     pub fn terminated(&self) -> Termination {
@@ -218,6 +216,19 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     pub(crate) fn target(&self) -> &Target<A> {
         self.methods.target()
     }
+}
+
+/// Asks a remote actor to stop with `request`.
+pub(crate) fn stop_remote<A: ?Sized + Callable>(
+    target: &Target<A>,
+    request: fn(&A::System, &IdOf<A>) -> abilities::StopRequest,
+) -> Termination {
+    if internals::is_entity(target.system(), target.id()) {
+        return Termination::of_unloading(request(target.system(), target.id()));
+    }
+    // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
+    let ended = watched(target);
+    ended.unless_refused(request(target.system(), target.id()))
 }
 
 /// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.
@@ -406,8 +417,31 @@ pub struct Termination {
 }
 
 impl Termination {
+    /// Returns the result of a request to stop an actor of this system.
+    pub(crate) fn after_stop<S: ActorSystem>(cell: &Arc<ActorCell<S>>) -> Self {
+        if cell.owner().is_none_or(|owner| owner.presence().is_none()) {
+            return Self { ended: Ended::Waiting(cell.ended()) };
+        }
+        let entity = AnyLocal(cell.clone());
+        Self::of_unloading(Box::pin(async move {
+            entity.unloaded().await;
+            Ok(())
+        }))
+    }
+
+    /// Returns the result of a request to stop an entity, which has no end to watch.
+    fn of_unloading(request: abilities::StopRequest) -> Self {
+        let unloaded = async move {
+            match request.await {
+                Ok(()) => Terminated::Stopped,
+                Err(error) => abilities::not_stopped(error).unwrap_or(Terminated::NoSuchActor),
+            }
+        };
+        Self { ended: Ended::Waiting(Box::pin(unloaded)) }
+    }
+
     /// Returns a future that also completes if the request to stop fails, because the actor may then never end.
-    pub(crate) fn unless_refused(mut self, request: abilities::StopRequest) -> Self {
+    fn unless_refused(mut self, request: abilities::StopRequest) -> Self {
         let mut request = Some(request);
         let either = poll_fn(move |cx| {
             let ended = Pin::new(&mut self).poll(cx);

@@ -10,8 +10,11 @@ use std::{
 use actor_wire::{OnDrop, after, lock, now};
 
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal, call::cancel::Latch,
-    cell::Job, system::abilities, yield_now,
+    ActorRef, ActorSystem, AnyLocal, BoxFuture, Callable, Terminated, Termination, WeakAnyLocal,
+    call::{blocked::may_block_child, cancel::Latch, reference::stop_remote},
+    cell::Job,
+    system::abilities,
+    yield_now,
 };
 
 /// Through how many mailboxes a drain follows the messages that accepted work sends on. Without a limit, it would never end
@@ -34,7 +37,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// result to wait until the actor has ended.
     ///
     /// A supervised actor or an entity keeps later calls for its next state, and an actor with clients serves them until they
-    /// have ended.
+    /// have ended. For an entity, the result waits until it is unloaded.
     ///
     /// Another node may refuse the request, with the same result as for [`stop`](Self::stop). A node of a version before 0.1.2
     /// always does.
@@ -43,13 +46,11 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     #[doc = include_str!("../examples/stop_after_queue.md")]
     pub fn stop_after_queue(this: &Self) -> Termination {
-        // Watch first: a watch sent after the request could arrive when the actor is already forgotten.
-        let ended = this.terminated();
         let Some(local) = Self::local(this) else {
-            return ended.unless_refused(abilities::request_stop_after_queue(this.system(), this.id()));
+            return stop_remote(this.target(), abilities::request_stop_after_queue);
         };
         local.erase().stop_after_queue();
-        ended
+        Termination::after_stop(&local.0)
     }
 }
 
@@ -63,11 +64,25 @@ impl<S: ActorSystem> AnyLocal<S> {
                 self.0.mailbox.close();
             }
         }
-        if !self.has_work() {
+        // The calls of an entity also wait while it has no state.
+        let has_queue = if self.is_stored() { self.0.is_busy() } else { self.has_work() };
+        if !has_queue {
             return self.stop();
         }
         let me = self.downgrade();
         self.mark(move || me.upgrade().iter().for_each(Self::stop));
+    }
+
+    /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.
+    #[doc(hidden)]
+    pub async fn unloaded(&self) {
+        if self.0.is_busy() {
+            // A state that stops takes no more jobs, so the mark outlasts it.
+            let passed = Arc::<Latch>::default();
+            let reached = passed.clone();
+            self.mark(move || reached.set());
+            may_block_child(passed.wait()).await;
+        }
     }
 
     /// Waits until a call that is made now would begin, so that another actor can take it without overtaking earlier ones.

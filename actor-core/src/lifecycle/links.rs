@@ -30,6 +30,8 @@ impl<A: ?Sized + Callable> Context<A> {
     /// actors. A restart by a supervisor removes the link, and affects the other actor like any other end. A link keeps
     /// neither actor alive. Linking twice has no further effect.
     ///
+    /// A link to an entity that runs on another node cannot be made. It acts as if that entity had failed.
+    ///
     #[doc = include_str!("../examples/link.md")]
     pub fn link<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>) {
         self.link_to(other, LinkKind::LINKED);
@@ -63,6 +65,9 @@ impl<A: ?Sized + Callable> Context<A> {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
             if local.is_none() && self.system.settings().is_standalone {
                 return me.0.refuse_link(other.id(), kind, beyond_process(other.id()));
+            }
+            if local.is_none() && internals::is_entity(other.system(), other.id()) {
+                return me.0.refuse_link(other.id(), kind, entity_elsewhere(other.id()));
             }
             let system = internals::only_way_to(other.system(), other.id()).unwrap_or(&me.0.system);
             me.0.add_link(other.id().clone(), LinkedActor::new(local, system), kind);
@@ -319,6 +324,11 @@ impl<S: ActorSystem> ActorCell<S> {
             ),
         )
     }
+}
+
+#[cold]
+fn entity_elsewhere(entity: &dyn Display) -> ExitReason {
+    ExitReason::new(Exit::Linked, format_args!("cannot link to entity {entity}, which runs on another node"))
 }
 
 /// Returns why a standalone actor cannot link to `other`. It is logged too, because `depend_on` has no other way to fail.

@@ -16,7 +16,8 @@ pub trait Internals<S: ActorSystem> {
     /// Returns the task if there is no runtime to run it.
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>>;
 
-    /// Asks a remote actor to stop, even if the future is never polled. Unless the request fails, the future need not complete.
+    /// Asks a remote actor to stop, even if the future is never polled. For an entity, it completes when that is unloaded.
+    /// For other actors, it need not complete unless the request fails.
     fn request_stop(&self, target: &S::ActorId) -> BoxFuture<'static, Result<(), SystemError>>;
 
     /// Asks a remote actor to stop after its queue, and reports a refusal like [`request_stop`](Self::request_stop).
@@ -59,6 +60,11 @@ pub(crate) fn only_way_to<'a, S: ActorSystem>(system: &'a S, id: &S::ActorId) ->
 #[inline]
 pub(crate) fn was_dropped(system: &impl ActorSystem) -> bool {
     system.internals().is_some_and(|node| node.was_dropped())
+}
+
+/// Returns `true` if the id is that of an entity of a node.
+pub(crate) fn is_entity<S: ActorSystem>(system: &S, id: &S::ActorId) -> bool {
+    system.internals().is_some() && system.stores_results(id)
 }
 
 pub(crate) fn hold_name<S: ActorSystem>(system: &S, id: &S::ActorId) -> Option<Hold> {

@@ -144,8 +144,18 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
+    /// Returns `true` if the actors outlast their states and their nodes, so that a watch has nothing to report.
+    fn is_endless(&self) -> bool {
+        false
+    }
+
     /// Returns the locator of the plain actor that takes the watches and signals for this id, if the route has such actors.
     fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {
+        None
+    }
+
+    /// Returns what stops the actor, if no signal does.
+    fn stop(&self, inner: &Arc<Inner>, id: &ActorId, time: StopTime) -> Option<Killing> {
         None
     }
 
@@ -155,7 +165,14 @@ pub(crate) trait Route: Send + Sync {
     }
 }
 
-/// Kills an actor, and waits until its state is gone.
+/// When an actor is to stop.
+#[derive(Clone, Copy)]
+pub(crate) enum StopTime {
+    AfterMethod,
+    AfterQueue,
+}
+
+/// Stops or kills an actor, and waits until its state is gone.
 pub(crate) type Killing = BoxFuture<'static, Result<(), SystemError>>;
 
 /// A connection that an extension is making.

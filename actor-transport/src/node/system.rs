@@ -24,6 +24,7 @@ use super::{
         reply::NodeReply,
         request::Request,
     },
+    extension::StopTime,
     link::takeover,
 };
 
@@ -119,11 +120,11 @@ impl ActorSystem for Node {
     }
 
     fn remote_stop(&self, target: &ActorId) {
-        signal(self, target, Signal::Stop);
+        drop(request(self, target, StopTime::AfterMethod));
     }
 
     fn remote_stop_after_queue(&self, target: &ActorId) {
-        signal(self, target, Signal::StopAfterQueue);
+        drop(request(self, target, StopTime::AfterQueue));
     }
 
     fn remote_kill(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
@@ -219,11 +220,11 @@ impl Internals<Self> for Node {
     }
 
     fn request_stop(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        request(self, target, Signal::Stop)
+        request(self, target, StopTime::AfterMethod)
     }
 
     fn request_stop_after_queue(&self, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
-        request(self, target, Signal::StopAfterQueue)
+        request(self, target, StopTime::AfterQueue)
     }
 
     fn only_way_to(&self, id: &ActorId) -> Option<&Self> {

@@ -1,5 +1,6 @@
 //! Entities: actors that are addressed by key. Their state is in a store, and outlives every process.
 
+pub(crate) mod guesses;
 pub(crate) mod leaving;
 pub(crate) mod listing;
 pub(crate) mod live;
@@ -15,6 +16,7 @@ pub(crate) mod requests;
 pub(crate) mod route;
 pub(crate) mod search;
 pub(crate) mod stand_ins;
+pub(crate) mod stopping;
 pub(crate) mod stored;
 pub(crate) mod table;
 pub(crate) mod transfer;
@@ -71,7 +73,8 @@ impl Node {
 impl Extension for Entities {
     fn operations(&self) -> Vec<Handler> {
         let own = [REMIND.handler(remind), POST.handler(serve_posts), LONG_POST.handler(serve_long_posts)];
-        own.into_iter().chain([LOOK_UP.handler(look_up_entity)]).chain(requests::handlers()).collect()
+        let replaced = [LOOK_UP.handler(look_up_entity)].into_iter().chain(stopping::handlers());
+        own.into_iter().chain(replaced).chain(requests::handlers()).collect()
     }
 
     fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {

@@ -11,6 +11,7 @@ use actor_wire::{compat::is_unknown_operation, later, now};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
+    guesses::peers_to_ask,
     names::{moving, not_hosted},
     placement::owner_of,
     table::Entities,
@@ -173,7 +174,10 @@ where
             if !may_repeat || is_unknown || now() >= end || inner.stage() != NodeStage::Running {
                 return Err(error);
             }
-            inner.runtimes.within(pauses.take(), std::future::pending::<()>()).await;
+            // Another peer is asked next, which needs no time to recover.
+            if error != not_hosted(&id) {
+                inner.runtimes.within(pauses.take(), std::future::pending::<()>()).await;
+            }
         }
     }
 
@@ -192,9 +196,7 @@ where
                     .map_err(|error| explain(error, id, node))?
             } else if owner_of(inner, id).is_none() && Entities::of(inner).host(id.kind()).is_none() {
                 // Each attempt asks the next peer.
-                let mut peers = inner.peers.list();
-                peers.retain(|peer| peer.id != inner.id && inner.guest(peer.id).is_none());
-                peers.sort_by_key(|peer| (!peer.connected, peer.id));
+                let peers = peers_to_ask(inner);
                 let peer = attempts.checked_rem(peers.len()).ok_or_else(|| not_hosted(id))?;
                 Served::Elsewhere(peers[peer].id.to_bits())
             } else {

@@ -13,6 +13,7 @@ use super::{
     placement::{arrive, owner_of},
     requests,
     search::ask_behind,
+    stopping::stop_entity,
     table::{Entities, table_name},
 };
 use crate::node::{
@@ -23,7 +24,7 @@ use crate::node::{
         request::Request,
         send::{Replying, Sending, failed},
     },
-    extension::{Extension, Killing, Route},
+    extension::{Extension, Killing, Route, StopTime},
     forwarder::{Locator, forward_call_with, forward_request},
 };
 
@@ -97,6 +98,16 @@ impl Route for Entities {
 
     fn stores_results(&self) -> bool {
         true
+    }
+
+    fn is_endless(&self) -> bool {
+        true
+    }
+
+    fn stop(&self, inner: &Arc<Inner>, id: &ActorId, time: StopTime) -> Option<Killing> {
+        let inner = inner.clone();
+        let entity = self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() });
+        Some(Box::pin(async move { stop_entity(inner, entity?, time).await }))
     }
 
     fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {

@@ -11,6 +11,7 @@ use actor_wire::{compat::ASK_THERE, lock, now};
 use tokio::time::sleep;
 
 use super::{
+    guesses::is_final,
     names::{look_up_name, moving, not_hosted},
     placement::{arrive, owner_of},
     table::Entities,
@@ -53,8 +54,6 @@ struct Clues {
     held: Option<Arc<HeldActor>>,
     /// The node that has sent a reference to the entity, or that another one has named.
     via: Option<NodeId>,
-    /// Counts the nodes that were asked because none was known to host the entity.
-    guesses: usize,
 }
 
 impl Clues {
@@ -146,7 +145,15 @@ impl Whereabouts {
             confirm();
         }
         lock(&self.clues).found.take_if(|_| is_lost);
-        let mut node = former.map_or_else(|| self.first_to_ask(inner, owner), Ok)?;
+        let timeout = ANSWER_TIME * (1 + misses.min(15));
+        let guesses = &Entities::of(inner).guesses;
+        let clue = former.or_else(|| self.first_to_ask(inner, owner));
+        let first = match clue {
+            Some(node) => node,
+            None if misses == 0 => guesses.likeliest(inner, &self.id)?,
+            None => guesses.ask_around(inner, &self.id, timeout).await?,
+        };
+        let mut node = first;
         for _ in 0..HOPS_MAX {
             if node == inner.id {
                 match owner_of(inner, &self.id) {
@@ -159,13 +166,16 @@ impl Whereabouts {
                 }
             }
             let behind = messaged.filter(|actor| actor.node() == node).unwrap_or(ActorId::new(node, NODE_INSTANCE));
-            let (asked_at, timeout) = (now(), ANSWER_TIME * (1 + misses.min(15)));
+            let asked_at = now();
             let answer = ask_behind(inner, behind, &self.id, timeout).await;
             if !matches!(answer, Err(SystemError::Deadline { .. } | SystemError::ShuttingDown)) {
                 confirm();
             }
             let actor = answer?;
             if actor.node() == node && actor.instance() != ASK_THERE {
+                if clue.is_none() || (owner.is_none() && guesses.host(self.id.kind()).is_none()) {
+                    guesses.found_through(self.id.kind(), first);
+                }
                 let (held, mut clues) = (inner.hold_from(node, &actor), lock(&self.clues));
                 (clues.found, clues.held) = (Some(Found { actor, asked_at, view, owner }), Some(held));
                 return Ok(Some(actor));
@@ -181,29 +191,20 @@ impl Whereabouts {
         Err(moving(&self.id))
     }
 
-    fn first_to_ask(&self, inner: &Inner, owner: Option<NodeId>) -> Result<NodeId, SystemError> {
-        let Clues { found, via, guesses, .. } = &mut *lock(&self.clues);
+    /// Returns the node to ask, unless nothing points to one.
+    fn first_to_ask(&self, inner: &Inner, owner: Option<NodeId>) -> Option<NodeId> {
+        let Clues { found, via, .. } = &*lock(&self.clues);
         let host = || Entities::of(inner).host(self.id.kind()).map(|_| inner.id);
-        let any_peer = || {
-            let mut peers = inner.peers.list();
-            peers.retain(|peer| peer.id != inner.id && inner.guest(peer.id).is_none());
-            peers.sort_by_key(|peer| !peer.connected);
-            // The next attempt asks the next one.
-            *guesses = guesses.wrapping_add(1);
-            peers.get(guesses.wrapping_sub(1).checked_rem(peers.len())?).map(|peer| peer.id)
-        };
         let last = found.as_ref().map(|found| found.actor.node());
-        owner.or_else(host).or(last).or(*via).or_else(any_peer).ok_or_else(|| not_hosted(&self.id))
+        owner.or_else(host).or(last).or(*via)
     }
 
     /// Records a look-up that has failed. Returns its error if the next one would fail, too.
     fn missed(&self, inner: &Inner, error: SystemError) -> Result<(), SystemError> {
         // The node that had sent the reference may be gone, or was started again with another id.
+        Entities::of(inner).guesses.note_restart(inner, &self.id, &error);
         lock(&self.clues).via = match &error {
-            SystemError::NodeReplaced { old, new } => {
-                inner.peers.hear(*new, inner.peers.addresses(*old));
-                Some(*new)
-            }
+            SystemError::NodeReplaced { new, .. } => Some(*new),
             _ => None,
         };
         let (mut queue, is_late) = (self.forwarder.queue(), matches!(error, SystemError::Deadline { .. }));
@@ -214,7 +215,7 @@ impl Whereabouts {
         }
         queue.miss(&error);
         lock(&self.clues).found = None;
-        if is_late || error.may_have_moved() { Ok(()) } else { Err(error) }
+        if is_final(&error) { Err(error) } else { Ok(()) }
     }
 }
 

@@ -12,7 +12,7 @@ use actor_entity::{AnyHost, EntityId};
 use actor_wire::lock;
 use futures_util::future::join_all;
 
-use super::{moves::Moves, search::Whereabouts};
+use super::{guesses::Guesses, moves::Moves, search::Whereabouts};
 use crate::{
     node::{Link, Node},
     snapshot::EntityTypeSnapshot,
@@ -28,6 +28,7 @@ pub(crate) struct Entities {
     /// The numbers under which other nodes call the entities of this one.
     numbers: Mutex<HashMap<ActorId, u64>>,
     pub(crate) moves: Moves,
+    pub(crate) guesses: Guesses,
     /// By kind, the latest node outside the cluster that has taken an entity from this one, and when.
     pub(crate) strangers: Mutex<BTreeMap<String, (NodeId, Instant)>>,
     pub(crate) stranger_lines: LogLimit,

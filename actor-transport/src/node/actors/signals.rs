@@ -10,14 +10,14 @@ use super::watch::{LinkingActors, WATCH};
 use crate::node::{
     Inner, Link, Node,
     calls::operation::{NODE_INSTANCE, Needs, Operation, Permission, Responder},
-    extension::Killing,
+    extension::{Killing, StopTime},
     forwarder::forward_signal,
 };
 
 pub(crate) static STOP: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop"), Needs::Own);
 
-pub(super) static STOP_AFTER_QUEUE: Operation<u64, ()> =
+pub(crate) static STOP_AFTER_QUEUE: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop_after_queue"), Needs::Other(&STOP.permission));
 
 pub(super) static KILL: Operation<u64, ()> =
@@ -40,7 +40,15 @@ pub(crate) enum Signal {
 type Refusal = BoxFuture<'static, NetworkError>;
 
 /// Sends a request to stop like [`signal`]. The result fails if a peer refuses it.
-pub(crate) fn request(node: &Node, target: &ActorId, sent: Signal) -> BoxFuture<'static, Result<(), SystemError>> {
+pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>> {
+    let inner = &node.inner;
+    if let Some(stopping) = inner.extensions.route(target).and_then(|route| route.stop(inner, target, time)) {
+        return detach(inner, Ok(stopping));
+    }
+    let sent = match time {
+        StopTime::AfterMethod => Signal::Stop,
+        StopTime::AfterQueue => Signal::StopAfterQueue,
+    };
     let refusal = signal(node, target, sent);
     Box::pin(async {
         let Some(refusal) = refusal else { return Ok(()) };
@@ -122,14 +130,14 @@ fn begin(inner: &Inner, mut task: BoxFuture<'static, ()>) {
     }
 }
 
-pub(super) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+pub(crate) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop();
     }
     reply.send(Ok(()));
 }
 
-pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+pub(crate) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop_after_queue();
     }
@@ -138,9 +146,13 @@ pub(super) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder
 
 /// Kills an actor, wherever it runs. The request goes on if the result is dropped.
 pub(crate) fn kill(node: &Node, target: &ActorId) -> BoxFuture<'static, Result<(), SystemError>> {
+    detach(&node.inner, begin_kill(node, target))
+}
+
+/// Lets a request go on if its result is dropped.
+fn detach(inner: &Inner, request: Result<Killing, SystemError>) -> BoxFuture<'static, Result<(), SystemError>> {
     let (tell, told) = oneshot::channel();
-    let killing = begin_kill(node, target);
-    begin(&node.inner, Box::pin(async move { drop(tell.send(async { killing?.await }.await)) }));
+    begin(inner, Box::pin(async move { drop(tell.send(async { request?.await }.await)) }));
     Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
 }
 

@@ -85,6 +85,8 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
                 Err(SystemError::UnknownName { .. } | SystemError::UnknownActor { .. }) => Terminated::NoSuchActor,
                 Err(error) => not_reached(target.node(), &error),
             };
+        } else if route.is_endless() {
+            return pending().await;
         } else if target.node() == inner.id {
             // No actor is behind the id, so only the end of this node can be reported.
             return inner.unless_closed(pending()).await.unwrap_or(Terminated::Stopped);

@@ -1,0 +1,84 @@
+//! A client looks for the only host of entities among its other peers.
+
+use std::time::Duration;
+
+use actor_testkit::Network;
+use distributed_actor::{MemoryStore, Node, distributed_actor};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+
+const MOMENT: Duration = Duration::from_millis(100);
+
+#[derive(Default, Serialize, Deserialize)]
+struct Tally(u64);
+
+#[distributed_actor]
+impl Tally {
+    #[distributed]
+    fn add(&mut self) -> u64 {
+        self.0 += 1;
+        self.0
+    }
+}
+
+/// Starts nodes that host nothing, and connects the client to them.
+async fn other_peers(network: &Network, client: &Node, count: usize) -> Vec<Node> {
+    let mut peers = Vec::new();
+    for _ in 0..count {
+        let peer = network.node().await;
+        client.connect(peer.address()).await.unwrap();
+        peers.push(peer);
+    }
+    peers
+}
+
+/// Returns how long after the restart of its host an entity has run a message and a call that waited.
+async fn time_after_restart(seed: u64, peer_count: usize) -> Duration {
+    let network = Network::seeded(seed);
+    let store = MemoryStore::new();
+    let host = network.node_with(|node| node.entities::<Tally>(store.clone())).await;
+    let client = network.node().await;
+    let tally = client.entity::<Tally>("a");
+    tally.add().await.unwrap();
+    let _peers = other_peers(&network, &client, peer_count).await;
+    network.crash(&host);
+    sleep(Duration::from_secs(1)).await;
+    tally.add().send().unwrap();
+    sleep(Duration::from_secs(3)).await;
+    let _host = network.restart_with(&host, |node| node.entities::<Tally>(store)).await;
+    let restarted = Instant::now();
+    assert_eq!(tally.add().await, Ok(3), "seed {seed}, {peer_count} peers");
+    restarted.elapsed()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_with_other_peers_finds_a_restarted_host_as_soon_as_one_without() {
+    for seed in actor_testkit::seeds(10) {
+        let alone = time_after_restart(seed, 0).await;
+        for peer_count in [10, 40] {
+            let time = time_after_restart(seed, peer_count).await;
+            assert!(time <= alone + MOMENT, "seed {seed}: {time:?} with {peer_count} peers, {alone:?} without");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_finds_the_host_among_many_peers_at_once_and_asks_only_it_for_further_entities() {
+    let network = Network::seeded(1);
+    let client = network.node().await;
+    let peers = other_peers(&network, &client, 30).await;
+    let host = network.node_with(|node| node.entities::<Tally>(MemoryStore::new())).await;
+    client.connect(host.address()).await.unwrap();
+    let began = Instant::now();
+    assert!(!client.delete_entity::<Tally>("a").await.unwrap());
+    client.entity::<Tally>("a").add().await.unwrap();
+    assert!(began.elapsed() < MOMENT, "{:?}", began.elapsed());
+
+    // A look-up that went to one of these would wait for its answer.
+    for peer in &peers {
+        network.latency_between(peer, &client, 5 * MOMENT);
+    }
+    let began = Instant::now();
+    client.entity::<Tally>("b").add().await.unwrap();
+    assert!(began.elapsed() < MOMENT, "{:?}", began.elapsed());
+}
