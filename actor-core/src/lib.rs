@@ -87,6 +87,7 @@ pub use self::{
         frame::in_method,
         header::{Header, Incoming},
         peer::PeerProcess,
+        start_joins::StartJoins,
     },
     cell::mailbox::KEPT_LENGTH_MAX,
     lifecycle::{

@@ -1,7 +1,7 @@
 //! A copy of the entries of one node.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     time::Instant,
 };
@@ -24,8 +24,14 @@ pub(super) const WINDOW_LENGTH: usize = 48 * 1024;
 /// How many removals are remembered, for nodes that have missed them.
 const REMOVED_MAX: usize = 1024;
 
-/// The actors under each kind and key, and how often each was entered.
-pub(super) type Index = BTreeMap<(Kind, Arc<str>), BTreeMap<ActorId, usize>>;
+/// The entries of all nodes, by key.
+#[derive(Default)]
+pub(super) struct Index {
+    /// The actors under each kind and key, and how often each was entered.
+    pub(super) actors: BTreeMap<(Kind, Arc<str>), BTreeMap<ActorId, usize>>,
+    /// The keys whose actors have changed, and whose watchers were not woken yet.
+    pub(super) changed: BTreeSet<Arc<str>>,
+}
 
 /// The load of a node, as it last reported it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -230,13 +236,16 @@ fn names<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<String> {
 }
 
 fn put(index: &mut Index, node: NodeId, entry: &Entry) {
-    let actors = index.entry((entry.kind, Arc::from(entry.key.as_str()))).or_default();
+    let key: Arc<str> = Arc::from(entry.key.as_str());
+    index.changed.insert(key.clone());
+    let actors = index.actors.entry((entry.kind, key)).or_default();
     *actors.entry(ActorId::new(node, entry.instance)).or_default() += 1;
 }
 
 fn take(index: &mut Index, node: NodeId, entry: &Entry) {
     let (key, actor) = ((entry.kind, Arc::from(entry.key.as_str())), ActorId::new(node, entry.instance));
-    let Some(actors) = index.get_mut(&key) else { return };
+    let Some(actors) = index.actors.get_mut(&key) else { return };
+    index.changed.insert(key.1.clone());
     if let Some(count) = actors.get_mut(&actor) {
         *count -= 1;
         if *count == 0 {
@@ -244,7 +253,7 @@ fn take(index: &mut Index, node: NodeId, entry: &Entry) {
         }
     }
     if actors.is_empty() {
-        index.remove(&key);
+        index.actors.remove(&key);
     }
 }
 

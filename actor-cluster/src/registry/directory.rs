@@ -48,7 +48,7 @@ impl Directory {
         Self {
             own,
             nodes: BTreeMap::from([(own, Copy::default())]),
-            index: BTreeMap::new(),
+            index: Index::default(),
             own_numbers: BTreeMap::new(),
             unsent: Vec::new(),
             sent: 0,
@@ -116,7 +116,7 @@ impl Directory {
 
     /// Returns the actors under a key, and how often each was entered.
     pub(crate) fn actors(&self, kind: Kind, key: &str) -> impl Iterator<Item = (ActorId, usize)> {
-        let found = self.index.get(&(kind, Arc::from(key)));
+        let found = self.index.actors.get(&(kind, Arc::from(key)));
         found.into_iter().flatten().map(|(actor, count)| (*actor, *count))
     }
 
@@ -127,6 +127,11 @@ impl Directory {
     pub(crate) fn named(&self, name: &str) -> Option<ActorId> {
         let mut claims = self.actors(Kind::Name, name).chain(self.actors(Kind::ProvisionalName, name));
         claims.next().map(|(actor, _)| actor)
+    }
+
+    /// Returns the keys whose actors have changed since the last call.
+    pub(crate) fn take_changed_keys(&mut self) -> BTreeSet<Arc<str>> {
+        std::mem::take(&mut self.index.changed)
     }
 
     /// Returns the load that a node last reported.

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, ActorRef, Callable, SystemError, broadcast};
+use actor_core::{ActorId, ActorRef, Callable, StartJoins, SystemError, broadcast};
 use actor_transport::{Node, cluster::Member};
 
 use super::{
@@ -72,6 +72,9 @@ impl Registry {
 
     /// Adds an actor of this node to a group. Joins are counted: call [`leave`](Self::leave) once for each.
     ///
+    /// Joins outlast a restart. So if the actor joins while its `#[on_start]` runs, that takes the place of a join from an
+    /// earlier start.
+    ///
     /// # Errors
     /// [`SystemError::WrongNode`] for an actor of another node; [`SystemError::UnknownActor`] if it has ended; [`SystemError::Overloaded`]
     /// beyond 65,536 entries of this node, and for keys above 255 bytes; [`SystemError::ShuttingDown`] after the node
@@ -87,7 +90,11 @@ impl Registry {
     /// Reverts one [`join`](Self::join). Returns `false` if there was none.
     pub fn leave<A: Callable<System = Node> + ?Sized>(&self, key: &Key<A>, actor: &ActorRef<A>) -> bool {
         let id = *actor.id();
-        id.node() == self.node.id() && self.remove(1, Kind::Group, key.name(), id) > 0
+        let has_left = id.node() == self.node.id() && self.remove(1, Kind::Group, key.name(), id) > 0;
+        if has_left {
+            self.shared.with(|state| state.start_joins_of(id, key.name()).map(StartJoins::leave));
+        }
+        has_left
     }
 
     /// Returns the actors of a group in the order of their ids, each as often as it has joined.
@@ -270,6 +277,7 @@ impl Registry {
         let (mut ended, shared) = (actor.terminated(), self.shared.clone());
         // An actor that ends after this check is entered, and the task that waits for its end removes it again.
         let is_over = Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        let starting_life = if kind == Kind::Group { StartJoins::starting_life(actor) } else { None };
         self.shared.change(|state| {
             if state.has_ended {
                 return Err(SystemError::ShuttingDown);
@@ -286,8 +294,16 @@ impl Registry {
             if kind.is_name() && !state.directory.has_caught_up() {
                 entry.kind = Kind::ProvisionalName;
             }
+            if let Some(life) = starting_life
+                && state.start_joins_of(id, key).is_some_and(|joins| joins.take_over(life))
+            {
+                return Ok(());
+            }
             let what = || format!("this node has reached its limit of {ENTRIES_MAX} registry entries");
             state.directory.add(entry).ok_or_else(|| SystemError::Overloaded { what: what().into() })?;
+            if let Some(life) = starting_life {
+                state.start_joins.entry(id.instance()).or_default().entry(key.into()).or_default().add(life);
+            }
             if state.watched.insert(id.instance()) {
                 // This also works if the actor has ended meanwhile.
                 state.to_watch.push(Box::pin(async move {

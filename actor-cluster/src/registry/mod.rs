@@ -13,6 +13,7 @@ mod least_loaded;
 mod listing;
 mod packet;
 mod router;
+mod routing;
 mod shared;
 mod singleton;
 #[cfg(test)]

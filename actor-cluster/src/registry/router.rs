@@ -3,13 +3,16 @@
 use std::{
     fmt,
     ops::Deref,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use actor_core::{ActorId, ActorRef, Callable};
-use actor_transport::{Node, cluster::Member};
+use actor_transport::Node;
 
-use super::{handle::Registry, key::Key, packet::Kind};
+use super::{handle::Registry, key::Key, routing::Choices};
 use crate::digest;
 
 /// Spreads work over the actors of a group: [`Registry::router`](super::Registry::router).
@@ -22,6 +25,9 @@ use crate::digest;
 ///
 /// Actors that join later, on any node, get their share. Actors that have ended get no more work. `next` and
 /// `least_busy` also pass over actors on nodes that this node cannot reach, unless there are no others.
+///
+/// `next` and `least_busy` take the same time in a group of any size. `by_key` computes a hash for each actor. The first
+/// choice after the group or the cluster's members have changed lists the group again.
 ///
 /// ```
 /// # use distributed_actor::{cluster::{Key, Registry}, distributed_actor};
@@ -53,12 +59,11 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Router<A> {
     /// Returns one actor after the other, each as often as it has joined, or `None` if the group is empty. Each router
     /// starts at a random actor.
     pub fn next(&self) -> Option<ActorRef<A>> {
-        let mut ids = self.registry.ids(self.key.name());
-        self.keep_reachable(&mut ids, |id| *id);
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(ids.len())?;
+        let turns = self.actors(|choices| &choices.turns)?;
+        let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(turns.len())?;
+        let (earlier, later) = turns.split_at(turn);
         // An actor that has just ended is skipped.
-        ids.rotate_left(turn);
-        self.registry.resolve(ids).into_iter().next()
+        later.iter().chain(earlier).find_map(|id| self.registry.node().resolve(id).ok())
     }
 
     /// Returns the actor with the fewest pending jobs of this node, or `None` if the group is empty. If several have
@@ -67,40 +72,50 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Router<A> {
     /// A job is pending until the returned [`Assigned`] is dropped, so keep that until the call has ended. All routers
     /// of the node count together. Calls from other nodes, and calls that were made in another way, do not count.
     pub fn least_busy(&self) -> Option<Assigned<A>> {
-        let any = self.registry.any_number();
-        let mut ranked: Vec<_> = self.registry.shared().with(|state| {
-            let actors = state.directory.actors(Kind::Group, self.key.name());
-            // An actor that has joined twice gets twice as many jobs.
-            let jobs = |(actor, joined)| (state.assigned.get(&actor).map_or(0, |jobs| jobs / joined), actor);
-            actors.map(jobs).collect()
-        });
-        // Calls to an unreachable worker fail at once, so it would always be the least busy one.
-        self.keep_reachable(&mut ranked, |(_, id)| *id);
-        let first = any.checked_rem(ranked.len())?;
-        ranked.rotate_left(first);
-        ranked.sort_by_key(|(jobs, _)| *jobs);
-        let chosen = ranked.into_iter().find_map(|(_, id)| Some((id, self.registry.node().resolve(&id).ok()?)));
-        let (id, actor) = chosen?;
-        self.registry.shared().with(|state| *state.assigned.entry(id).or_default() += 1);
-        Some(Assigned { registry: self.registry.clone(), actor })
+        let group = self.key.name();
+        let random = self.registry.any_number();
+        let view = self.registry.node().cluster().view();
+        loop {
+            let id = self.registry.shared().with(|state| {
+                state.routing.choices(&state.directory, group, &view)?;
+                state.routing.assign(group, random)
+            })?;
+            if let Ok(actor) = self.registry.node().resolve(&id) {
+                return Some(Assigned { registry: self.registry.clone(), actor });
+            }
+            self.registry.shared().with(|state| {
+                state.routing.pass_over(group, id);
+                state.routing.end_job(id);
+            });
+        }
     }
 
     /// Returns the same actor for the same key, on every node, as long as it is in the group, or `None` if the group is
     /// empty. When an actor joins or leaves, only its own keys move (rendezvous hashing).
     pub fn by_key(&self, key: impl AsRef<[u8]>) -> Option<ActorRef<A>> {
         let key = digest::of_bytes(key.as_ref());
+        // Members of different releases have to agree, so this hash never changes.
         let rank = |id: &ActorId| digest::of_node(id.node(), key ^ id.instance());
-        let mut ids = self.registry.ids(self.key.name());
-        ids.sort_unstable_by_key(|id| std::cmp::Reverse(rank(id)));
-        self.registry.resolve(ids).into_iter().next()
+        let all = self.actors(|choices| &choices.all)?;
+        let mut rank_max = u64::MAX;
+        loop {
+            let ranked = all.iter().map(|id| (rank(id), id)).filter(|(rank, _)| *rank <= rank_max);
+            let (highest, id) = ranked.max_by_key(|(rank, _)| *rank)?;
+            if let Ok(actor) = self.registry.node().resolve(id) {
+                return Some(actor);
+            }
+            // That actor has just ended.
+            rank_max = highest.checked_sub(1)?;
+        }
     }
 
-    fn keep_reachable<T>(&self, actors: &mut Vec<T>, id: impl Fn(&T) -> ActorId) {
+    /// Returns one of the lists of the group's actors, or `None` if the group is empty.
+    fn actors(&self, list: fn(&Choices) -> &Arc<[ActorId]>) -> Option<Arc<[ActorId]>> {
         let view = self.registry.node().cluster().view();
-        let is_reachable = |actor: &T| view.get(id(actor).node()).is_some_and(Member::is_alive);
-        if actors.iter().any(is_reachable) {
-            actors.retain(is_reachable);
-        }
+        self.registry.shared().with(|state| {
+            let choices = state.routing.choices(&state.directory, self.key.name(), &view)?;
+            Some(list(choices).clone())
+        })
     }
 }
 
@@ -136,15 +151,7 @@ impl<A: Callable<System = Node> + ?Sized> Deref for Assigned<A> {
 
 impl<A: Callable<System = Node> + ?Sized> Drop for Assigned<A> {
     fn drop(&mut self) {
-        let id = self.actor.id();
-        self.registry.shared().with(|state| {
-            if let Some(jobs) = state.assigned.get_mut(id) {
-                *jobs -= 1;
-                if *jobs == 0 {
-                    state.assigned.remove(id);
-                }
-            }
-        });
+        self.registry.shared().with(|state| state.routing.end_job(*self.actor.id()));
     }
 }
 

@@ -6,13 +6,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use actor_core::{ActorId, BoxFuture, NodeId};
+use actor_core::{ActorId, BoxFuture, NodeId, StartJoins};
 use actor_wire::now;
 use tokio::sync::{Notify, watch};
 
 use super::{
     directory::Directory,
     packet::{Entry, Kind, Outgoing, Packet},
+    routing::Routing,
     votes::Elections,
 };
 
@@ -41,8 +42,9 @@ pub(crate) struct State {
     /// How many actors this node has placed on each node since that node last reported its load. The first number tells
     /// which report that was.
     pub(crate) placed: BTreeMap<NodeId, (u64, u64)>,
-    /// Jobs that routers of this node have assigned to each actor, and that have not ended.
-    pub(crate) assigned: BTreeMap<ActorId, usize>,
+    pub(crate) routing: Routing,
+    /// For the actors of this node that have joined groups while they started, those joins by group.
+    pub(crate) start_joins: BTreeMap<u64, BTreeMap<String, StartJoins>>,
     /// How many pseudo-random numbers routers have taken.
     pub(crate) numbers_taken: u64,
     /// All members are asked for their loads until this time.
@@ -64,7 +66,8 @@ impl Shared {
             watched: BTreeSet::new(),
             to_watch: Vec::new(),
             placed: BTreeMap::new(),
-            assigned: BTreeMap::new(),
+            routing: Routing::default(),
+            start_joins: BTreeMap::new(),
             numbers_taken: 0,
             loads_wanted_until: None,
             elections: Elections::new(own, now()),
@@ -97,6 +100,7 @@ impl Shared {
     pub(crate) fn actor_ended(&self, actor: ActorId) {
         self.change(|state| {
             state.watched.remove(&actor.instance());
+            state.start_joins.remove(&actor.instance());
             state.directory.remove(actor.instance(), usize::MAX, |_| true);
         });
     }
@@ -224,6 +228,10 @@ impl Shared {
 
     /// Wakes the tasks that wait for a change of the registry, or of the members.
     pub(crate) fn changed(&self) {
+        let keys = self.lock().directory.take_changed_keys();
+        for key in keys {
+            self.lock().routing.forget(&key);
+        }
         self.changes.send_modify(|count| *count += 1);
     }
 
@@ -233,6 +241,10 @@ impl Shared {
 }
 
 impl State {
+    pub(super) fn start_joins_of(&mut self, actor: ActorId, group: &str) -> Option<&mut StartJoins> {
+        self.start_joins.get_mut(&actor.instance())?.get_mut(group)
+    }
+
     /// Updates the time since this node has started. Returns `true` if it has caught up.
     fn grow(&mut self, now: Instant) -> bool {
         self.directory.grow(now.saturating_duration_since(self.started));

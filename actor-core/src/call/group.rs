@@ -12,7 +12,8 @@ use std::{
 use actor_wire::{lock, now_or_never};
 
 use crate::{
-    ActorRef, Callable, IdOf, SystemError, Termination, WeakRef, scheduler::future_set::FutureSet, system::abilities,
+    ActorRef, Callable, IdOf, StartJoins, SystemError, Termination, WeakRef, scheduler::future_set::FutureSet,
+    system::abilities,
 };
 
 /// The maximum number of members of a group.
@@ -41,6 +42,7 @@ struct GroupMember<A: ?Sized + Callable> {
     actor: WeakRef<A>,
     /// How often the actor has joined.
     count: usize,
+    start_joins: StartJoins,
     /// The watch of a remote member. Polled only when members are checked: no task waits for it.
     ended: Option<Termination>,
 }
@@ -54,6 +56,9 @@ impl<A: ?Sized + Callable> Group<A> {
 
     /// Adds an actor. Joins are counted: call `leave` once for each `join`.
     ///
+    /// Joins outlast a restart. So if an actor of this node joins while its `#[on_start]` runs, that takes the place of a join
+    /// from an earlier start.
+    ///
     /// # Errors
     /// [`SystemError::UnknownActor`] if the actor has ended; [`SystemError::Overloaded`] beyond 65,536 members.
     pub fn join(&self, actor: &ActorRef<A>) -> Result<(), SystemError> {
@@ -61,21 +66,29 @@ impl<A: ?Sized + Callable> Group<A> {
         if has_ended(actor, &mut ended) {
             return Err(SystemError::UnknownActor { actor: actor.id().to_string().into() });
         }
+        let starting_life = StartJoins::starting_life(actor);
         // Dropped after the lock is released: it may hold the last reference to an actor.
         let _living;
         let mut members = lock(&self.0);
         if members.actors.len() >= members.search_at.min(MEMBERS_MAX) {
             _living = members.forget_ended();
         }
-        if let Some(member) = members.actors.get_mut(actor.id()) {
-            member.count = member.count.saturating_add(1);
-            // Keep the newer watch and reference: the older ones may have ended with a connection.
-            (member.actor, member.ended) = (actor.downgrade(), ended);
-        } else if members.actors.len() >= MEMBERS_MAX {
+        if members.actors.len() >= MEMBERS_MAX && !members.actors.contains_key(actor.id()) {
             return Err(SystemError::Overloaded { what: format!("the group is full ({MEMBERS_MAX} members)").into() });
-        } else {
-            members.actors.insert(actor.id().clone(), GroupMember { actor: actor.downgrade(), count: 1, ended });
         }
+        let new =
+            || GroupMember { actor: actor.downgrade(), count: 0, start_joins: StartJoins::default(), ended: None };
+        let member = members.actors.entry(actor.id().clone()).or_insert_with(new);
+        // Keep the newer watch and reference: the older ones may have ended with a connection.
+        member.actor = actor.downgrade();
+        member.ended = ended;
+        if let Some(life) = starting_life {
+            if member.start_joins.take_over(life) {
+                return Ok(());
+            }
+            member.start_joins.add(life);
+        }
+        member.count = member.count.saturating_add(1);
         Ok(())
     }
 
@@ -87,6 +100,7 @@ impl<A: ?Sized + Callable> Group<A> {
         match members.actors.get_mut(actor.id()) {
             Some(member) if member.count > 1 => {
                 member.count -= 1;
+                member.start_joins.leave();
                 true
             }
             Some(_) => {
@@ -127,7 +141,7 @@ impl<A: ?Sized + Callable> Members<A> {
     /// Removes the members that have ended, and returns the others with their join counts.
     fn forget_ended(&mut self) -> Vec<(ActorRef<A>, usize)> {
         let mut alive = Vec::new();
-        self.actors.retain(|_, GroupMember { actor, count, ended }| {
+        self.actors.retain(|_, GroupMember { actor, count, ended, .. }| {
             let actor = actor.upgrade();
             let lives = actor.as_ref().is_some_and(|actor| !has_ended(actor, ended));
             alive.extend(actor.map(|actor| (lives, actor, *count)));

@@ -31,6 +31,7 @@ pub(crate) mod reply_cell;
 pub(crate) mod result_to;
 pub(crate) mod scope;
 pub(crate) mod spans;
+pub(crate) mod start_joins;
 pub(crate) mod target;
 pub(crate) mod trace;
 mod unawaited;

@@ -43,6 +43,8 @@ pub(crate) struct LinkState<S: ActorSystem> {
     pub(crate) over: Option<ActorEnd>,
     /// How many states the actor has had before this one.
     pub(crate) life: u64,
+    /// `true` while the start hook of that state runs, if the actor may be restarted.
+    pub(crate) is_starting: bool,
     pub(crate) links: Links<S>,
     /// The shared part of the context, if that has children.
     pub(crate) context: Weak<SharedContext<S>>,
@@ -114,6 +116,7 @@ impl<S: ActorSystem> EndListeners<S> {
     pub(crate) fn end(&self, for_ever: Option<&ActorEnd>) -> Links<S> {
         let mut link_state = self.link_state();
         link_state.life += 1;
+        link_state.is_starting = false;
         if let Some(end) = for_ever {
             link_state.over.get_or_insert_with(|| end.clone());
         }
@@ -212,7 +215,13 @@ impl<S: ActorSystem> Links<S> {
 
 impl<S: ActorSystem> Default for EndListeners<S> {
     fn default() -> Self {
-        let link_state = Mutex::new(LinkState { over: None, life: 0, links: Links::default(), context: Weak::new() });
+        let link_state = Mutex::new(LinkState {
+            over: None,
+            life: 0,
+            is_starting: false,
+            links: Links::default(),
+            context: Weak::new(),
+        });
         Self {
             terminated: SetOnce::new(),
             start_failure: OnceLock::new(),

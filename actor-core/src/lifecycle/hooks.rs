@@ -105,7 +105,9 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
             note_start_failure(context, &panicked_in(ON_START));
         }
     });
+    set_starting(context, true);
     let started = within_limit(context.system(), limit, named(ON_START, context, actor.__on_start(context))).await;
+    set_starting(context, false);
     mem::forget(unless_returned);
     let reason = match started {
         Some(Ok(())) => return true,
@@ -118,6 +120,12 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
     note_start_failure(context, &reason);
     context.end(reason);
     false
+}
+
+fn set_starting<A: Callable>(context: &Context<A>, is_starting: bool) {
+    if let Some(me) = context.me.upgrade() {
+        me.0.set_starting(is_starting);
+    }
 }
 
 fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
