@@ -60,6 +60,8 @@ pub(crate) struct Engine<S> {
     /// Makes the children of a dynamic supervisor, which have no names.
     pub(crate) factory: Option<Factory<S>>,
     pub(crate) next_key: Key,
+    /// The significant child that was last found not to have stopped.
+    significant: Key,
     /// `true` if a child may ask for its siblings, which then need their references before they start.
     has_wired_child: bool,
     /// The children whose restart waits for an earlier sibling. They are polled again after each event.
@@ -104,6 +106,7 @@ impl<S: SpawnSystem> Engine<S> {
             by_name: HashMap::new(),
             factory: builder.factory,
             next_key: 0,
+            significant: 0,
             has_wired_child: false,
             held_up: BTreeSet::new(),
             woken: Arc::default(),
@@ -283,11 +286,20 @@ impl<S: SpawnSystem> Engine<S> {
             && match self.auto_shutdown {
                 AutoShutdown::Never => false,
                 AutoShutdown::AnySignificant => true,
-                AutoShutdown::AllSignificant => {
-                    !self.entries.values().any(|entry| entry.spec.is_significant && entry.state != ChildState::Stopped)
-                }
+                AutoShutdown::AllSignificant => !self.has_significant_child(),
             };
         ends.then(|| ExitReason::new(Exit::Shutdown, format_args!("its significant child `{name}` has ended")))
+    }
+
+    /// Returns `true` if a significant child has not stopped. The search goes on where the last one has ended, so that it
+    /// does not pass the same stopped children again and again.
+    fn has_significant_child(&mut self) -> bool {
+        let mut entries = self.entries.range(self.significant..).chain(self.entries.range(..self.significant));
+        let found = entries.find(|(_, entry)| entry.spec.is_significant && entry.state != ChildState::Stopped);
+        if let Some((key, _)) = found {
+            self.significant = *key;
+        }
+        found.is_some()
     }
 
     /// Schedules the restart of a child. Returns a reason if there have been too many restarts.

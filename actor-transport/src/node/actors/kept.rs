@@ -41,7 +41,7 @@ struct KeptTable {
 /// An actor, and why it is kept. Dropped without the lock, because this may be the actor's last reference.
 struct Kept {
     actor: AnyLocal<Node>,
-    /// The names under which it is registered.
+    /// The names under which it is registered, sorted.
     names: Vec<String>,
     is_retained: bool,
     /// Counts a retained actor towards a limit.
@@ -110,7 +110,10 @@ impl KeptActors {
             self.ended.remove(name);
             let instance = (*table.names.get(name)?)?.instance();
             table.names.remove(name);
-            table.actors.get_mut(&instance)?.names.retain(|known| known != name);
+            let names = &mut table.actors.get_mut(&instance)?.names;
+            if let Ok(place) = names.binary_search_by(|known| known.as_str().cmp(name)) {
+                names.remove(place);
+            }
             Some(table.remove_without_reason(instance))
         });
         removed.is_some()
