@@ -6,6 +6,7 @@
 //! The thread sleeps while no node has a connection, nothing runs, and no deadline is near. It ends when nothing is watched.
 
 use std::{
+    collections::BTreeMap,
     mem, process, ptr,
     sync::{Arc, Mutex, MutexGuard, Weak},
     thread::{self, JoinHandle},
@@ -28,7 +29,7 @@ const IDLE_PAUSE: Duration = Duration::from_millis(100);
 const DEADLINE_LEAD: Duration = Duration::from_millis(300);
 
 static WATCHDOG: Mutex<Watchdog> =
-    Mutex::new(Watchdog { systems: Vec::new(), each_look: None, thread: None, process: 0, is_waiting: false });
+    Mutex::new(Watchdog { systems: BTreeMap::new(), each_look: None, thread: None, process: 0, is_waiting: false });
 
 /// What the watchdog looks after: a node, or the other actors of a runtime.
 pub trait Watched: Send + Sync {
@@ -51,7 +52,8 @@ pub struct Finding {
 }
 
 struct Watchdog {
-    systems: Vec<WatchedSystem>,
+    /// The systems by their addresses in memory, which the weak references keep from being reused.
+    systems: BTreeMap<usize, WatchedSystem>,
     /// Called once for each look, however many systems have asked for it.
     each_look: Option<fn()>,
     thread: Option<JoinHandle<()>>,
@@ -96,7 +98,7 @@ struct Look {
 pub fn watch(system: Weak<dyn Watched>, runtimes: &[&Handle], each_look: Option<fn()>) {
     let runtimes = runtimes.iter().copied().map(WatchedRuntime::new).collect();
     let mut watchdog = lock(&WATCHDOG);
-    watchdog.systems.push(WatchedSystem { system, runtimes });
+    watchdog.systems.insert(system.as_ptr().addr(), WatchedSystem { system, runtimes });
     watchdog.each_look = each_look.or(watchdog.each_look);
     watchdog.notice_fork();
     if watchdog.thread.is_none() {
@@ -112,8 +114,7 @@ pub fn watch(system: Weak<dyn Watched>, runtimes: &[&Handle], each_look: Option<
 /// Stops watching a system. After the last one, this waits for the thread's end if that is safe, so that the program can fork.
 pub fn forget(system: &dyn Watched) {
     let mut watchdog = lock(&WATCHDOG);
-    let is_it = |watched: &WatchedSystem| ptr::addr_eq(watched.system.as_ptr(), system);
-    let forgotten = watchdog.systems.iter().position(is_it).map(|place| watchdog.systems.swap_remove(place));
+    let forgotten = watchdog.systems.remove(&ptr::from_ref(system).addr());
     watchdog.notice_fork();
     let thread = watchdog.dismiss_if_unneeded();
     let is_waiting = watchdog.is_waiting;
@@ -142,11 +143,10 @@ impl Watchdog {
 
     /// Returns the thread if no system is left. It ends when it sees that.
     fn dismiss_if_unneeded(&mut self) -> Option<JoinHandle<()>> {
-        self.systems.retain(|watched| watched.system.strong_count() > 0);
-        if !self.systems.is_empty() {
+        if self.systems.values().any(|watched| watched.system.strong_count() > 0) {
             return None;
         }
-        self.systems = Vec::new();
+        self.systems = BTreeMap::new();
         self.thread.take()
     }
 
@@ -167,6 +167,7 @@ fn run() {
             thread::park_timeout(left);
             continue;
         }
+        watchdog.systems.retain(|_, watched| watched.system.strong_count() > 0);
         if watchdog.dismiss_if_unneeded().is_some() {
             return;
         }
@@ -190,7 +191,7 @@ fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     let mut rest = FOR_EVER;
     let mut stalled = Vec::new();
     let mut systems = Vec::new();
-    for WatchedSystem { system, runtimes } in &mut watchdog.systems {
+    for WatchedSystem { system, runtimes } in watchdog.systems.values_mut() {
         let has_workers = runtimes.iter().all(|runtime| runtime.handle.runtime_flavor() == RuntimeFlavor::MultiThread);
         systems.push((system.clone(), has_workers));
         for runtime in runtimes {
