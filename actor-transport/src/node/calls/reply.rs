@@ -153,10 +153,12 @@ impl NodeReply {
         let error = self.link.inner.without_panic_text(error);
         match &self.origin {
             &Origin::Call(key) => {
-                if matches!(
+                let is_gone = matches!(
                     error,
                     SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
-                ) {
+                );
+                // All clients share the number of a name. The actor is still there if only this one has lost its right.
+                if is_gone && self.link.may_reach(self.instance) {
                     self.link.inner.kept.retire_name_number(self.instance);
                 }
                 self.link.no_longer_running(key);
