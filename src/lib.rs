@@ -398,7 +398,7 @@ pub use actor_transport::Live;
 pub use actor_transport::TestContext;
 pub use actor_transport::{Address, Dial, Limits, Node, NodeBuilder, Publisher, SlowSubscriber, Streaming};
 #[cfg(all(feature = "pages", not(target_family = "wasm")))]
-pub use transport_websocket::Pages;
+pub use transport_websocket::{Login, Pages};
 
 /// Clusters, whose nodes find each other and share names.
 ///

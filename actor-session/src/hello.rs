@@ -103,6 +103,9 @@ pub mod feature {
     pub const PACKED: u64 = 1 << 8;
     /// The node accepts a reserve of credit beyond its inbound bytes, with which its peer fills a long path.
     pub(crate) const RESERVE: u64 = 1 << 9;
+    /// Concerns one connection. Its dialer must not use the login of another one, or its acceptor gives it a user.
+    #[doc(hidden)]
+    pub const LOGIN: u64 = 1 << 10;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
 

@@ -12,6 +12,8 @@ mod other_process;
 mod support;
 #[path = "../support/switch.rs"]
 mod switch;
+#[path = "../support/tab.rs"]
+mod tab;
 
 mod actor_hooks;
 mod admission;

@@ -39,6 +39,7 @@ mod together;
 mod types;
 #[cfg(unix)]
 mod unix;
+mod user_entities;
 mod ways;
 mod websocket;
 mod zoo;

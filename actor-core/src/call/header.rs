@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_wire::{FOR_EVER, Instant, RareFields, after, compat, now};
 
-use crate::{CallScope, CodecError, OnceId, OnceReply, Outcome, SystemError, TraceParent, later};
+use crate::{CallScope, ChainLink, CodecError, OnceReply, Outcome, SystemError, TraceParent, later};
 
 /// The options of a call that has begun.
 ///
@@ -111,21 +111,19 @@ impl Header {
 
     /// Reads a peer's [chain](Self::encode_chain) and trace. The header's parent has to be the scope of that peer.
     ///
+    /// `correct` removes or replaces what the peer must not claim.
+    ///
     /// # Errors
     /// If the bytes are no chain.
-    pub fn decode_chain(&mut self, chain: &[u8], trace: Option<TraceParent>, is_guest: bool) -> Result<(), CodecError> {
+    pub fn decode_chain(
+        &mut self,
+        chain: &[u8],
+        trace: Option<TraceParent>,
+        correct: impl FnOnce(&mut Vec<ChainLink>, &mut RareFields),
+    ) -> Result<(), CodecError> {
         let mut rare = RareFields { trace, ..RareFields::default() };
         let mut links = compat::decode_chain(chain, &mut rare)?;
-        if is_guest {
-            links.retain(|link| !compat::needs_trust(link));
-            // A guest could choose the id of another's key. Keys are hashes of two parts, so these three never equal one.
-            #[cfg(feature = "keys")]
-            if let Some(once) = &mut rare.once {
-                let parts: [&[u8]; 3] = [b"guests", &[once.has_key().into()], &once.caller.to_be_bytes()];
-                once.caller = crate::durable::fingerprint::stable_hash(&parts);
-            }
-            links.extend(rare.once.map(|_| compat::metadata_link(OnceId::OWNER, "guests")));
-        }
+        correct(&mut links, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());
         self.rare = (!rare.is_empty()).then(|| Arc::new(rare));

@@ -115,7 +115,8 @@ impl<A: ?Sized + Callable> Context<A> {
     /// `node.accept(..).with(value)` has attached to its connection. The methods that this one calls get neither.
     ///
     /// # Panics
-    /// If there is none: see [`try_get`](Self::try_get).
+    /// If there is none. Use [`try_get`](Self::try_get) for a value that only some callers have, such as a user. Otherwise one
+    /// call without it ends the actor for all callers.
     #[track_caller]
     pub fn get<T: Send + Sync + 'static>(&self) -> &T {
         #[allow(clippy::panic, reason = "a mistake in the program, which every call of the method shows")]

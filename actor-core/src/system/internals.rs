@@ -1,4 +1,4 @@
-//! What only a node does, for its guests, its services and its own shutdown.
+//! What only a node does: it checks the references that peers pass, finds services again, and shuts down.
 
 use std::sync::Arc;
 

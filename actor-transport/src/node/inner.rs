@@ -15,7 +15,8 @@ use actor_core::{
     ActorId, AnyLocal, BoxFuture, DeadLetter, DecodeContext, DecodeLimits, NodeId, OnceNumbers, Permit, Settings,
     Statistics, SystemError, catch_panic,
 };
-use tokio::sync::Notify;
+use actor_wire::OnDrop;
+use tokio::sync::{Notify, oneshot};
 
 use super::{
     HandleRole, Inner, Node, NodeStage, OnDeadLetter,
@@ -209,6 +210,17 @@ impl Inner {
     fn run_boxed_until_closed(self: &Arc<Self>, task: BoxFuture<'static, ()>) {
         let inner = self.clone();
         self.runtimes.run(Box::pin(async move { inner.unless_closed(task).await.unwrap_or_default() }));
+    }
+
+    /// Runs the program's code on a task of the actors' runtime, which ends with this future. Returns `None` if it panics.
+    pub(crate) async fn run_hook<T: Send + 'static>(
+        &self,
+        hook: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let (sender, result) = oneshot::channel();
+        let task = self.runtimes.run(Box::pin(async move { drop(sender.send(hook.await)) }));
+        let _abort = OnDrop(|| task.abort());
+        result.await.ok()
     }
 
     /// Keeps an actor of this node alive, together with `permit`. Returns `false` if the node has ended.

@@ -45,7 +45,7 @@ use self::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
         peers::Peers,
-        terms::MadeBy,
+        terms::{MadeBy, Side},
         tokens::OwnToken,
     },
     extension::Extensions,
@@ -164,8 +164,8 @@ pub(crate) struct Link {
     pub(crate) inner: Arc<Inner>,
     /// The peer's identity, once there is a connection.
     pub(crate) identity: OnceLock<PeerIdentity>,
-    /// The maker of the connection, and the peer's token for its session.
-    origin: OnceLock<(MadeBy, Option<SessionToken>)>,
+    /// The maker of the connection, this node's end of it, and the peer's token for its session.
+    origin: OnceLock<(MadeBy, Side, Option<SessionToken>)>,
     /// This node's token, until the link is closed.
     token: Mutex<Option<OwnToken>>,
     /// The caller scope of calls that come from outside any actor of the peer.

@@ -1,9 +1,11 @@
 //! What a guest can reach, and what it cannot.
 
+mod dials;
 mod identity;
 mod limits;
 mod model;
 mod rights;
+mod users;
 
 use std::time::Duration;
 

@@ -4,6 +4,7 @@ mod browser;
 mod certificates;
 mod conformance;
 mod conformance_secure;
+mod logins;
 mod pages;
 mod siege;
 mod strangers;

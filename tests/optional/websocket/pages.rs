@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 
 use axum::{Router, http::header::COOKIE};
-use distributed_actor::{ActorRef, Context, Dial, Node, Pages, distributed_actor, transport::message_connection};
+use distributed_actor::{
+    ActorRef, Context, Dial, Login, Node, Pages, distributed_actor, transport::message_connection,
+};
 use futures_util::{SinkExt, StreamExt, TryStreamExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_tungstenite::{
@@ -22,14 +24,17 @@ impl Desk {
     }
 }
 
-async fn serve(pages: Pages) -> SocketAddr {
+pub(super) async fn serve(pages: Pages) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let (address, app) = (listener.local_addr().unwrap(), Router::new().nest_service("/actors", pages));
     tokio::spawn(axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).into_future());
     address
 }
 
-async fn open(address: SocketAddr, headers: &[(&'static str, &str)]) -> Result<WebSocketStream<TcpStream>, Error> {
+pub(super) async fn open(
+    address: SocketAddr,
+    headers: &[(&'static str, &str)],
+) -> Result<WebSocketStream<TcpStream>, Error> {
     let mut request = format!("ws://{address}/actors").into_client_request()?;
     for (name, value) in headers {
         request.headers_mut().insert(*name, value.parse().unwrap());
@@ -42,7 +47,7 @@ async fn pages_of_other_origins_are_refused() {
     let node = Node::builder().start().await.unwrap();
     let plain = serve(Pages::new(&node)).await;
     let listed = serve(Pages::new(&node).origin("https://Shop.example:443/")).await;
-    let with_hook = serve(Pages::new(&node).admit(|_| Ok::<_, ()>(()))).await;
+    let with_hook = serve(Pages::new(&node).login(async |_| Some(Login::new("anna")))).await;
     for (address, host, origin, is_accepted) in [
         (plain, "127.0.0.1:8080", "http://127.0.0.1:8080", true),
         (plain, "localhost", "https://localhost", true),
@@ -64,6 +69,7 @@ async fn pages_of_other_origins_are_refused() {
 }
 
 #[tokio::test]
+#[allow(deprecated, reason = "`admit` has to keep working")]
 async fn a_cookie_becomes_the_user_of_a_guest_that_knows_no_secret() {
     let server = Node::builder().shared_secret([7; 32]).cluster_name("shop").start().await.unwrap();
     let (desk, hidden) = (server.spawn(Desk), server.spawn(Desk));

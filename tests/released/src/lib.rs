@@ -3,6 +3,7 @@
 //! A module that needs a later release than the first has that version as its feature.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test that cannot go on has failed")]
+#![allow(deprecated, reason = "the releases have only the earlier forms")]
 #![allow(missing_docs, reason = "the names say what is checked")]
 
 pub mod cluster;

@@ -9,6 +9,8 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 mod halves;
+#[cfg(feature = "pages")]
+mod login;
 mod origin;
 #[cfg(feature = "pages")]
 mod pages;
@@ -18,6 +20,6 @@ mod transport;
 #[cfg(feature = "tls")]
 pub use transport_security::{Identity, Tls, Trust};
 
-#[cfg(feature = "pages")]
-pub use self::pages::Pages;
 pub use self::transport::WebSocketTransport;
+#[cfg(feature = "pages")]
+pub use self::{login::Login, pages::Pages};

@@ -14,9 +14,13 @@ use actor_wire::{LogLimit, OneLine};
 use axum::{
     body::Body,
     extract::{ConnectInfo, Request},
-    http::{Method, StatusCode, header::HOST},
+    http::{
+        Method, StatusCode,
+        header::{HOST, ORIGIN},
+    },
     response::{IntoResponse, Response},
 };
+use futures_util::future::BoxFuture;
 use hyper::{ext::Protocol, upgrade::OnUpgrade};
 use hyper_util::rt::TokioIo;
 use tokio_tungstenite::{
@@ -26,6 +30,7 @@ use tokio_tungstenite::{
 
 use crate::{
     halves::{MESSAGE_LENGTH, split},
+    login::Login,
     origin::Origins,
     stream::{Stream, config},
     transport::CARRIES,
@@ -34,23 +39,27 @@ use crate::{
 /// Returns `None` to refuse a request, and otherwise what attaches its user to the connection.
 type Admit = dyn Fn(&Request) -> Option<Attach> + Send + Sync;
 type Attach = Box<dyn FnOnce(Accept) -> Accept + Send>;
+type FindLogin = dyn Fn(Request<()>) -> BoxFuture<'static, Option<Login>> + Send + Sync;
 
 /// A service for axum that accepts the WebSockets of nodes in web pages, as [guests](actor_transport::NodeBuilder::guests).
 ///
 /// Pages need neither the node's shared secret nor the name of its cluster. They have the limits of [`Accept::as_guest`].
 ///
-/// A browser does not tell a page why it was refused, so this service logs the reason. Needs the feature `pages`.
+/// The calls of a page without a [login](Self::login) fail with `Unauthorized`. A page of another [origin](Self::origin) gets the status
+/// 403, which browsers hide, so this service logs the reason. Needs the feature `pages`.
 ///
 /// ```
 /// # use std::net::SocketAddr;
 /// # use actor_transport::Node;
 /// # use axum::{Router, http::HeaderMap, serve::ListenerExt};
 /// # use tokio::net::TcpListener;
-/// # use transport_websocket::Pages;
-/// # struct User;
-/// # fn user_of(_: &HeaderMap) -> Option<User> { None }
+/// # use transport_websocket::{Login, Pages};
+/// # async fn user_of(_: &HeaderMap) -> Option<String> { None }
 /// async fn serve(node: &Node, listener: TcpListener) -> std::io::Result<()> {
-///     let pages = Pages::new(node).origin("https://shop.example").admit(|request| user_of(request.headers()));
+///     let pages = Pages::new(node).origin("https://shop.example").login(async |request| {
+///         let user = user_of(request.headers()).await?;
+///         Some(Login::new(user))
+///     });
 ///     let app = Router::new().nest_service("/actors", pages);
 ///     // Without this, small messages can wait 40 ms.
 ///     let listener = listener.tap_io(|tcp| _ = tcp.set_nodelay(true));
@@ -63,6 +72,7 @@ pub struct Pages {
     node: Node,
     origins: Origins,
     admit: Option<Arc<Admit>>,
+    login: Option<Arc<FindLogin>>,
     lines: Arc<LogLimit>,
 }
 
@@ -70,13 +80,13 @@ impl Pages {
     /// Serves pages on this node, which need not listen.
     #[must_use]
     pub fn new(node: &Node) -> Self {
-        Self { node: node.clone(), origins: Origins::default(), admit: None, lines: Arc::default() }
+        Self { node: node.clone(), origins: Origins::default(), admit: None, login: None, lines: Arc::default() }
     }
 
     /// Accepts pages of this origin, such as `https://shop.example`. Can be called several times.
     ///
     /// By default, only pages of this server are accepted, by the header `Host`. If that is a domain name other than `localhost`,
-    /// they also need [`admit`](Self::admit), because another site could have given its own name this server's address.
+    /// they also need a [`login`](Self::login), because another site could have given its own name this server's address.
     ///
     /// Programs other than browsers can send any origin, or none. They are accepted as guests, too.
     #[must_use]
@@ -85,12 +95,42 @@ impl Pages {
         self
     }
 
-    /// Sets a hook that turns the request of a page into its user, for example by a cookie.
+    /// Sets a hook that finds the user of a page by its request, for example by a cookie. It returns `None` to refuse the page.
     ///
-    /// The hook returns an `Option` or a `Result`. Methods get its value with `ctx.get`, and a page without one is refused.
-    /// The hook must not block, so look a session up in a middleware, and read it from the request's extensions.
+    /// The calls of a refused page fail with `Unauthorized` at once, and it dials again only for its next call. A panic refuses
+    /// the page, too. A hook that takes longer than the handshake may take is dropped, and the page tries again.
     ///
-    /// It is asked once for each connection. At a logout, end that with [`Node::dismiss`].
+    /// The hook runs for each connection, so end those of a user with [`Node::dismiss_user`] at a logout. If that happens while
+    /// the hook runs for this user, it runs again. It is cloned for each run, like a handler of axum: keep its state in an `Arc`.
+    ///
+    /// ```
+    /// # use std::sync::Arc;
+    /// # use axum::http::HeaderMap;
+    /// # use transport_websocket::{Login, Pages};
+    /// # struct User { name: String }
+    /// # struct Sessions;
+    /// # impl Sessions { async fn find(&self, _: &HeaderMap) -> Option<User> { None } }
+    /// fn with_login(pages: Pages, sessions: Arc<Sessions>) -> Pages {
+    ///     pages.login(async move |request| {
+    ///         let user = sessions.find(request.headers()).await?;
+    ///         Some(Login::new(user.name.clone()).with(user))
+    ///     })
+    /// }
+    /// ```
+    #[must_use]
+    pub fn login<F>(mut self, hook: impl FnOnce(Request<()>) -> F + Clone + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Option<Login>> + Send + 'static,
+    {
+        self.login = Some(Arc::new(move |request| Box::pin(hook.clone()(request))));
+        self
+    }
+
+    /// Sets a hook that turns the request of a page into a value for its methods, and refuses a page without one.
+    ///
+    /// The hook returns an `Option` or a `Result`, and must not block. **Any `Ok` admits the page, even `Ok(None)`.** The node does
+    /// not learn who the user is: a page keeps its references if it comes back as another one, and all pages share their keys.
+    #[deprecated(since = "0.1.5", note = "use `Pages::login`: this hook admits `Ok(None)`, and names no user")]
     #[must_use]
     pub fn admit<U: IntoIterator<Item: Send + Sync + 'static>>(
         mut self,
@@ -111,12 +151,11 @@ impl Pages {
         };
         let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
         let host = host.or_else(|| Some(request.uri().authority()?.as_str())).unwrap_or_default();
-        let origins = self.origins.or_own(host, self.admit.is_some());
+        let origins = self.origins.or_own(host, self.admit.is_some() || self.login.is_some());
         if let Some(origin) = origins.refused(request.headers()) {
             return Err((StatusCode::FORBIDDEN, format!("the origin `{origin}` is not allowed (see `Pages::origin`)")));
         }
-        let refused = || (StatusCode::FORBIDDEN, "the hook of `Pages::admit` has found no user".into());
-        let attach = self.admit.as_ref().map(|admit| admit(&request).ok_or_else(refused)).transpose()?;
+        let attach = self.attachment(request)?;
         let (node, remote) = (self.node.clone(), remote.to_owned());
         tokio::spawn(async move {
             let Ok(stream) = upgrade.await else { return };
@@ -128,9 +167,31 @@ impl Pages {
             let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
             let accept = node.accept(CARRIES.established(remote, split(socket), Proven::default())).as_page();
             // The node reports a refusal itself.
-            let _ = if let Some(attach) = attach { attach(accept) } else { accept }.await;
+            let _ = attach(accept).await;
         });
         Ok(response)
+    }
+
+    /// Returns what gives the connection of a request its user, or has the node refuse it.
+    ///
+    /// A browser hides the status of a refused WebSocket. So the socket opens, and the refusal is part of the nodes' handshake.
+    fn attachment(&self, request: Request) -> Result<Attach, (StatusCode, String)> {
+        let admitted: Attach = match self.admit.as_ref().map(|admit| admit(&request)) {
+            None => Box::new(|accept| accept),
+            Some(Some(attach)) => attach,
+            Some(None) if request.headers().contains_key(ORIGIN) => {
+                return Ok(Box::new(|accept| accept.login(Arc::new(|| Box::pin(ready(None))))));
+            }
+            Some(None) => return Err((StatusCode::FORBIDDEN, "the hook of `Pages::admit` has found no user".into())),
+        };
+        let Some(find) = self.login.clone() else { return Ok(admitted) };
+        let request = request.map(drop);
+        Ok(Box::new(move |accept| {
+            admitted(accept).login(Arc::new(move || {
+                let finding = find(request.clone());
+                Box::pin(async move { finding.await.map(|login| (login.user, login.values)) })
+            }))
+        }))
     }
 }
 

@@ -1,11 +1,13 @@
 //! The byte stream below a WebSocket: TCP, with or without TLS.
 
+use std::io;
+
 use actor_transport::{__private::Proven, DialTarget, TransportError};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
 };
-use tokio_tungstenite::tungstenite::{self, protocol::WebSocketConfig};
+use tokio_tungstenite::tungstenite::{self, http::StatusCode, protocol::WebSocketConfig};
 
 /// The byte stream below a WebSocket: TCP or TLS.
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -94,6 +96,12 @@ pub(crate) fn transport_error(error: tungstenite::Error) -> TransportError {
         tungstenite::Error::Io(error) => transport_security::transport_error(error),
         #[cfg(not(feature = "tls"))]
         tungstenite::Error::Io(error) => TransportError::Io(error),
+        tungstenite::Error::Http(response)
+            if matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) =>
+        {
+            let why = format!("the server has refused the WebSocket with the status {}", response.status());
+            io::Error::new(io::ErrorKind::PermissionDenied, why).into()
+        }
         error => TransportError::Other(error.to_string()),
     }
 }

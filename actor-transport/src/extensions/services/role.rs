@@ -72,7 +72,10 @@ impl Role {
         Services::of(inner).roles.get_or_add(id, || Self {
             id,
             inner: inner.clone(),
-            closure: addresses.first().and_then(|address| inner.connector.closures.get(address)),
+            closure: addresses
+                .first()
+                .and_then(|address| inner.connector.closures.get(address))
+                .inspect(|closure| closure.add_service()),
             addresses,
             name: name.into(),
             expected: Mutex::new(expected),

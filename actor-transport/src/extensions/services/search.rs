@@ -135,7 +135,7 @@ impl Role {
             }
         }
         if let Some(found) = self.reconnect(&former).await {
-            return Ok(Some(found));
+            return found.map(Some);
         }
         Round::new(self).run(former.address + 1).await
     }
@@ -154,11 +154,11 @@ impl Role {
     }
 
     /// Dials a server again whose connection was lost. Earlier requests may still wait in its mailbox, so no other server
-    /// is tried meanwhile.
-    async fn reconnect(&self, former: &Holder) -> Option<Holder> {
+    /// is tried meanwhile. Returns an error only if the server refuses the login.
+    async fn reconnect(&self, former: &Holder) -> Option<Result<Holder, SystemError>> {
         let (inner, address) = (&self.inner, self.addresses.get(former.address)?);
         let lost = former.link.as_ref().filter(|link| link.is_closed() && !link.has_peer_ended())?;
-        if former.is_gone || inner.is_programs(address) {
+        if former.is_gone || inner.is_programs(address) || inner.is_denied_by(lost.peer()) {
             return None;
         }
         self.forwarder.queue().cause = Some(unanswered(address));
@@ -174,15 +174,19 @@ impl Role {
                 // By its id, because the address may lead to other servers, too.
                 let link = inner.link_by_id(lost.peer()).ok()?;
                 link.settled().await;
+                if !inner.may_use(&link, address) {
+                    return None;
+                }
                 match self.ask(Some(&link), former.address).await {
                     Err(SystemError::Network(_)) => sleep(pauses.take()).await,
-                    asked => return asked.ok(),
+                    Err(error) if inner.connector.known_at.is_denied(address) => return Some(Err(error)),
+                    asked => return asked.ok().map(Ok),
                 }
             }
         };
         let time = former.round_trip.saturating_mul(RETURN_ROUND_TRIPS).min(inner.limits.dial_time_max);
         let found = timeout(RETURN_TIME.saturating_add(time), attempts).await.ok().flatten();
-        lock(&self.holder).iter_mut().for_each(|holder| holder.is_gone = found.is_none());
+        lock(&self.holder).iter_mut().for_each(|holder| holder.is_gone = !matches!(found, Some(Ok(_))));
         found
     }
 

@@ -185,7 +185,7 @@ impl Inner {
         let mut left = self.limits.reconnect_time_max;
         while !left.is_zero() {
             let began = now();
-            match self.link_by_id(peer) {
+            match self.link_to_returning(peer) {
                 Ok(link) => {
                     let _ = runtime::timeout(left.min(RETURN_STEP), link.settled()).await;
                     if link.is_attached() {
@@ -203,6 +203,14 @@ impl Inner {
         false
     }
 
+    /// Returns the link to a lost peer. Dials it, unless it has refused this node's login.
+    fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<Link>, SystemError> {
+        if self.is_denied_by(peer) {
+            return self.peers.attached(peer).ok_or(SystemError::UnknownNode { node: peer });
+        }
+        self.link_by_id(peer)
+    }
+
     /// Goes on dialing a server for as long as one of the actors runs that it was sent, because it may have no way to reach
     /// them by itself. Returns `true` once it is connected, and has them on loan again.
     async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
@@ -214,7 +222,7 @@ impl Inner {
                 lent.pop();
                 continue;
             }
-            match self.link_by_id(peer) {
+            match self.link_to_returning(peer) {
                 Ok(link) => link.settled().await,
                 Err(SystemError::Connect { .. }) => {}
                 Err(_) => return false,

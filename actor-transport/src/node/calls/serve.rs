@@ -147,7 +147,8 @@ impl ReaderTurn<'_> {
         header.parent = self.link.caller().cloned();
         if let Some(ancestry) = ancestry
             && let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes)
-            && let Err(why) = header.decode_chain(&ancestry.chain, trace, self.link.guest.is_some())
+            && let Err(why) =
+                header.decode_chain(&ancestry.chain, trace, |links, rare| self.link.correct_claims(links, rare))
         {
             let (method, why) = ("the chain of calls".into(), why.to_string().into());
             return reply.fail(SystemError::BadArguments { method, why });

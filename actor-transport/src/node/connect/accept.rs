@@ -20,8 +20,9 @@ use super::{
     dial::{not_connected, receive, send},
     entrance::{ConnectionSlot, Entrance},
     identity::check,
+    login::{PendingUser, log_in},
     refused::RefusedReason,
-    terms::{MadeBy, Standing, Terms},
+    terms::{MadeBy, Side, Standing, Terms},
     turns::Turn,
 };
 use crate::{
@@ -34,7 +35,7 @@ use crate::{
         },
         runtimes::before,
     },
-    protocol::{CloseReason, Goodbye, Handshake, HandshakeError, PeerHello, Progress, Reject, survives},
+    protocol::{CloseReason, Goodbye, Handshake, HandshakeError, PeerHello, Progress, Reject, feature, survives},
     transport::{
         Connection, Listener, Receiver, Sender,
         connection::Carries,
@@ -140,16 +141,18 @@ pub(crate) async fn welcome_unlisted(
 }
 
 /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
-fn link_for(inner: &Arc<Inner>, hello: &PeerHello, is_guest: bool) -> Result<Arc<Link>, Reject> {
+fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<Link>, Reject> {
     if inner.stage() != NodeStage::Running {
         return Err(Reject::ShuttingDown);
     }
-    let accepted = if is_guest {
+    let accepted = if terms.standing != Standing::Trusted {
         // A node that is connected already uses that connection.
         if inner.peers.attached(hello.node).is_some() {
             return Err(Reject::Duplicate);
         }
-        let accepted = inner.peers.take_guest(inner, hello)?;
+        let user = terms.user.as_ref().map(|user| &user.name);
+        inner.end_former_login(hello, user);
+        let accepted = inner.peers.take_guest(inner, hello, user)?;
         // Releases were lost while the guest was away.
         inner.lent.check_all(hello.node);
         inner.check_loans();
@@ -162,6 +165,18 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, is_guest: bool) -> Result<Arc
         superseded.say_goodbye(Goodbye::Duplicate);
     }
     Ok(accepted.link)
+}
+
+/// Returns the refusal of a second connection. A dialer that must not use another login learns whether it may use the first one.
+fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Reject {
+    let is_asking = hello.features & feature::LOGIN != 0;
+    let has_no_login = |link: Arc<Link>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
+    if is_asking && !terms.has_login() && inner.peers.any_link(hello.node).is_some_and(has_no_login) {
+        // The answer to a dialer that only asks for this node's id.
+        Reject::NodeReplaced { actual: inner.id }
+    } else {
+        Reject::Duplicate
+    }
 }
 
 /// Tells the peer that there is no room for its connection.
@@ -207,13 +222,17 @@ async fn shake_hands(
     let inner = inbound.inner;
     connection.establish().await.map_err(|error| inbound.refused(error.into())).ok()?;
     let (proof, carries) = (connection.proof(), Carries::of(&*connection));
-    let (is_given, standing) = {
-        let terms = lock(&inbound.terms);
-        (terms.made_by == MadeBy::Program, terms.standing)
-    };
-    let (is_guest, mut own) = (standing != Standing::Trusted, inner.hello(None, 0));
+    let mut terms = std::mem::take(&mut *lock(&inbound.terms));
+    let is_given = terms.made_by == MadeBy::Program;
+    let is_guest = terms.standing != Standing::Trusted;
+    let mut own = inner.hello(None, 0);
     own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
-    if standing == Standing::Page {
+    if terms.has_user() {
+        own.features |= feature::LOGIN;
+        // A dial to one of them would go around the login.
+        own.addresses.clear();
+    }
+    if terms.standing == Standing::Page {
         own.cluster = None;
     } else {
         own.secret = inner.connector.secret(&*connection).ok()?;
@@ -262,24 +281,37 @@ async fn shake_hands(
         }
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
-    let allowed = if admitted { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
+    let mut allowed = if admitted { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
+    if allowed.is_ok() {
+        allowed = log_in(inner, &mut terms).await;
+    }
     if allowed.is_ok() && !is_guest && survives(inner.id, hello.node) {
         inner.connector.crossings.admit_larger().await;
     }
     // `link_for` takes effect at once, so it comes last.
-    let link = match allowed.and_then(|()| link_for(inner, &hello, is_guest)) {
+    let link = match allowed.and_then(|()| link_for(inner, &hello, &terms)) {
         Ok(link) => link,
         Err(reject) => {
-            handshake.reject(&reject);
+            match reject {
+                Reject::Duplicate => handshake.reject(&refuse_duplicate(inner, &hello, &terms)),
+                _ => handshake.reject(&reject),
+            }
             inbound.refused(RefusedReason::Rejected(reject));
             part(handshake, receiver, sender, is_given).await;
             return None;
         }
     };
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
-    let terms = std::mem::take(&mut *lock(&inbound.terms));
     let agreed = handshake.accept().ok()?;
+    let user = terms.user.clone();
+    terms.side = Side::Acceptor { has_login: terms.has_login() };
     if !link.attach(agreed, proof, inbound.remote.clone(), carries, terms, token) {
+        return None;
+    }
+    // A logout that has come before this moment has not found the link.
+    if let Some(Err(reject)) = user.as_ref().map(PendingUser::check) {
+        link.dismiss();
+        inbound.refused(RefusedReason::Rejected(reject));
         return None;
     }
     let guard = LinkGuard::new(&link, LinkTask::Acceptor);

@@ -5,13 +5,14 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, SystemError, later};
-use actor_wire::{IN_PAGE, Instant, now};
+use actor_wire::{IN_PAGE, Instant, now, runtime::timeout};
 use tokio::sync::oneshot;
 
 use super::{
     closure::Closure,
     dial::{Connected, Failure, NO_NODE, connect, not_connected},
     known_addresses::{Endpoint, FailedDial},
+    terms::Side,
 };
 use crate::{
     Address,
@@ -103,7 +104,12 @@ impl Inner {
             let begun = now();
             let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
-            *failed = linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take()));
+            let is_denied = inner.connector.known_at.is_denied(&endpoint.address);
+            *failed = match &linked {
+                Ok(_) => None,
+                Err(error) if is_denied => Some(FailedDial::denied(error.clone(), begun)),
+                Err(error) => Some(FailedDial::new(error.clone(), begun, failed.take())),
+            };
             drop(failed);
             inner.connector.known_at.release_attempts(&endpoint);
             drop(sender.send(linked));
@@ -115,16 +121,35 @@ impl Inner {
     }
 
     fn attached_at(&self, endpoint: &Endpoint) -> Option<Arc<Link>> {
-        self.peers.attached(self.connector.known_at.get(endpoint)?)
+        self.peers.attached(self.connector.known_at.get(endpoint)?).filter(|link| self.may_use(link, &endpoint.address))
+    }
+
+    /// Returns `false` if the requests for an address must not use this link, because it may have another login.
+    pub(crate) fn may_use(&self, link: &Arc<Link>, address: &Address) -> bool {
+        match (link.side(), self.connector.closures.get(address)) {
+            // Only a dialer logs in.
+            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer), None) => true,
+            (_, Some(closure)) => closure.may_use(link),
+            (Some(Side::User), None) => self.peers.addresses(link.peer()).contains(address),
+        }
+    }
+
+    /// Returns the error for an address whose node is connected with another login.
+    fn other_login(&self, address: &Address) -> SystemError {
+        self.connector.known_at.set_denied(address, true);
+        let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
+             connection, drop the services and references of the former `Dial`, or start a node for each user";
+        not_connected(address.as_str(), true, why.into())
     }
 
     /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
     /// dialed like any other, so that both nodes have a common rule to choose one connection.
     async fn dial_endpoint(self: &Arc<Self>, endpoint: &Endpoint) -> Linked {
         let address = &endpoint.address;
-        // A closure's peer would take the question for a connection that has failed, so it is asked only after a refusal.
-        let closure = self.connector.closures.get(address);
-        let expected = (closure.is_none() && self.peers.may_have_link_at(address)).then_some(NO_NODE);
+        if let Some(closure) = self.connector.closures.get(address) {
+            return self.dial_closure(endpoint, &closure).await;
+        }
+        let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
         let mut answer = connect(self, endpoint, expected, 0).await;
         if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
             answer = connect(self, endpoint, Some(NO_NODE), 0).await;
@@ -132,7 +157,7 @@ impl Inner {
         let node = match answer {
             Ok(connection) => {
                 let node = connection.agreed.peer().node;
-                match self.adopt_at(endpoint, connection, closure.as_deref()) {
+                match self.adopt_at(endpoint, connection, None) {
                     Some(link) => return Ok(link),
                     None => node,
                 }
@@ -143,13 +168,15 @@ impl Inner {
         self.connector.known_at.set(endpoint, node);
         if node == self.id {
             return Err(not_connected(address.as_str(), false, "it is this node itself".into()));
-        } else if closure.is_some() {
-            return self.peers.attached(node).ok_or_else(|| Failure::Duplicate.at(address.as_str()));
+        } else if self.peers.attached(node).is_some_and(|link| !self.may_use(&link, address)) {
+            return Err(self.other_login(address));
         }
         self.peers.answered(node, address);
         let link = self.link_by_id(node)?;
         link.settled().await;
-        let Some(error) = link.failure() else { return Ok(link) };
+        let Some(error) = link.failure() else {
+            return if self.may_use(&link, address) { Ok(link) } else { Err(self.other_login(address)) };
+        };
         // A load balancer may not lead to the same node again.
         if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))
             && let Ok(connection) = connect(self, endpoint, None, 0).await
@@ -158,6 +185,53 @@ impl Inner {
             return Ok(link);
         }
         Err(error)
+    }
+
+    /// Has a closure make a connection. If its node is connected already, the two share that connection unless one has a login.
+    /// A connection with a login makes way if its own closure no longer needs it.
+    async fn dial_closure(self: &Arc<Self>, endpoint: &Endpoint, closure: &Closure) -> Linked {
+        let address = endpoint.address.as_str();
+        let try_again = || Failure::Duplicate.at(address);
+        loop {
+            // The peer's answer says nothing of a connection that is made later.
+            let mut earlier = self.peers.links();
+            earlier.retain(|link| link.is_attached());
+            let mut answer = connect(self, endpoint, None, 0).await;
+            let may_share = matches!(answer, Err(Failure::Replaced(_)));
+            // The peer would take the question for a connection that has failed, so it is asked only after a refusal.
+            if matches!(answer, Err(Failure::Duplicate)) {
+                answer = connect(self, endpoint, Some(NO_NODE), 0).await;
+            }
+            let node = match answer {
+                Ok(connection) => return self.adopt_at(endpoint, connection, Some(closure)).ok_or_else(try_again),
+                Err(Failure::Replaced(node)) => node,
+                Err(failure) => return Err(failure.at(address)),
+            };
+            self.connector.known_at.set(endpoint, node);
+            if node == self.id {
+                return Err(not_connected(address, false, "it is this node itself".into()));
+            }
+            let link = self.peers.attached(node).ok_or_else(try_again)?;
+            if self.may_use(&link, &endpoint.address) {
+                return Ok(link);
+            } else if !earlier.iter().any(|known| Arc::ptr_eq(known, &link)) {
+                return Err(try_again());
+            } else if may_share {
+                closure.shares(&link);
+                return Ok(link);
+            }
+            let owner = self.connector.closures.values().into_iter().find(|other| other.has_made(&link));
+            let owner = owner.ok_or_else(|| self.other_login(&endpoint.address))?;
+            // The last messages of the former user have to arrive first.
+            timeout(self.limits.dial_time_max, link.round_trip()).await.map_err(|_| try_again())?;
+            if !owner.give_up(&link) {
+                return Err(self.other_login(&endpoint.address));
+            }
+            // The node may dial by itself as soon as the link has ended.
+            self.peers.answered(node, &endpoint.address);
+            self.peers.retain_addresses(node, |known| *known == endpoint.address || !known.is_of_closure());
+            link.dismiss();
+        }
     }
 
     /// Begins a session with whichever node has answered at an endpoint.
@@ -170,6 +244,7 @@ impl Inner {
         let node = connection.agreed.peer().node;
         self.connector.known_at.set(endpoint, node);
         self.peers.answered(node, &endpoint.address);
+        connection.forget_other_logins(self, &endpoint.address);
         let link = self.adopt(connection).ok()?;
         closure.inspect(|closure| closure.has_connected(&link));
         Some(link)

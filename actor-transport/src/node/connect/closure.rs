@@ -1,25 +1,30 @@
 //! Connections that a closure of the program makes whenever the node needs one.
 
 use std::{
-    fmt,
-    sync::{Arc, Mutex, Weak},
+    any::Any,
+    error::Error,
+    fmt, io,
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
 use actor_core::{BoxFuture, NodeId, SystemError};
-use actor_wire::{Instant, OnDrop, later, lock, now, runtime::sleep};
-use tokio::sync::oneshot;
+use actor_wire::{Instant, later, lock, now, runtime::sleep};
 
-use super::terms::Terms;
+use super::{dial::Failure, terms::Terms};
 use crate::{
     Address, Connection, IntoAddresses,
     node::{Inner, Link, NodeStage},
+    protocol::Session,
 };
 
 /// Pause between checks whether the connection of a closure without services is still needed.
 const LINGER_TIME: Duration = Duration::from_secs(1);
 
-type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
+type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 
 /// A closure that makes connections, which [`Node::service`](crate::Node::service) takes in place of an address.
 ///
@@ -34,9 +39,14 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
 /// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
 /// connect, and its calls fail with `BadAddress`.
 ///
-/// **Two nodes have one connection.** If the closure leads to a node that is connected already, calls use the existing
-/// connection, and so its login. For several users, start several nodes, or use
-/// [credentials](actor_core::ActorRef::with_credential).
+/// **Two nodes have one connection, and a `Dial` never uses the login of another one.** If the closure leads to a node that this one
+/// has dialed already:
+///
+/// - It shares that connection if the peer gives neither of the two a [user](crate::Accept::user) or a [value](crate::Accept::with).
+///   A peer of version 0.1.4 or earlier does not say so.
+/// - Otherwise it replaces the connection of a `Dial` whose services, references and streams were dropped.
+/// - Otherwise its calls fail with `Unauthorized`. For several users at once, start several nodes, or use
+///   [credentials](actor_core::ActorRef::with_credential).
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
 #[derive(Clone)]
@@ -52,6 +62,10 @@ pub(crate) struct Closure {
     dial: Dial,
     /// The link that has got the latest connection, and its peer.
     latest: Mutex<Option<(NodeId, Weak<Link>)>>,
+    /// A link without a login that was made in another way, and that the peer has let this closure use.
+    shared: Mutex<Weak<Link>>,
+    /// The number of services that dial with this closure.
+    services: AtomicUsize,
     /// When the latest service was dropped, while a task keeps the closure for what is left of its services.
     dropped_at: Mutex<Option<Instant>>,
 }
@@ -61,6 +75,9 @@ impl Dial {
     ///
     /// Its result is any `AsyncRead + AsyncWrite`, or anything else that [`connect_over`](crate::Node::connect_over)
     /// takes. A call that finds no connection until its deadline fails with `Connect`, and with the text of the last error.
+    ///
+    /// If the login is refused, return an [`io::Error`] of the kind `PermissionDenied`, by itself or in a `Box<dyn Error>`. The waiting
+    /// calls then fail with `Unauthorized` at once, and only the next call runs the closure again.
     pub fn with<F, C, E>(mut make: impl FnMut() -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<C, E>> + Send + 'static,
@@ -69,7 +86,12 @@ impl Dial {
     {
         let make = move || -> Making {
             let making = make();
-            Box::pin(async move { making.await.map(Into::into).map_err(|error| format!("{error:#}")) })
+            Box::pin(async move {
+                let made = making.await;
+                let failure =
+                    if error_of::<F>(&made).is_some_and(is_denial) { Failure::Denied } else { Failure::Other };
+                made.map(Into::into).map_err(|error| failure(format!("{error:#}")))
+            })
         };
         let address = Address::of_closure(actor_wire::runtime::random());
         Self { address, make: Arc::new(Mutex::new(make)), silence_max: None }
@@ -88,7 +110,13 @@ impl Dial {
     pub(crate) fn lend_to(self, inner: &Inner) -> Result<Arc<Closure>, SystemError> {
         Terms::check_silence(inner, self.silence_max)?;
         let (address, silence_max) = (self.address.clone(), self.silence_max);
-        let new = || Closure { dial: self, latest: Mutex::default(), dropped_at: Mutex::default() };
+        let new = || Closure {
+            dial: self,
+            latest: Mutex::default(),
+            shared: Mutex::default(),
+            services: AtomicUsize::new(0),
+            dropped_at: Mutex::default(),
+        };
         let closure = inner.connector.closures.get_or_add(address, new);
         if silence_max.is_some() && silence_max != closure.dial.silence_max {
             let why = "clones of a `Dial` share their connection, and one with another `silence_max` is in use";
@@ -96,6 +124,44 @@ impl Dial {
         }
         Ok(closure)
     }
+}
+
+/// Names the error of a `Result`.
+trait Fallible {
+    type Error;
+
+    fn error(&self) -> Option<&Self::Error>;
+}
+
+impl<T, E> Fallible for Result<T, E> {
+    type Error = E;
+
+    fn error(&self) -> Option<&E> {
+        self.as_ref().err()
+    }
+}
+
+/// Returns the error that a future has ended with. [`Dial::with`] does not demand that its type is `'static`, and the compiler
+/// infers that only for a type that is named through the future.
+fn error_of<F: Future<Output: Fallible> + 'static>(output: &F::Output) -> Option<&dyn Any> {
+    Some(output.error()?)
+}
+
+/// Returns `true` if the error of a closure says that its login was refused.
+fn is_denial(error: &dyn Any) -> bool {
+    let error: &(dyn Error + 'static) = if let Some(error) = error.downcast_ref::<io::Error>() {
+        error
+    } else if let Some(error) = error.downcast_ref::<Box<dyn Error + Send + Sync>>() {
+        &**error
+    } else if let Some(error) = error.downcast_ref::<Box<dyn Error>>() {
+        &**error
+    } else {
+        return error.downcast_ref::<io::ErrorKind>() == Some(&io::ErrorKind::PermissionDenied);
+    };
+    let causes = std::iter::successors(Some(error), |error| (*error).source());
+    causes
+        .filter_map(|cause| cause.downcast_ref::<io::Error>())
+        .any(|cause| cause.kind() == io::ErrorKind::PermissionDenied)
 }
 
 impl IntoAddresses for Dial {
@@ -116,18 +182,17 @@ impl fmt::Debug for Dial {
 
 impl Closure {
     /// Calls the closure on a task of the actors' runtime, because it is the user's code.
-    pub(super) async fn call(&self, inner: &Inner) -> Result<Box<dyn Connection>, String> {
+    pub(super) async fn call(&self, inner: &Inner) -> Result<Box<dyn Connection>, Failure> {
         // The closure may open a device that the former connection still holds.
         if let Some(former) = self.link().filter(|link| link.is_closed()) {
             former.abort();
         }
-        let (make, (sender, made)) = (self.dial.make.clone(), oneshot::channel());
-        let task = inner.runtimes.run(Box::pin(async move {
+        let make = self.dial.make.clone();
+        let made = inner.run_hook(async move {
             let making = lock(&make)();
-            drop(sender.send(making.await));
-        }));
-        let _abort = OnDrop(|| task.abort());
-        made.await.unwrap_or_else(|_| Err("the closure has panicked".into()))
+            making.await
+        });
+        made.await.unwrap_or_else(|| Err(Failure::Other("the closure has panicked".into())))
     }
 
     pub(super) fn terms(&self) -> Terms {
@@ -138,8 +203,38 @@ impl Closure {
         *lock(&self.latest) = Some((link.peer(), Arc::downgrade(link)));
     }
 
+    pub(super) fn has_made(&self, link: &Arc<Link>) -> bool {
+        self.link().is_some_and(|own| Arc::ptr_eq(&own, link))
+    }
+
+    pub(super) fn shares(&self, link: &Arc<Link>) {
+        *lock(&self.shared) = Arc::downgrade(link);
+    }
+
+    /// Returns `true` if a link has this closure's login.
+    pub(super) fn may_use(&self, link: &Arc<Link>) -> bool {
+        self.has_made(link) || lock(&self.shared).as_ptr() == Arc::as_ptr(link)
+    }
+
+    /// Forgets the closure's link, so that another login can replace it. Returns `false` if the program may still call through it.
+    pub(super) fn give_up(&self, link: &Link) -> bool {
+        let has_references = !link.inner.held.from(link.peer()).is_empty();
+        let has_streams = link.session.peek(Session::stats).streams > 0;
+        if self.services.load(Ordering::Relaxed) > 0 || has_references || has_streams {
+            return false;
+        }
+        lock(&self.latest).take();
+        true
+    }
+
+    /// Counts a service, until that calls [`linger`](Self::linger).
+    pub(crate) fn add_service(&self) {
+        self.services.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// Keeps the closure of a service that was dropped, for as long as something else depends on its peer.
     pub(crate) fn linger(self: Arc<Self>, inner: &Arc<Inner>) {
+        self.services.fetch_sub(1, Ordering::Relaxed);
         if lock(&self.latest).is_none() || lock(&self.dropped_at).replace(now()).is_some() {
             return;
         }

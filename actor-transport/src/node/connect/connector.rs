@@ -11,6 +11,7 @@ use super::{
     entrance::Entrance,
     known_addresses::KnownAddresses,
     listening::Listening,
+    login::Logouts,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
     tokens::Tokens,
@@ -28,6 +29,8 @@ pub(crate) struct Connector {
     pub(crate) known_at: KnownAddresses,
     /// The closures that services dial with, by the addresses that stand for them.
     pub(crate) closures: WeakTable<Address, Closure>,
+    /// The logins in flight, by arbitrary numbers.
+    pub(super) logins: WeakTable<u64, Logouts>,
     pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,

@@ -17,7 +17,7 @@ use super::{
     known_addresses::Endpoint,
     peers::{DialStage, Ownership},
     refused::RefusedReason,
-    terms::{MadeBy, Terms},
+    terms::{MadeBy, Side, Terms},
     tokens::OwnToken,
 };
 use crate::{
@@ -32,6 +32,7 @@ use crate::{
     },
     protocol::{
         Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
+        feature,
     },
     transport::{
         Connection, DialTarget, Receiver, Sender, TransportError,
@@ -111,6 +112,7 @@ async fn try_addresses(link: &Arc<Link>) {
         match attempt {
             Ok(connection) => {
                 inner.peers.connected(&connection.hello());
+                connection.forget_other_logins(inner, &address);
                 connection.begin(link);
                 return;
             }
@@ -122,13 +124,17 @@ async fn try_addresses(link: &Arc<Link>) {
                 }
             }
             Err(Failure::Duplicate) => last = "the peer wanted to connect by itself, and did not".into(),
-            Err(Failure::Refused(why)) => {
+            Err(Failure::Refused(why) | Failure::Denied(why)) => {
                 refused = true;
                 last = why;
             }
             Err(Failure::Address(why) | Failure::Gone(why) | Failure::Other(why)) => last = why,
         }
         tried.push(address.to_string());
+        // Another address could go around the login.
+        if refused && inner.connector.known_at.is_denied(&address) {
+            break;
+        }
     }
     if !inner.peers.give_up(link) {
         return;
@@ -138,8 +144,9 @@ async fn try_addresses(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried.join(", "), refused, last);
+    let is_denied = inner.is_denied_by(node);
     inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
-        backoff(inner, failures)
+        if is_denied { Duration::ZERO } else { backoff(inner, failures) }
     });
     link.fail(error);
 }
@@ -163,6 +170,7 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
         let mut answers = Vec::new();
         let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), sessions, &mut answers));
         let attempt = connecting.await;
+        inner.connector.known_at.set_denied(address, matches!(attempt, Err(Failure::Denied(_))));
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
@@ -228,6 +236,16 @@ impl Connected {
         hello
     }
 
+    /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
+    pub(super) fn forget_other_logins(&self, inner: &Inner, address: &Address) {
+        let node = self.agreed.peer().node;
+        if self.terms.side == Side::User {
+            inner.peers.retain_addresses(node, |known| known == address);
+        } else if self.terms.made_by == MadeBy::Closure {
+            inner.peers.retain_addresses(node, |known| known == address || !known.is_of_closure());
+        }
+    }
+
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<Link>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
@@ -245,6 +263,8 @@ pub(crate) enum Failure {
     Duplicate,
     /// One side does not accept the other's identity.
     Refused(String),
+    /// The login was refused. To dial again is useless until the user has logged in.
+    Denied(String),
     /// The address has no listener.
     Gone(String),
     /// The transport cannot use the address.
@@ -258,7 +278,7 @@ impl Failure {
         match self {
             Self::Replaced(node) => not_connected(address, false, format!("node {node} answers there")),
             Self::Duplicate => not_connected(address, false, Reject::Duplicate.to_string()),
-            Self::Refused(why) => not_connected(address, true, why),
+            Self::Refused(why) | Self::Denied(why) => not_connected(address, true, why),
             Self::Address(why) => SystemError::BadAddress { address: address.into(), why: why.into() },
             Self::Gone(why) | Self::Other(why) => not_connected(address, false, why),
         }
@@ -275,6 +295,12 @@ impl From<TransportError> for Failure {
                 if matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::NotFound) =>
             {
                 Self::Gone(error.to_string())
+            }
+            // The refusals of the operating system may pass, as that of a socket whose mode is not set yet.
+            TransportError::Io(error)
+                if error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none() =>
+            {
+                Self::Denied(error.to_string())
             }
             error => Self::Other(error.to_string()),
         }
@@ -301,7 +327,7 @@ impl From<RefusedReason> for Failure {
             RejectedByPeer(Reject::NodeReplaced { actual })
             | Handshake(HandshakeError::NodeReplaced { actual, .. }) => Self::Replaced(*actual),
             RejectedByPeer(Reject::Duplicate | Reject::SelfConnection) => Self::Duplicate,
-            RejectedByPeer(Reject::Unauthorized(_)) => Self::Refused(reason.to_string()),
+            RejectedByPeer(Reject::Unauthorized(_)) => Self::Denied(reason.to_string()),
             _ if !reason.is_about_identity() => Self::Other(reason.to_string()),
             Handshake(error) => Self::Refused(format!("refused the peer: {error}")),
             _ => Self::Refused(reason.to_string()),
@@ -339,6 +365,11 @@ impl Inner {
         let accepted = self.peers.take_connection(self, &hello, true)?;
         connection.begin(&accepted.link);
         Ok(accepted.link)
+    }
+
+    /// Returns `true` if a node has refused this one's latest login. It is then dialed only for a request.
+    pub(crate) fn is_denied_by(&self, node: NodeId) -> bool {
+        self.peers.addresses(node).iter().any(|address| self.connector.known_at.is_denied(address))
     }
 
     pub(super) fn is_local(&self, address: &Address) -> bool {
@@ -399,7 +430,11 @@ pub(super) fn connect<'a>(
     expected: Option<NodeId>,
     sessions: u64,
 ) -> Connecting<'a> {
-    Box::pin(async move { try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await })
+    Box::pin(async move {
+        let attempt = try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await;
+        inner.connector.known_at.set_denied(&endpoint.address, matches!(attempt, Err(Failure::Denied(_))));
+        attempt
+    })
 }
 
 /// Boxed, so that the code that drops a handshake is not compiled into each future that waits for one.
@@ -419,7 +454,7 @@ async fn try_sockets(
     let node = expected.unwrap_or(NO_NODE);
     if let Some(closure) = inner.connector.closures.get(address) {
         let attempt: Connecting<'_> = Box::pin(async move {
-            let connection = closure.call(inner).await.map_err(Failure::Other)?;
+            let connection = closure.call(inner).await?;
             shake_hands(inner, connection, expected, sessions, closure.terms()).await
         });
         return timeout_at(until, attempt).await.map_err(silent)?;
@@ -477,7 +512,7 @@ async fn try_sockets(
         }
         let telling = failures.into_iter().min_by_key(|failure| match failure {
             Failure::Duplicate => 0,
-            Failure::Refused(_) => 1,
+            Failure::Refused(_) | Failure::Denied(_) => 1,
             Failure::Replaced(_) if is_asking => 2,
             // The expected node may be at an address that is silent.
             Failure::Address(_) | Failure::Other(_) => 3,
@@ -493,7 +528,7 @@ async fn shake_hands(
     mut connection: Box<dyn Connection>,
     expected: Option<NodeId>,
     sessions: u64,
-    terms: Terms,
+    mut terms: Terms,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
@@ -507,6 +542,9 @@ async fn shake_hands(
     let expected = expected.or((open_hello.is_none() && terms.made_by == MadeBy::Node).then_some(NO_NODE));
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
+    if terms.made_by == MadeBy::Closure {
+        own.features |= feature::LOGIN;
+    }
     let token = inner.connector.tokens.mint();
     let mut handshake = Handshake::dial_over(own, carries.facts(token.token));
     let mut rest = BytesMut::new();
@@ -522,6 +560,9 @@ async fn shake_hands(
                 if let Err(reject) = check(&proof, agreed.peer()) {
                     part(inner, agreed, carries, &mut *sender, &reject).await;
                     return Err(RefusedReason::Rejected(reject).into());
+                }
+                if agreed.peer().features & feature::LOGIN != 0 {
+                    terms.side = Side::User;
                 }
                 return Ok(Connected {
                     agreed,

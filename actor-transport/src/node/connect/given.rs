@@ -13,6 +13,7 @@ use actor_core::{BoxFuture, NetworkError, Never, NodeId, SystemError, Terminated
 use super::{
     accept::welcome_unlisted,
     dial::greet_over,
+    login::{LoginHook, PendingUser},
     terms::{Standing, Terms},
 };
 use crate::{
@@ -144,10 +145,42 @@ impl Accept {
         self
     }
 
-    /// Attaches a value to the connection, such as its user. It replaces an earlier one of the same type.
+    /// Names the user of the connection. All calls of the peer then have this name as their metadata `user`.
     ///
-    /// The methods that the peer calls over this connection get it with [`Context::get`](actor_core::Context::get). The value
-    /// never leaves this node, and a later connection of the same peer does not have it.
+    /// That is the `user` of a gateway: methods read it with `ctx.metadata("user")`, and nested calls inherit it. Each user has
+    /// its own idempotency keys. [`Node::dismiss_user`] ends the user's connections.
+    ///
+    /// Use it with [`as_guest`](Self::as_guest). A guest that comes back as another user is a new guest, without the former one's
+    /// references and callbacks. Any other peer may still call all actors.
+    ///
+    /// The future fails with `Unauthorized` if the user is dismissed between this call and the end of the handshake, or unless the
+    /// name has 1 to 1,024 bytes. It does not notice an earlier logout, so do not await anything between your check and this call.
+    ///
+    /// ```
+    /// # use actor_transport::Node;
+    /// # async fn serve(node: &Node, socket: tokio::io::DuplexStream) -> Result<(), actor_core::SystemError> {
+    /// node.accept(socket).as_guest().user("anna").await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub fn user(mut self, name: impl Into<String>) -> Self {
+        let name: String = name.into();
+        self.0.terms.user = Some(PendingUser::new(&self.0.inner, name.into()));
+        self
+    }
+
+    /// Has a hook find the user and its values once the peer has greeted, or refuse the peer. For `Pages`.
+    #[doc(hidden)]
+    pub fn login(mut self, hook: LoginHook) -> Self {
+        self.0.terms.login = Some(hook);
+        self
+    }
+
+    /// Attaches a value to the connection, such as the roles of its user. It replaces an earlier one of the same type.
+    ///
+    /// The methods that the peer calls over this connection get it with [`Context::try_get`](actor_core::Context::try_get). The
+    /// value never leaves this node, and a later connection of the same peer does not have it. The node cannot tell users apart
+    /// by it, so name the [`user`](Self::user), too.
     pub fn with<T: Send + Sync + 'static>(mut self, value: T) -> Self {
         self.0.terms.values.push(Box::new(value));
         self
@@ -210,6 +243,8 @@ impl PeerConnection {
     }
 
     /// Ends the session, and closes the connection. Calls in flight are lost. A guest is [dismissed](Node::dismiss).
+    ///
+    /// If the peer has a newer connection, that one is not affected.
     ///
     /// Await [`closed`](Self::closed) to know that the connection is dropped.
     pub fn close(&self) {

@@ -44,6 +44,8 @@ struct Known {
     answers: HashMap<Endpoint, Answer>,
     /// Addresses at which several nodes answer in turn, as behind a load balancer.
     shared: HashSet<Address>,
+    /// Addresses whose latest dial was refused for its login.
+    denied: HashSet<Address>,
     attempts: HashMap<Endpoint, Arc<Attempts>>,
 }
 
@@ -128,6 +130,23 @@ impl KnownAddresses {
         shared.insert(address.clone());
     }
 
+    /// Returns `true` if the latest dial was refused for its login. Only a request dials again, and it does so without a pause.
+    pub(crate) fn is_denied(&self, address: &Address) -> bool {
+        lock(&self.0).denied.contains(address)
+    }
+
+    pub(super) fn set_denied(&self, address: &Address, is_denied: bool) {
+        let denied = &mut lock(&self.0).denied;
+        if !is_denied {
+            denied.remove(address);
+            return;
+        }
+        if denied.len() >= KNOWN_MAX {
+            denied.clear();
+        }
+        denied.insert(address.clone());
+    }
+
     pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<Attempts> {
         let attempts = &mut lock(&self.0).attempts;
         if attempts.len() == attempts.capacity() && !attempts.contains_key(endpoint) {
@@ -161,6 +180,11 @@ impl FailedDial {
     pub(super) fn new(error: SystemError, begun: Instant, former: Option<Self>) -> Self {
         let mut pauses = former.filter(Self::is_recent).map_or(FAILURE_PAUSES, |former| former.pauses);
         Self { error, begun, retry_at: later(now(), pauses.take()), pauses }
+    }
+
+    /// Returns a failure that answers only the requests that are older than the dial. The user may have logged in since.
+    pub(super) fn denied(error: SystemError, begun: Instant) -> Self {
+        Self { error, begun, retry_at: begun, pauses: FAILURE_PAUSES }
     }
 
     fn is_recent(&self) -> bool {

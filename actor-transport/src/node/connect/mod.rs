@@ -13,6 +13,7 @@ pub(crate) mod given;
 pub(crate) mod identity;
 pub(crate) mod known_addresses;
 pub(crate) mod listening;
+pub(crate) mod login;
 pub(crate) mod network;
 pub(crate) mod peers;
 pub(crate) mod refused;

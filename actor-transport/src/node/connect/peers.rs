@@ -231,14 +231,19 @@ impl Peers {
     }
 
     /// Makes a connection the link to a guest. It replaces an earlier one only if the guest has proved to be the same.
-    pub(crate) fn take_guest(&self, inner: &Arc<Inner>, hello: &PeerHello) -> Result<AcceptedLink, Reject> {
+    pub(crate) fn take_guest(
+        &self,
+        inner: &Arc<Inner>,
+        hello: &PeerHello,
+        user: Option<&Arc<str>>,
+    ) -> Result<AcceptedLink, Reject> {
         let mut table = lock(&self.table);
         if table.closed {
             return Err(Reject::ShuttingDown);
         }
         // A guest has an entry only while it has a link.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
-        let guest = inner.admit_guest(hello, table.peers.get(&hello.node).is_some_and(is_other))?;
+        let guest = inner.admit_guest(hello, user, table.peers.get(&hello.node).is_some_and(is_other))?;
         let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
         let superseded = table.heard_of(hello.node).link.replace(link.clone());
         drop(table);
@@ -285,6 +290,13 @@ impl Peers {
         peer.addresses.retain(|known| known != address);
         peer.addresses.insert(0, address.clone());
         peer.addresses.truncate(ADDRESSES_MAX);
+    }
+
+    /// Forgets the addresses of a node for which `is_kept` returns `false`.
+    pub(crate) fn retain_addresses(&self, node: NodeId, is_kept: impl Fn(&Address) -> bool) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.addresses.retain(is_kept);
+        }
     }
 
     /// Records that a node was restarted and has a new id.

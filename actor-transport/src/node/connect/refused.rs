@@ -27,8 +27,8 @@ pub enum RefusedReason {
     /// The peer's handshake is not acceptable: another protocol or version, another cluster, or no proof of the shared
     /// secret.
     Handshake(HandshakeError),
-    /// The peer may not have a session: its name is not in its certificate, there is no room, or the node is shutting
-    /// down.
+    /// The peer may not have a session: its name is not in its certificate, it has no valid login, there is no room, or the
+    /// node is shutting down.
     Rejected(Reject),
     /// The peer ended the handshake, for this reason.
     RejectedByPeer(Reject),
@@ -69,8 +69,8 @@ impl RefusedReason {
         )
     }
 
-    /// Returns `true` if the nodes disagree on a certificate, the secret or the cluster's name. That lasts until a
-    /// configuration is changed.
+    /// Returns `true` if the nodes disagree on a certificate, the secret, the cluster's name or a login. That lasts until a
+    /// configuration is changed, or a user logs in.
     pub(crate) fn is_about_identity(&self) -> bool {
         use HandshakeError::{NoSecret, OtherCluster, SecretDiffers, SecretRequired};
         match self {
@@ -78,7 +78,8 @@ impl RefusedReason {
             Self::Handshake(error) => matches!(error, SecretRequired | SecretDiffers | NoSecret | OtherCluster { .. }),
             Self::Rejected(reject) | Self::RejectedByPeer(reject) => matches!(
                 reject,
-                Reject::SecretRequired
+                Reject::Unauthorized(_)
+                    | Reject::SecretRequired
                     | Reject::SecretDiffers
                     | Reject::NoSecret
                     | Reject::NotItsName

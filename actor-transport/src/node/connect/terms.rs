@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use actor_core::SystemError;
 
-use super::identity::PeerValues;
+use super::{
+    identity::PeerValues,
+    login::{LoginHook, PendingUser},
+};
 use crate::{Limits, node::Inner};
 
 /// More frequent pings would exceed what peers accept by default.
@@ -32,14 +35,30 @@ pub(crate) enum Standing {
     Page,
 }
 
+/// This node's end of a connection.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Side {
+    #[default]
+    Dialer,
+    /// A dialer whose calls the peer runs as a user.
+    User,
+    /// `has_login` is `true` if the program has given the connection a user, or values that may stand for one.
+    Acceptor { has_login: bool },
+}
+
 /// The terms of a connection. The default ones are those of a transport's connections.
 #[derive(Default)]
 pub(crate) struct Terms {
     pub(crate) made_by: MadeBy,
     pub(crate) standing: Standing,
+    /// Set at the end of the handshake.
+    pub(crate) side: Side,
     /// Replaces the node's limits on silence and stalls.
     pub(crate) silence_max: Option<Duration>,
     pub(crate) values: PeerValues,
+    pub(crate) user: Option<PendingUser>,
+    /// Finds the user during the handshake.
+    pub(crate) login: Option<LoginHook>,
 }
 
 impl Terms {
@@ -49,6 +68,16 @@ impl Terms {
 
     pub(super) fn of_closure(silence_max: Option<Duration>) -> Self {
         Self { made_by: MadeBy::Closure, silence_max, ..Self::default() }
+    }
+
+    /// Returns `true` if the connection has a user, or will have one.
+    pub(super) fn has_user(&self) -> bool {
+        self.user.is_some() || self.login.is_some()
+    }
+
+    /// Returns `true` if methods can tell this connection from another one of the same peer.
+    pub(super) fn has_login(&self) -> bool {
+        self.has_user() || !self.values.is_empty()
     }
 
     /// Checks that a peer has time to answer a ping.

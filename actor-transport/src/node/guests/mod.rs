@@ -2,6 +2,7 @@
 //!
 //! A guest can claim any node id. So the node finds a guest's link only through its [`Guest`], and never by an id alone.
 
+mod claims;
 pub(crate) mod loans;
 mod references;
 
@@ -13,7 +14,7 @@ use std::sync::{
 use actor_core::{ActorId, NodeId};
 use actor_wire::{lock, split_mix};
 
-use super::{Inner, Link, Node};
+use super::{Inner, Link, Node, connect::login::Logouts};
 use crate::{
     protocol::{PeerHello, Reject, SessionToken},
     weak_table::WeakTable,
@@ -30,6 +31,8 @@ pub(crate) struct Guests {
 /// A guest, over all its connections. Its links, the wait for its return and the references to its actors keep this alive.
 pub(crate) struct Guest {
     node: NodeId,
+    /// The user of all its connections. With another one, the peer is a new guest.
+    user: Option<Arc<str>>,
     /// An id that this node has chosen, and that no other node or guest has.
     pub(crate) alias: NodeId,
     /// Set once the alias was written, perhaps to a store.
@@ -58,10 +61,20 @@ impl Guest {
         }
     }
 
+    /// Ends the guest's references and its connection. Returns `false` if it had no connection.
+    fn dismiss(self: &Arc<Self>, inner: &Inner) -> bool {
+        self.leave(inner);
+        self.latest_link(inner).inspect(|link| link.hang_up()).is_some()
+    }
+
     /// Returns the guest's link, if it is connected.
     pub(crate) fn link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
+        self.latest_link(inner).filter(|_| !self.has_left())
+    }
+
+    fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
         let is_its = |link: &Arc<Link>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
-        inner.peers.any_link(self.node).filter(|link| is_its(link) && !self.has_left())
+        inner.peers.any_link(self.node).filter(is_its)
     }
 
     /// Returns `true` if the guest may call and watch this actor of the node.
@@ -71,8 +84,57 @@ impl Guest {
     }
 }
 
+impl Link {
+    /// Ends the session, because the program no longer wants it. A guest is dismissed, unless it has made a newer connection.
+    pub(crate) fn dismiss(self: &Arc<Self>) {
+        if let Some(guest) = &self.guest
+            && (self.side().is_none() || self.token_of_peer() == guest.token())
+        {
+            guest.dismiss(&self.inner);
+        }
+        self.hang_up();
+    }
+}
+
 impl Node {
-    /// Ends the connection of a [guest](crate::NodeBuilder::guests), as at a logout. Returns `false` if no guest has this id.
+    /// Ends all connections of a [user](crate::Accept::user) at this node, as at a logout. Returns their number.
+    ///
+    /// Each of the user's guests is [dismissed](Self::dismiss), even one that is disconnected at the moment. A login in flight is
+    /// refused, or its hook is asked again. Calls that are already running or queued may still finish.
+    ///
+    /// Clients dial again, so end the user's session first. Call this on each node that accepts the user, and `end_streams` on
+    /// each gateway.
+    ///
+    /// ```
+    /// # use std::collections::HashMap;
+    /// fn log_out(node: &actor_transport::Node, sessions: &mut HashMap<String, String>, cookie: &str) {
+    ///     if let Some(user) = sessions.remove(cookie) {
+    ///         node.dismiss_user(&user);
+    ///     }
+    /// }
+    /// ```
+    pub fn dismiss_user(&self, user: &str) -> usize {
+        let inner = &self.inner;
+        // First, so that a handshake either learns of the logout, or is found below.
+        Logouts::announce(inner, user);
+        let mut count = 0;
+        for guest in inner.guests.by_id.values() {
+            if guest.user.as_deref() == Some(user) && guest.dismiss(inner) {
+                count += 1;
+            }
+        }
+        for link in inner.peers.links() {
+            if link.user() == Some(user) {
+                link.dismiss();
+                count += 1;
+            }
+        }
+        count
+    }
+
+    /// Ends the connection of a [guest](crate::NodeBuilder::guests). Returns `false` if no guest has this id.
+    ///
+    /// At a logout, use [`dismiss_user`](Self::dismiss_user), which also finds the user's other tabs and devices.
     ///
     /// A method finds the id of its caller in [`ctx.peer()`](actor_core::Context::peer). Calls in flight are lost, also the
     /// one that calls this.
@@ -102,8 +164,24 @@ impl Inner {
         self.guests.by_id.get(&node)?.token()
     }
 
+    /// Dismisses the sender of a hello, if that proves to be a guest of this node with another user.
+    pub(crate) fn end_former_login(&self, hello: &PeerHello, user: Option<&Arc<str>>) {
+        if let Some(former) = self.guest(hello.node)
+            && former.user.as_ref() != user
+            && hello.lost_token.is_some()
+            && hello.lost_token == former.token()
+        {
+            former.dismiss(self);
+        }
+    }
+
     /// Returns the guest who has sent a hello. `is_known` is `true` if the table of peers has another node with its id.
-    pub(crate) fn admit_guest(&self, hello: &PeerHello, is_known: bool) -> Result<Arc<Guest>, Reject> {
+    pub(crate) fn admit_guest(
+        &self,
+        hello: &PeerHello,
+        user: Option<&Arc<str>>,
+        is_known: bool,
+    ) -> Result<Arc<Guest>, Reject> {
         let (node, former) = (hello.node, self.guest(hello.node));
         // A client that does not listen leaves that table with its connection.
         if is_known || (former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node))) {
@@ -112,19 +190,26 @@ impl Inner {
         let token = self.token_of_guest(node);
         let guest = match former {
             _ if token.is_some() && token != hello.lost_token => return Err(Reject::Duplicate),
-            Some(guest) if token.is_some() => guest,
-            None if !self.lent.has(node) => self.new_guest(node),
+            Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
+            None if !self.lent.has(node) => self.new_guest(node, user.cloned()),
             _ => return Err(Reject::Duplicate),
         };
         *lock(&guest.token) = hello.connection.token;
         Ok(guest)
     }
 
-    fn new_guest(&self, node: NodeId) -> Arc<Guest> {
+    fn new_guest(&self, node: NodeId, user: Option<Arc<str>>) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
         let alias = NodeId::from_bits(self.id.to_bits() ^ u128::from(split_mix(self.mint_call())) << 64 ^ 1);
-        let (is_alias_used, token, has_left, passes) = Default::default();
-        let guest = Arc::new(Guest { node, alias, is_alias_used, token, has_left, passes });
+        let guest = Arc::new(Guest {
+            node,
+            user,
+            alias,
+            is_alias_used: AtomicBool::new(false),
+            token: Mutex::default(),
+            has_left: AtomicBool::new(false),
+            passes: WeakTable::default(),
+        });
         self.guests.by_id.insert(node, &guest);
         self.guests.by_alias.insert(alias, &guest);
         guest

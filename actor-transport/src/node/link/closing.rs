@@ -43,9 +43,12 @@ impl Link {
         self.close(&CloseReason::OwnGoodbye(goodbye));
     }
 
-    /// Ends the session, because the program no longer wants it.
-    pub(crate) fn dismiss(self: &Arc<Self>) {
-        self.guest.iter().for_each(|guest| guest.leave(&self.inner));
+    /// Tells the peer that the program has ended the session, and ends the link.
+    pub(crate) fn hang_up(self: &Arc<Self>) {
+        // To report the loss once more would disturb the peer's next session.
+        if self.is_closed() {
+            return self.inner.peers.lost(self);
+        }
         let goodbye = Goodbye::Protocol("its program has ended the session".into());
         self.say_goodbye(goodbye.clone());
         self.end(&CloseReason::OwnGoodbye(goodbye));

@@ -23,7 +23,7 @@ use std::{
 };
 
 use actor_core::{CallScope, CancelToken, Header, MethodInfo, NodeId, Peer, SystemError, catch_panic};
-use actor_wire::{Instant, later, lock, now, runtime::AbortHandle};
+use actor_wire::{Instant, compat, later, lock, now, runtime::AbortHandle};
 use tokio::sync::Notify;
 
 use self::{
@@ -40,7 +40,8 @@ use super::{
     },
     connect::{
         identity::PeerIdentity,
-        terms::{MadeBy, Terms},
+        login::USER,
+        terms::{MadeBy, Side, Terms},
         tokens::OwnToken,
     },
     guests::Guest,
@@ -133,12 +134,22 @@ impl Link {
     }
 
     pub(crate) fn made_by(&self) -> MadeBy {
-        self.origin.get().map_or(MadeBy::Node, |(made_by, _)| *made_by)
+        self.origin.get().map_or(MadeBy::Node, |(made_by, ..)| *made_by)
+    }
+
+    /// Returns this node's end of the connection, once there is one.
+    pub(crate) fn side(&self) -> Option<Side> {
+        Some(self.origin.get()?.1)
+    }
+
+    /// Returns the user that the program has given to the connection.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.caller()?.metadata_value(USER)
     }
 
     /// Returns the peer's token for the session. An earlier release has none.
     pub(crate) fn token_of_peer(&self) -> Option<SessionToken> {
-        self.origin.get()?.1
+        self.origin.get()?.2
     }
 
     pub(crate) fn caller(&self) -> Option<&CallScope> {
@@ -222,12 +233,14 @@ impl Link {
                 if let Some(limits) = terms.limits(&self.inner.limits) {
                     session.set_limits(limits);
                 }
-                let _ = self.origin.set((terms.made_by, agreed.peer().connection.token));
+                let _ = self.origin.set((terms.made_by, terms.side, agreed.peer().connection.token));
                 *lock(&self.token) = Some(token);
                 let peer =
                     Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
                         .with_values(terms.values);
-                let _ = self.caller.set(CallScope::of_peer(peer));
+                let metadata = terms.user.iter().map(|user| compat::metadata_link(USER, &user.name)).collect();
+                let of_user = CallScope::from_links(metadata, Some(peer.clone()));
+                let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));
                 let _ = self.identity.set(identity);
                 session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
                 session.set_costly_writes(carries.has_costly_writes);

@@ -30,8 +30,6 @@ use crate::{
     weak_table::WeakTable,
 };
 
-/// The metadata that says who is present.
-pub(super) const USER: &str = "user";
 /// The users in one update, which has to fit into a message.
 const USERS_TOGETHER: usize = 64;
 /// By default, nodes of version 0.1.2 and earlier end a stream that has stood still for this long.

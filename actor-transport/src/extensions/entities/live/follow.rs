@@ -16,11 +16,11 @@ use tokio::{
 
 use super::{
     audience::Audience,
-    feed::{State, USER, Visit, is_transient},
+    feed::{State, Visit, is_transient},
 };
 use crate::{
     Streaming,
-    node::{Node, runtimes::before},
+    node::{Node, connect::login::USER, runtimes::before},
 };
 
 /// The lines that are passed on after one call of a method that may refuse its reader.

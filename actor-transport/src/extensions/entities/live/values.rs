@@ -16,13 +16,11 @@ use actor_wire::lock;
 use bytes::Buf as _;
 use futures_util::{Stream, StreamExt as _, stream};
 
-use super::{
-    feed::USER,
-    shared::{LiveRequest, LiveValue},
-};
+use super::shared::{LiveRequest, LiveValue};
 use crate::node::{
     Node,
     calls::passing::{Passed, noting},
+    connect::login::USER,
 };
 
 /// The results of a method of an entity, now and after each change: see [`Call::live`](actor_core::Call::live).

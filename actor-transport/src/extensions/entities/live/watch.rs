@@ -155,11 +155,7 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
     Entities::of(&link.inner).check_access(link, id.kind())?;
-    let updates = match link.guest {
-        // A guest cannot speak for a user.
-        Some(_) => Streaming::endless(updates.map_ok(|update| Update { users: Vec::new(), ..update })),
-        None => updates,
-    };
+    let updates = if link.speaks_for_all() { updates } else { only_of_user(updates, link.user()) };
     let (entity, notices) = watch(&link.inner, &id, updates)?;
     let name = || format!("a live method of {id}");
     let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
@@ -174,6 +170,15 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
     // The subscriber reads the entity by this number, and holds no reference.
     let pass = guest.passes.get_or_add(number, || ());
     Ok((number, Streaming::endless(notices.inspect_ok(move |_| _ = &pass))))
+}
+
+/// Returns updates that list no other user than this one as present.
+fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Update> {
+    let own = user.map(String::from);
+    Streaming::endless(updates.map_ok(move |mut update| {
+        update.users.retain(|(user, _)| Some(user) == own.as_ref());
+        update
+    }))
 }
 
 /// Watches an entity of this node. No update is read before the notices are.

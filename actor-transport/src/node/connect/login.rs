@@ -1,0 +1,104 @@
+//! The user of an accepted connection, from the handshake on.
+//!
+//! A logout ends the connections that it finds. A handshake has none yet, so it records the logouts that happen meanwhile.
+
+use std::{
+    collections::HashSet,
+    sync::{Arc, Mutex},
+};
+
+use actor_core::BoxFuture;
+use actor_wire::lock;
+
+use super::{identity::PeerValues, terms::Terms};
+use crate::{node::Inner, protocol::Reject};
+
+/// The key of the metadata that names the user of a call.
+pub(crate) const USER: &str = "user";
+/// The longest name of a user, in bytes. It leaves most of a call's metadata to the program.
+const NAME_LENGTH_MAX: usize = 1024;
+
+/// Returns the name of a connection's user and the values for its methods, or `None` to refuse it.
+pub(crate) type LoginHook = Arc<dyn Fn() -> BoxFuture<'static, Option<(String, PeerValues)>> + Send + Sync>;
+
+/// The user of a connection whose handshake has not ended.
+#[derive(Clone)]
+pub(crate) struct PendingUser {
+    pub(crate) name: Arc<str>,
+    logouts: Arc<Logouts>,
+}
+
+/// The users that were dismissed since a login has begun.
+pub(crate) struct Logouts {
+    /// The only user of interest, if it is known already.
+    only: Option<Arc<str>>,
+    users: Mutex<HashSet<Arc<str>>>,
+}
+
+impl PendingUser {
+    pub(super) fn new(inner: &Inner, name: Arc<str>) -> Self {
+        Self { logouts: Logouts::record(inner, Some(name.clone())), name }
+    }
+
+    /// Checks that the name is valid, and that the user has not logged out meanwhile.
+    pub(super) fn check(&self) -> Result<(), Reject> {
+        let length = self.name.len();
+        if !(1..=NAME_LENGTH_MAX).contains(&length) {
+            let why = format!("the name of the user has {length} bytes, and must have 1 to {NAME_LENGTH_MAX}");
+            return Err(Reject::Unauthorized(why));
+        }
+        if self.has_logged_out() {
+            return Err(Reject::Unauthorized("the user has logged out".into()));
+        }
+        Ok(())
+    }
+
+    fn has_logged_out(&self) -> bool {
+        lock(&self.logouts.users).contains(&self.name)
+    }
+}
+
+impl Logouts {
+    fn record(inner: &Inner, only: Option<Arc<str>>) -> Arc<Self> {
+        let logouts = Arc::new(Self { only, users: Mutex::default() });
+        inner.connector.logins.insert(inner.mint_call(), &logouts);
+        logouts
+    }
+
+    /// Notifies the handshakes in flight that a user has logged out.
+    pub(crate) fn announce(inner: &Inner, user: &str) {
+        let user = Arc::<str>::from(user);
+        for logouts in inner.connector.logins.values() {
+            if logouts.only.as_ref().is_none_or(|only| *only == user) {
+                lock(&logouts.users).insert(user.clone());
+            }
+        }
+    }
+}
+
+/// Asks the connection's hook for its user, if it has one, and checks the user.
+pub(super) async fn log_in(inner: &Inner, terms: &mut Terms) -> Result<(), Reject> {
+    if let Some(hook) = terms.login.take() {
+        let (user, values) = ask(inner, &hook).await?;
+        terms.user = Some(user);
+        terms.values.extend(values);
+    }
+    terms.user.as_ref().map_or(Ok(()), PendingUser::check)
+}
+
+/// The time limit of the handshake ends this.
+async fn ask(inner: &Inner, hook: &LoginHook) -> Result<(PendingUser, PeerValues), Reject> {
+    let refusal = |why: &str| Reject::Unauthorized(why.into());
+    loop {
+        let logouts = Logouts::record(inner, None);
+        let hook = hook.clone();
+        let answer = inner.run_hook(async move { hook().await }).await;
+        let answer = answer.ok_or_else(|| refusal("the login hook has panicked"))?;
+        let (name, values) = answer.ok_or_else(|| refusal("the login hook has found no user"))?;
+        let user = PendingUser { name: name.into(), logouts };
+        // Otherwise the hook may have seen a session that has ended since.
+        if !user.has_logged_out() {
+            return Ok((user, values));
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! What the node believes of a peer's calls.
+//!
+//! A trusted peer may speak for any user, as a gateway does. A guest speaks for none, and a connection with a user only for that one.
+
+use actor_core::{ChainLink, OnceId};
+use actor_wire::{RareFields, compat};
+
+use crate::node::{Link, connect::login::USER};
+
+/// The name under which entities count the idempotency keys of all guests without a user.
+const NO_USER: &str = "guests without a user";
+
+impl Link {
+    /// Returns `true` if the peer's calls may name any user, and any post.
+    pub(crate) fn speaks_for_all(&self) -> bool {
+        self.guest.is_none() && self.user().is_none()
+    }
+
+    /// Replaces what a call claims about its user by what this node knows.
+    pub(crate) fn correct_claims(&self, links: &mut Vec<ChainLink>, rare: &mut RareFields) {
+        if self.speaks_for_all() {
+            return;
+        }
+        links.retain(|link| !compat::needs_trust(link));
+        #[cfg(feature = "entities")]
+        if let Some(once) = &mut rare.once {
+            once.caller = caller_of(self.user(), *once);
+        }
+        match self.user() {
+            Some(user) => links.push(compat::metadata_link(USER, user)),
+            None if rare.once.is_some() => links.push(compat::metadata_link(OnceId::OWNER, NO_USER)),
+            None => {}
+        }
+    }
+}
+
+/// Returns the number under which an entity stores the result of a call. The peer could have chosen that of another's key.
+///
+/// Keys are hashes of two parts, so neither these three nor these four ever equal one.
+#[cfg(feature = "entities")]
+fn caller_of(user: Option<&str>, once: OnceId) -> u64 {
+    use actor_core::__json::stable_hash;
+
+    let has_key = [u8::from(once.has_key())];
+    let caller = once.caller.to_be_bytes();
+    match user {
+        Some(user) => stable_hash(&[b"user", user.as_bytes(), &has_key, &caller]),
+        None => stable_hash(&[b"guests", &has_key, &caller]),
+    }
+}

@@ -1,0 +1,169 @@
+//! A `Dial` has its own login, and does not repeat one that was refused.
+
+use std::{error::Error, fmt::Display, future::ready, io, time::Duration};
+
+use distributed_actor::{ActorRef, CallError, Dial, Node, SystemError, transport::Accept};
+use tokio::{
+    io::{DuplexStream, duplex},
+    time::{Instant, sleep},
+};
+
+use super::{
+    Scene, Shelf, is_unauthorized, settle,
+    users::{Visitor, user_at},
+};
+use crate::tab::Tab;
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+fn dial(server: &Node, prepare: fn(Accept) -> Accept) -> Dial {
+    let server = server.clone();
+    Dial::with(move || {
+        let (near, far) = duplex(4096);
+        tokio::spawn(prepare(server.accept(far)));
+        ready(io::Result::Ok(near))
+    })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_dial_replaces_the_connection_of_one_whose_service_was_dropped() {
+    for (pause, has_subscribed) in [(0, false), (0, true), (500, false), (500, true), (60_000, true)] {
+        let scene = Scene::begin().await;
+        let Visitor { node, tab: annas_tab, shop } = Visitor::new(&scene.server, "anna").await;
+        let screen = node.spawn(Shelf::default());
+        if has_subscribed {
+            shop.keep(screen.clone()).await.unwrap();
+        }
+        shop.bump().cast().await.unwrap();
+        drop(shop);
+        sleep(Duration::from_millis(pause)).await;
+
+        let berts_tab = Tab::new(&scene.server, "bert");
+        let shop: ActorRef<Shelf> = node.service(berts_tab.dial.clone(), "shop").unwrap();
+        assert_eq!(shop.bump().await, Ok(2), "after {pause} ms");
+        if has_subscribed {
+            assert!(scene.shop.last().await.unwrap().bump().await.is_err());
+        }
+        shop.keep(screen.clone()).await.unwrap();
+        for _ in 0..100 {
+            assert_eq!(user_at(&shop).await.unwrap(), "bert");
+            sleep(Duration::from_millis(100)).await;
+        }
+
+        // The node does not go back to Anna's closure if Bert's fails.
+        berts_tab.jar().is_offline = true;
+        berts_tab.cut();
+        sleep(MINUTE).await;
+        assert!(user_at(&shop).await.is_err());
+        assert_eq!(annas_tab.jar().dials, 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_second_dial_is_refused_while_a_service_or_a_reference_uses_the_first() {
+    let scene = Scene::begin().await;
+    let Visitor { node, shop: annas_shop, .. } = Visitor::new(&scene.server, "anna").await;
+    annas_shop.bump().await.unwrap();
+    let shop: ActorRef<Shelf> = node.service(Tab::new(&scene.server, "bert").dial, "shop").unwrap();
+    let refusal = user_at(&shop).await.unwrap_err();
+    assert!(matches!(&refusal, SystemError::Unauthorized { why } if why.contains("as another user")), "{refusal}");
+    let cart = annas_shop.open().await.unwrap();
+    drop(annas_shop);
+    assert!(is_unauthorized(user_at(&shop).await));
+    assert_eq!(user_at(&cart).await.unwrap(), "anna");
+    drop(cart);
+    assert_eq!(user_at(&shop).await.unwrap(), "bert");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dial_that_has_lost_its_connection_does_not_use_the_next_one_of_another() {
+    let scene = Scene::begin().await;
+    let anna = Visitor::new(&scene.server, "anna").await;
+    anna.shop.bump().await.unwrap();
+    anna.tab.cut();
+    settle().await;
+    let shop: ActorRef<Shelf> = anna.node.service(Tab::new(&scene.server, "bert").dial, "shop").unwrap();
+    assert_eq!(user_at(&shop).await.unwrap(), "bert");
+    assert!(is_unauthorized(user_at(&anna.shop).await));
+    drop(shop);
+    assert_eq!(user_at(&anna.shop).await.unwrap(), "anna");
+}
+
+#[tokio::test(start_paused = true)]
+async fn of_two_dials_that_log_in_at_once_one_is_refused() {
+    let scene = Scene::begin().await;
+    let anna = Visitor::new(&scene.server, "anna").await;
+    let shop: ActorRef<Shelf> = anna.node.service(Tab::new(&scene.server, "bert").dial, "shop").unwrap();
+    match tokio::join!(user_at(&anna.shop), user_at(&shop)) {
+        (Ok(user), Err(SystemError::Unauthorized { .. })) => assert_eq!(user, "anna"),
+        (Err(SystemError::Unauthorized { .. }), Ok(user)) => assert_eq!(user, "bert"),
+        results => panic!("{results:?}"),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_dials_share_a_connection_only_if_neither_has_a_login() {
+    let ways: [fn(Accept) -> Accept; 5] = [
+        Accept::as_guest,
+        |accept| accept.as_guest().user("anna"),
+        |accept| accept.as_guest().with("anna"),
+        |accept| accept,
+        |accept| accept.with("anna"),
+    ];
+    for (first, second) in [(0, 0), (3, 3), (0, 1), (1, 0), (1, 1), (0, 2), (2, 0), (2, 2), (3, 4), (4, 3)] {
+        let scene = Scene::begin().await;
+        let client = Node::builder().start().await.unwrap();
+        let shop = |way: usize| client.service::<Shelf>(dial(&scene.server, ways[way]), "shop").unwrap();
+        let (one, other) = (shop(first), shop(second));
+        assert_eq!(one.bump().await, Ok(1));
+        let result = other.bump().await;
+        if [(0, 0), (3, 3)].contains(&(first, second)) {
+            assert_eq!(result, Ok(2));
+        } else {
+            assert!(is_unauthorized(result), "{first}, {second}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refused_dial_fails_at_once_and_runs_again_only_for_the_next_call() {
+    let scene = Scene::begin().await;
+    let anna = Visitor::new(&scene.server, "anna").await;
+    // With these, the node dials by itself after a lost connection.
+    let (cart, _callback) = anna.cart_and_callback(&scene).await;
+    anna.tab.jar().user = None;
+    scene.server.dismiss_user("anna");
+    sleep(MINUTE).await;
+    assert_eq!(anna.tab.jar().dials, 2);
+    for (dials, actor) in (3..).zip([&anna.shop, &cart, &cart, &anna.shop, &anna.shop]) {
+        let begun = Instant::now();
+        assert!(is_unauthorized(actor.bump().await));
+        assert!(begun.elapsed() < Duration::from_millis(50), "{:?}", begun.elapsed());
+        assert_eq!(anna.tab.jar().dials, dials);
+    }
+    sleep(MINUTE).await;
+    assert!(is_unauthorized(anna.shop.bump().cast().await));
+    anna.tab.jar().user = Some("bert");
+    assert_eq!(user_at(&anna.shop).await.unwrap(), "bert");
+    assert_eq!(anna.tab.jar().dials, 9);
+}
+
+async fn is_refusal<E: Display + 'static>(error: fn() -> E) -> bool {
+    let client = Node::builder().start().await.unwrap();
+    let dial = Dial::with(move || async move { Err::<DuplexStream, _>(error()) });
+    let CallError::System(error) = client.service::<Shelf>(dial, "shop").unwrap().bump().await.unwrap_err();
+    matches!(error, SystemError::Unauthorized { .. })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_closure_reports_a_refusal_by_the_kind_of_its_error() {
+    fn denied() -> io::Error {
+        io::Error::new(io::ErrorKind::PermissionDenied, "wrong password")
+    }
+
+    assert!(is_refusal(denied).await && is_refusal(|| denied().kind()).await);
+    assert!(is_refusal(|| Box::<dyn Error>::from(denied())).await);
+    assert!(is_refusal(|| Box::<dyn Error + Send + Sync>::from(denied())).await);
+    assert!(!is_refusal(|| io::Error::from(io::ErrorKind::ConnectionRefused)).await);
+    assert!(!is_refusal(|| "permission denied").await);
+}

@@ -1,0 +1,174 @@
+//! The login of pages. A node that dials a WebSocket stands in for a page, and has its cookie in the URL.
+
+use std::{
+    collections::HashMap,
+    net::SocketAddr,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicUsize, Ordering},
+    },
+};
+
+use distributed_actor::{
+    ActorRef, Context, Dial, Login, Node, Pages, SystemError, distributed_actor, transport::message_connection,
+};
+use futures_util::{SinkExt, StreamExt, TryStreamExt};
+use tokio::sync::{RwLock, watch};
+use tokio_tungstenite::tungstenite::{Error, Message};
+
+use super::pages::{open, serve};
+
+struct Cookie(String);
+struct Desk;
+
+#[distributed_actor]
+impl Desk {
+    /// Returns the user, and the cookie of the login.
+    #[distributed]
+    fn login(&self, #[ctx] ctx: &Context<Self>) -> Option<(String, String)> {
+        Some((ctx.metadata("user")?.into(), ctx.try_get::<Cookie>()?.0.clone()))
+    }
+}
+
+#[derive(Default)]
+struct Sessions {
+    users: Mutex<HashMap<&'static str, &'static str>>,
+    /// The number of look-ups that have read the table.
+    asked: watch::Sender<usize>,
+    /// Holds their answers back while it is locked.
+    answers: RwLock<()>,
+}
+
+impl Sessions {
+    async fn find(&self, cookie: &str) -> Option<&'static str> {
+        assert_ne!(cookie, "panic", "on purpose");
+        let user = self.users.lock().unwrap().get(cookie).copied();
+        self.asked.send_modify(|count| *count += 1);
+        drop(self.answers.read().await);
+        user
+    }
+}
+
+struct Site {
+    server: Node,
+    address: SocketAddr,
+    sessions: Arc<Sessions>,
+}
+
+impl Site {
+    async fn start() -> Self {
+        // A page must not go around the login by this listener.
+        let server = Node::builder().listen("ws://127.0.0.1:0").guests().start().await.unwrap();
+        server.register("desk", &server.spawn(Desk)).unwrap();
+        let sessions = Arc::new(Sessions::default());
+        sessions.users.lock().unwrap().extend([("a", "anna"), ("b", "bert")]);
+        let store = sessions.clone();
+        let pages = Pages::new(&server).login(async move |request| {
+            let cookie = request.uri().query()?;
+            let user = store.find(cookie).await?;
+            Some(Login::new(user).with(Cookie(cookie.into())))
+        });
+        Self { server, address: serve(pages).await, sessions }
+    }
+
+    fn desk(&self, page: &Node, cookie: &str) -> ActorRef<Desk> {
+        page.service(format!("ws://{}/actors?{cookie}", self.address), "desk").unwrap()
+    }
+
+    fn asked(&self) -> usize {
+        *self.sessions.asked.borrow()
+    }
+
+    fn log_out(&self, cookie: &str) -> usize {
+        let user = self.sessions.users.lock().unwrap().remove(cookie).unwrap();
+        self.server.dismiss_user(user)
+    }
+}
+
+async fn page() -> Node {
+    Node::builder().start().await.unwrap()
+}
+
+/// Returns the user and the cookie, or the reason of a refusal.
+async fn login_at(desk: &ActorRef<Desk>) -> Result<(String, String), String> {
+    match desk.login().await.map_err(SystemError::from) {
+        Ok(login) => Ok(login.unwrap()),
+        Err(SystemError::Unauthorized { why }) => Err(why.into()),
+        Err(error) => panic!("{error}"),
+    }
+}
+
+#[tokio::test]
+async fn a_page_without_a_login_is_refused_once_for_each_call_and_gets_in_as_soon_as_it_has_one() {
+    let site = Site::start().await;
+    let page = page().await;
+    let desk = site.desk(&page, "c");
+    for (round, user) in ["cleo", "dora"].into_iter().enumerate() {
+        for call in 1..=3 {
+            assert!(login_at(&desk).await.unwrap_err().contains("has found no user"));
+            assert_eq!(site.asked(), 4 * round + call);
+        }
+        site.sessions.users.lock().unwrap().insert("c", user);
+        assert_eq!(login_at(&desk).await, Ok((user.into(), "c".into())));
+        let lost = page.watch_node(site.server.id());
+        assert_eq!(site.log_out("c"), 1);
+        lost.await;
+    }
+    assert!(login_at(&site.desk(&page, "panic")).await.unwrap_err().contains("has panicked"));
+}
+
+#[tokio::test]
+async fn a_logout_while_the_hook_runs_has_it_asked_again_only_for_that_user() {
+    let site = Site::start().await;
+    let (annas_page, berts_page) = (page().await, page().await);
+    let (annas, berts) = (site.desk(&annas_page, "a"), site.desk(&berts_page, "b"));
+    let held_back = site.sessions.answers.write().await;
+    let log_out = async {
+        site.sessions.asked.subscribe().wait_for(|count| *count == 2).await.unwrap();
+        assert_eq!(site.log_out("a"), 0);
+        drop(held_back);
+    };
+    let (anna, bert, ()) = tokio::join!(login_at(&annas), login_at(&berts), log_out);
+    assert!(anna.unwrap_err().contains("has found no user"));
+    assert_eq!((bert, site.asked()), (Ok(("bert".into(), "b".into())), 3));
+}
+
+#[tokio::test]
+async fn a_url_never_uses_the_login_of_another_one() {
+    let site = Site::start().await;
+    let page = page().await;
+    let (annas, berts) = (site.desk(&page, "a"), site.desk(&page, "b"));
+    assert_eq!(login_at(&annas).await.unwrap().0, "anna");
+    assert!(login_at(&berts).await.unwrap_err().contains("as another user"));
+    let lost = page.watch_node(site.server.id());
+    site.server.dismiss_user("anna");
+    lost.await;
+    assert_eq!(login_at(&berts).await.unwrap().0, "bert");
+    assert!(login_at(&annas).await.unwrap_err().contains("as another user"));
+}
+
+#[tokio::test]
+#[allow(deprecated, reason = "`admit` has to keep working")]
+async fn a_page_that_admit_refuses_learns_of_it_at_once() {
+    let server = page().await;
+    let asked = Arc::new(AtomicUsize::new(0));
+    let counter = asked.clone();
+    let pages = Pages::new(&server).origin("https://shop.example").admit(move |_| {
+        counter.fetch_add(1, Ordering::Relaxed);
+        None::<()>
+    });
+    let address = serve(pages).await;
+    let client = page().await;
+    let program = client.service(format!("ws://{address}/actors"), "desk").unwrap();
+    assert!(login_at(&program).await.unwrap_err().contains("403"));
+
+    // A browser sends its origin, and would hide that status.
+    let browser = Dial::with(move || async move {
+        let (sink, stream) = open(address, &[("origin", "https://shop.example")]).await?.split();
+        let stream = stream.map_ok(Message::into_data).map_err(std::io::Error::other);
+        let sink = sink.with(async |bytes| Ok::<_, Error>(Message::Binary(bytes)));
+        Ok::<_, Error>(message_connection(stream, sink, "the site"))
+    });
+    assert!(login_at(&client.service(browser, "desk").unwrap()).await.unwrap_err().contains("has found no user"));
+    assert_eq!(asked.load(Ordering::Relaxed), 2);
+}
