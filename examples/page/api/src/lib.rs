@@ -8,8 +8,8 @@ pub trait Room {
     /// Has all further lines shown on this screen.
     fn join(&mut self, screen: ActorRef<dyn Screen>);
 
-    /// Shows a line on all screens.
-    fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String);
+    /// Shows a line on all screens. Fails if the call has no user.
+    fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String) -> Result<(), String>;
 }
 
 /// The page's side.

@@ -1,7 +1,7 @@
 //! The page of the chat. `index.html` creates a `Chat`, and passes it what the user types.
 
 use api::{Room, Screen};
-use distributed_actor::{ActorRef, Node, distributed_actor};
+use distributed_actor::{ActorRef, CallError, Node, SystemError, distributed_actor};
 use gloo_timers::future::TimeoutFuture;
 use wasm_bindgen::prelude::*;
 use web_sys::Element;
@@ -18,38 +18,47 @@ impl Screen for Lines {
 /// The connection to the room.
 #[wasm_bindgen]
 pub struct Chat {
+    node: Node,
     room: ActorRef<dyn Room>,
+    screen: ActorRef<dyn Screen>,
 }
 
 #[wasm_bindgen]
 impl Chat {
-    /// Starts a node that stays in the room at this address.
-    pub async fn enter(address: String) -> Result<Self, JsError> {
+    /// Starts a node for the room at this address.
+    pub async fn start(address: String) -> Result<Self, JsError> {
         console_error_panic_hook::set_once();
         let node = Node::builder().start().await?;
-        let room: ActorRef<dyn Room> = node.service(address, "room")?;
-        wasm_bindgen_futures::spawn_local(stay(node, room.clone()));
-        Ok(Self { room })
+        let room = node.service(address, "room")?;
+        let screen = node.spawn(Lines).into();
+        Ok(Self { node, room, screen })
+    }
+
+    /// Joins the room, and again whenever the server was restarted or the page has slept. Returns when the user has to log in.
+    pub async fn stay(&self) -> Result<(), JsError> {
+        while self.node.is_running() {
+            element("status").set_text_content(Some("connecting"));
+            let lost = self.room.terminated();
+            match self.room.join(self.screen.clone()).await {
+                Ok(()) => {
+                    element("status").set_text_content(Some("connected"));
+                    lost.await;
+                }
+                Err(CallError::System(SystemError::Unauthorized { .. })) => {
+                    element("status").set_text_content(Some("logged out"));
+                    return Ok(());
+                }
+                Err(_) => {}
+            }
+            // tokio's timers do not work in a page.
+            TimeoutFuture::new(100).await;
+        }
+        Err(JsError::new("the node has ended"))
     }
 
     /// Says something in the room.
     pub async fn say(&self, text: String) -> Result<(), JsError> {
-        Ok(self.room.say(text).await?)
-    }
-}
-
-/// Joins again whenever the server was restarted, or the page has slept.
-async fn stay(node: Node, room: ActorRef<dyn Room>) {
-    let screen = node.spawn(Lines);
-    while node.is_running() {
-        element("status").set_text_content(Some("connecting"));
-        let lost = room.terminated();
-        if room.join((&screen).into()).await.is_ok() {
-            element("status").set_text_content(Some("connected"));
-            lost.await;
-        }
-        // tokio's timers do not work in a page.
-        TimeoutFuture::new(100).await;
+        self.room.say(text).await.map_err(|error| JsError::new(&error.to_string()))
     }
 }
 

@@ -1,26 +1,27 @@
 //! A chat whose page is written in Rust. Run `cargo run` in `examples/page`, and open the address in two browsers.
 
 use std::{
+    collections::HashMap,
     env,
     error::Error,
-    hash::{BuildHasher, RandomState},
     net::SocketAddr,
+    sync::{Arc, Mutex},
 };
 
 use api::{Room, Screen};
 use axum::{
+    Router,
+    extract::State,
     http::{
-        HeaderMap,
+        HeaderMap, StatusCode,
         header::{COOKIE, SET_COOKIE},
     },
-    response::{AppendHeaders, Html, IntoResponse},
-    routing::get,
+    response::{Html, IntoResponse},
+    routing::{get, post},
     serve::ListenerExt,
 };
-use distributed_actor::{ActorRef, Context, Node, Pages, distributed_actor};
+use distributed_actor::{ActorRef, Context, Login, Node, Pages, distributed_actor};
 use tokio::net::TcpListener;
-
-struct User(String);
 
 #[derive(Default)]
 struct Lobby {
@@ -34,21 +35,49 @@ impl Room for Lobby {
         self.screens.push(screen);
     }
 
-    fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String) {
-        let line = format!("{}: {text}", ctx.get::<User>().0);
+    fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String) -> Result<(), String> {
+        let user = ctx.metadata("user").ok_or("log in first")?;
+        let line = format!("{user}: {text}");
         self.screens.retain(|screen| screen.show(line.clone()).send().is_ok());
+        Ok(())
     }
 }
 
-/// Believes the cookie. A real server would look a session up by it.
-fn user_of(headers: &HeaderMap) -> Option<User> {
-    let mut cookies = headers.get(COOKIE)?.to_str().ok()?.split("; ");
-    cookies.find_map(|cookie| cookie.strip_prefix("chat-user=")).map(|name| User(name.into()))
+#[derive(Clone)]
+struct Site {
+    node: Node,
+    /// The user of each session. A real server keeps these in a database, and lets them expire.
+    sessions: Arc<Mutex<HashMap<String, String>>>,
 }
 
-async fn index(headers: HeaderMap) -> impl IntoResponse {
-    let cookie = format!("chat-user=visitor-{}; HttpOnly; SameSite=Strict", RandomState::new().hash_one(()) % 1000);
-    (AppendHeaders(user_of(&headers).is_none().then_some((SET_COOKIE, cookie))), Html(include_str!("index.html")))
+impl Site {
+    fn user_of(&self, headers: &HeaderMap) -> Option<String> {
+        let mut cookies = headers.get(COOKIE)?.to_str().ok()?.split("; ");
+        let session = cookies.find_map(|cookie| cookie.strip_prefix("chat-session="))?;
+        self.sessions.lock().unwrap().get(session).cloned()
+    }
+}
+
+/// Believes the name. A real server checks a password first.
+async fn log_in(State(site): State<Site>, name: String) -> Result<impl IntoResponse, StatusCode> {
+    if !(1..=128).contains(&name.len()) {
+        return Err(StatusCode::BAD_REQUEST);
+    }
+    let mut secret = [0; 16];
+    getrandom::fill(&mut secret).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    let session = format!("{:032x}", u128::from_le_bytes(secret));
+    let cookie = format!("chat-session={session}; HttpOnly; SameSite=Strict");
+    site.sessions.lock().unwrap().insert(session, name);
+    Ok([(SET_COOKIE, cookie)])
+}
+
+/// Logs the user out in all tabs and browsers.
+async fn log_out(State(site): State<Site>, headers: HeaderMap) {
+    if let Some(user) = site.user_of(&headers) {
+        // The sessions end first, because the pages dial again.
+        site.sessions.lock().unwrap().retain(|_, name| *name != user);
+        site.node.dismiss_user(&user);
+    }
 }
 
 #[tokio::main]
@@ -59,8 +88,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let node = Node::builder().start().await?;
     node.register("room", &node.spawn(Lobby::default()))?;
-    let pages = Pages::new(&node).admit(|request| user_of(request.headers()));
-    let app = files.route("/", get(index)).nest_service("/actors", pages);
+    let site = Site { node: node.clone(), sessions: Arc::default() };
+    let accounts = Router::new().route("/login", post(log_in)).route("/logout", post(log_out)).with_state(site.clone());
+    let pages = Pages::new(&node).login(async move |request| site.user_of(request.headers()).map(Login::new));
+    let app = files.merge(accounts).route("/", get(Html(include_str!("index.html")))).nest_service("/actors", pages);
 
     let listener = TcpListener::bind(env::args().nth(1).as_deref().unwrap_or("127.0.0.1:8080")).await?;
     println!("open http://{}", listener.local_addr()?);

@@ -8,13 +8,16 @@ use std::{
     fmt::Display,
     net::SocketAddr,
     process::Stdio,
-    sync::{Arc, LazyLock},
+    sync::{
+        Arc, LazyLock,
+        atomic::{AtomicUsize, Ordering},
+    },
     time::Duration,
 };
 
-use axum::{Router, response::Html, routing::get};
+use axum::{Router, http::header::COOKIE, response::Html, routing::get};
 use browser::{Browser, Kind};
-use distributed_actor::{ActorRef, Bytes, CallError, Node, Pages, SystemError, Terminated};
+use distributed_actor::{ActorRef, Bytes, CallError, Login, Node, Pages, SystemError, Terminated};
 use page_tests::{Glass, Mirror, Token, exercise};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -33,12 +36,14 @@ async fn soon<T>(what: impl Display, work: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(40), work).await.unwrap_or_else(|_| panic!("no answer: {what}"))
 }
 
-/// A server with pages at `/actors`, and at `/foreign` for another site.
+/// A server with pages at `/actors`, at `/foreign` for another site, and at `/members` for those with the cookie `user`.
 struct Site {
     /// The address of a proxy with TLS.
     secure: SocketAddr,
     mirror: ActorRef<dyn Mirror>,
     host: String,
+    /// How often the login hook has run.
+    logins: Arc<AtomicUsize>,
 }
 
 impl Site {
@@ -57,8 +62,15 @@ impl Site {
             .route("/", get(Html("<!doctype html>")))
             .nest_service("/actors", Pages::new(&node).origin(format!("http://{host}")));
         let app = app.nest_service("/foreign", Pages::new(&node).origin("https://shop.example"));
-        tokio::spawn(axum::serve(listener, app).into_future());
-        Self { secure: secure_proxy(host.clone()).await, mirror, host }
+        let logins = Arc::new(AtomicUsize::new(0));
+        let counter = logins.clone();
+        let members = Pages::new(&node).login(async move |request| {
+            counter.fetch_add(1, Ordering::Relaxed);
+            let cookie = request.headers().get(COOKIE)?.to_str().ok()?;
+            cookie.strip_prefix("user=").map(Login::new)
+        });
+        tokio::spawn(axum::serve(listener, app.nest_service("/members", members)).into_future());
+        Self { secure: secure_proxy(host.clone()).await, mirror, host, logins }
     }
 
     /// Loads the page anew, with a node `checks` that dials this address.
@@ -162,6 +174,22 @@ async fn a_page_that_has_slept_comes_back_as_the_same_guest() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_page_learns_of_it_with_one_socket_and_gets_in_as_soon_as_it_has_a_cookie() {
+    for kind in KINDS {
+        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        site.visit(browser, &format!("ws://{}/members", site.host)).await;
+        // After so many failed sockets, Firefox would delay the next one for longer than a call waits.
+        for call in 1..=20 {
+            let refusal = browser.evaluate("checks.call(false)").await;
+            assert!(refusal.contains("Unauthorized"), "{kind:?}: {refusal}");
+            assert_eq!(site.logins.load(Ordering::Relaxed), call, "{kind:?}");
+        }
+        browser.evaluate("document.cookie = 'user=anna'").await;
+        assert_eq!(browser.evaluate("checks.call(false)").await, "Ok(b\"\")", "{kind:?}");
+    }
+}
+
 /// Starts the example as its reader does, and returns its address.
 async fn run_example(address: &str) -> (Child, String) {
     let mut cargo = Command::new(env!("CARGO"));
@@ -172,15 +200,21 @@ async fn run_example(address: &str) -> (Child, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_example_works_in_both_browsers_through_a_restart_of_its_server() {
+async fn the_example_works_in_both_browsers_through_logouts_and_a_restart_of_its_server() {
     let (mut server, address) = run_example("127.0.0.1:0").await;
     let mut browsers = [Browser::start(Kind::Chromium).await, Browser::start(Kind::Firefox).await];
     for browser in &mut browsers {
         browser.open(&format!("http://{address}/")).await;
     }
     let status = |text| format!("document.getElementById('status')?.textContent == '{text}'");
-    for round in ["before", "after"] {
-        for browser in &mut browsers {
+    for (round, names) in
+        [("before", ["anna", "ben"]), ("after a logout", ["cleo", "dora"]), ("after", ["anna", "ben"])]
+    {
+        for (browser, name) in browsers.iter_mut().zip(names) {
+            browser.until("document.forms.login?.onsubmit && !document.forms.login.hidden").await;
+            browser
+                .evaluate(&format!("(document.forms.login[0].value = '{name}', document.forms.login[1].click())"))
+                .await;
             browser.until(&status("connected")).await;
         }
         for speaker in 0..2 {
@@ -189,9 +223,18 @@ async fn the_example_works_in_both_browsers_through_a_restart_of_its_server() {
                 .evaluate(&format!("(document.forms[0][0].value = '{text}', document.forms[0][1].click())"))
                 .await;
             for browser in &mut browsers {
-                browser.until(&format!("lines.textContent.endsWith(': {text}\\n')")).await;
+                browser.until(&format!("lines.textContent.endsWith('{}: {text}\\n')", names[speaker])).await;
             }
         }
+        if round == "before" {
+            for browser in &mut browsers {
+                assert_eq!(browser.evaluate(&status("connected")).await, "true");
+                browser.evaluate("document.forms.talk.logout.click()").await;
+                browser.until(&status("logged out")).await;
+            }
+            continue;
+        }
+        // The sessions end with the server.
         server.kill().await.unwrap();
         for browser in &mut browsers {
             browser.until(&status("connecting")).await;
@@ -199,6 +242,6 @@ async fn the_example_works_in_both_browsers_through_a_restart_of_its_server() {
         server = run_example(&address).await.0;
     }
     for browser in &mut browsers {
-        assert_eq!(browser.evaluate("lines.textContent.match(/^visitor-\\d+: /gm).length").await, "4");
+        assert_eq!(browser.evaluate("lines.textContent.match(/^\\w+: /gm).length").await, "6");
     }
 }
