@@ -275,10 +275,8 @@ impl Node {
         let found =
             lookup::lookup(&self.inner, &address.into_address()?, name, actor_core::__macro::methods_of::<A>()).await;
         let (id, held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
-        match held.as_ref().and_then(|(link, _)| link.guest.clone()) {
-            Some(guest) => Self::towards(&self.inner, Some(guest)).resolve(&id),
-            None => self.resolve(&id),
-        }
+        let handle = held.as_ref().and_then(|(link, _)| link.own_handle());
+        handle.as_ref().unwrap_or(self).resolve(&id)
     }
 
     /// Returns a reference to the actor with this id, local or remote. Never blocks.

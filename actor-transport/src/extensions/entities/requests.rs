@@ -192,8 +192,7 @@ where
                     .map_err(|error| explain(error, id, node))?
             } else if owner_of(inner, id).is_none() && Entities::of(inner).host(id.kind()).is_none() {
                 // Each attempt asks the next peer.
-                let mut peers = inner.peers.list();
-                peers.retain(|peer| peer.id != inner.id && inner.guest(peer.id).is_none());
+                let mut peers = inner.trusted_peers();
                 peers.sort_by_key(|peer| (!peer.connected, peer.id));
                 let peer = attempts.checked_rem(peers.len()).ok_or_else(|| not_hosted(id))?;
                 Served::Elsewhere(peers[peer].id.to_bits())

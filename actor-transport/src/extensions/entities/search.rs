@@ -185,8 +185,7 @@ impl Whereabouts {
         let Clues { found, via, guesses, .. } = &mut *lock(&self.clues);
         let host = || Entities::of(inner).host(self.id.kind()).map(|_| inner.id);
         let any_peer = || {
-            let mut peers = inner.peers.list();
-            peers.retain(|peer| peer.id != inner.id && inner.guest(peer.id).is_none());
+            let mut peers = inner.trusted_peers();
             peers.sort_by_key(|peer| !peer.connected);
             // The next attempt asks the next one.
             *guesses = guesses.wrapping_add(1);

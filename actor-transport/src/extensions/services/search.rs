@@ -205,7 +205,7 @@ impl Role {
     pub(super) async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
         let (Role { inner, name, .. }, expected, asked_at) = (self, self.expected(), now());
         let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
-        let node = Node::towards(inner, link.and_then(|link| link.guest.clone()));
+        let node = link.and_then(|link| link.own_handle()).unwrap_or_else(|| Node::without_guard(inner.clone()));
         let found = match link {
             Some(link) => {
                 node.remember_link(link);

@@ -35,8 +35,7 @@ impl Node {
     pub fn watch_node(&self, node: NodeId) -> impl Future<Output = NetworkError> + Send + use<> {
         let inner = self.inner.clone();
         // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
-        // The program means a node that this one can dial, rather than a guest with the same id.
-        let handle = Self::towards(&inner, inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty()));
+        let handle = Self::towards_node(&inner, node);
         let lost = (node != inner.id).then(|| handle.link_to(node)).map(|link| {
             link.map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));

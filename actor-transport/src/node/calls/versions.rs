@@ -115,7 +115,7 @@ impl Node {
         let reads_names = |link: &Link| link.session.peek(|session| session.may_send_names());
         match self.known_link(peer) {
             Some(link) => reads_names(link),
-            None => self.inner.peers.attached_or_guest(peer).is_none_or(|link| reads_names(&link)),
+            None => self.inner.peers.any_link(peer).is_none_or(|link| reads_names(&link)),
         }
     }
 }

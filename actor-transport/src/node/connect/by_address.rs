@@ -84,9 +84,7 @@ impl Inner {
         let fails = |why: &str| not_connected(address.as_str(), false, why.into());
         self.caught_up().await;
         if let Some(node) = self.peer_at(&address) {
-            let link =
-                self.guests.by_alias.get(&node).map_or_else(|| self.peers.attached(node), |guest| guest.link(self));
-            return link.ok_or_else(|| fails("the connection that the node was given has ended"));
+            return self.given_link(node).ok_or_else(|| fails("the connection that the node was given has ended"));
         }
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);

@@ -270,4 +270,12 @@ impl Inner {
         let is_of_session = address.scheme() == SCHEME && self.connector.transports.get(address).is_none();
         address.rest().parse().ok().filter(|_| is_of_session)
     }
+
+    /// Returns the link for a result of [`peer_at`](Self::peer_at), while it has a connection.
+    pub(super) fn given_link(&self, node: NodeId) -> Option<Arc<Link>> {
+        match self.guests.by_alias.get(&node) {
+            Some(guest) => guest.link(self),
+            None => self.peers.attached(node),
+        }
+    }
 }

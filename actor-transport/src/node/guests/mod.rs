@@ -159,6 +159,14 @@ impl Inner {
         self.guests.by_id.get(&node).filter(|guest| !guest.has_left())
     }
 
+    /// Returns the other nodes that this one may ask for something. Guests are not among them.
+    #[cfg(feature = "entities")]
+    pub(crate) fn trusted_peers(&self) -> Vec<crate::PeerInfo> {
+        let mut peers = self.peers.list();
+        peers.retain(|peer| peer.id != self.id && self.guest(peer.id).is_none());
+        peers
+    }
+
     /// Returns the token that a guest with this id has to show. One that was dismissed keeps its id, too.
     pub(crate) fn token_of_guest(&self, node: NodeId) -> Option<SessionToken> {
         self.guests.by_id.get(&node)?.token()

@@ -24,6 +24,11 @@ impl Node {
         Self::with_role(inner.clone(), guest.map(HandleRole::CallsGuest))
     }
 
+    /// Returns a handle for the node that the program means by an id: one that it can dial, rather than a guest with the same id.
+    pub(crate) fn towards_node(inner: &Arc<Inner>, node: NodeId) -> Self {
+        Self::towards(inner, inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty()))
+    }
+
     /// Returns the guest to which this handle leads, if it has this id.
     #[inline]
     pub(crate) fn guest_at(&self, node: NodeId) -> Option<&Arc<Guest>> {
@@ -76,6 +81,11 @@ impl Node {
 }
 
 impl Link {
+    /// Returns the handle for references to the peer's actors, if a plain one does not lead to them.
+    pub(crate) fn own_handle(&self) -> Option<Node> {
+        Some(Node::towards(&self.inner, Some(self.guest.clone()?)))
+    }
+
     /// Checks the id with which the peer has answered a look-up. A guest can name only its own actors.
     pub(crate) fn check_found(&self, id: ActorId) -> Result<ActorId, SystemError> {
         let is_own = id.node() == self.peer() && self.inner.extensions.route(&id).is_none();
