@@ -31,7 +31,7 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
     let entities = Entities::of(&link.inner);
     if id.actor_id().node() == node && entities.check_access(link, id.kind()).is_ok() {
         let route = entities.route(id);
-        if link.guest.is_none() {
+        if link.is_trusted() {
             route.heard_from(link.peer());
         }
         link.state::<Introduced>().add(route);

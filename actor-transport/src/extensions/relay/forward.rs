@@ -51,8 +51,8 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
 
 /// Relays a packet, or processes it if this node is the last on its route.
 pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Responder<Hops>) {
-    // Other peers need no permission for a tunnel that ends here. A guest would be trusted at its end.
-    if link.guest.is_some() {
+    // The peer of a tunnel that ends here is trusted. So only a peer that is trusted itself needs no permission for one.
+    if !link.is_trusted() {
         return reply.send(RELAY.permission.check(link).map(|()| Hops(None)));
     }
     match packet {

@@ -77,7 +77,7 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refu
         Signal::Stop => Some(send_stop(link, instance)),
         Signal::StopAfterQueue => Some(send_stop_after_queue(&link, instance)),
         Signal::Link(from, news) => {
-            if link.guest.is_some() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
+            if !link.is_trusted() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
                 link.state::<LinkingActors>().add(inner, &from);
             }
             LINK.tell(&link, &(instance, from, news));

@@ -127,7 +127,7 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
-/// The actors of this node that have linked to those of a guest. It may watch them, but not call them.
+/// The actors of this node that have linked to those of a peer that is not trusted. It may watch them, but not call them.
 #[derive(Default)]
 pub(super) struct LinkingActors(Mutex<HashSet<u64>>);
 

@@ -162,11 +162,9 @@ impl Serving {
             return Ok(actor);
         }
         self.actors.remove(&instance);
-        if self.link.guest.is_some() {
-            // Not remembered, because the guest may lose its right to the actor.
-            let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.link.may_reach(instance));
-            let unknown = || ActorId::new(self.inner.id, instance).to_string().into();
-            return actor.ok_or_else(|| SystemError::UnknownActor { actor: unknown() });
+        if !self.link.is_trusted() {
+            // Not remembered, because the peer may lose its right to the actor.
+            return self.link.given_actor(instance);
         }
         let actor = self.inner.local(&ActorId::new(self.inner.id, instance)).map_err(|error| match &error {
             // A hook that allows one method has not allowed the peer to know why any actor failed.
@@ -227,7 +225,7 @@ impl Serving {
 fn hear_of(link: &Link, node: NodeId, sent: &[String]) {
     let inner = &link.inner;
     let is_taken = inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, sent));
-    if is_taken || node == inner.id || link.guest.is_some() {
+    if is_taken || node == inner.id || !link.is_trusted() {
         return;
     }
     let mut addresses = sent.to_vec();

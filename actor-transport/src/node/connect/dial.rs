@@ -336,14 +336,14 @@ impl From<RefusedReason> for Failure {
 }
 
 impl Inner {
-    /// Returns the link to a node. If there is none, creates it and starts to dial. It is never a guest's link.
+    /// Returns the link to a node. If there is none, creates it and starts to dial. Its peer is trusted.
     pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<Link>, SystemError> {
         let (link, is_new) = self.peers.link(self, node)?;
-        if link.guest.is_some() {
+        if !link.is_trusted() {
             if self.peers.addresses(node).is_empty() {
                 return Err(SystemError::UnknownNode { node });
             }
-            // The guest has claimed the id before this node learned of its owner.
+            // That peer has claimed the id before this node learned of its owner.
             link.dismiss();
             return self.link_by_id(node);
         }

@@ -13,7 +13,7 @@ const NO_USER: &str = "guests without a user";
 impl Link {
     /// Returns `true` if the peer's calls may name any user, and any post.
     pub(crate) fn speaks_for_all(&self) -> bool {
-        self.guest.is_none() && self.user().is_none()
+        self.is_trusted() && self.user().is_none()
     }
 
     /// Replaces what a call claims about its user by what this node knows.

@@ -11,7 +11,7 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use actor_core::{ActorId, NodeId};
+use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
 use actor_wire::{lock, split_mix};
 
 use super::{Inner, Link, Node, connect::login::Logouts};
@@ -42,7 +42,7 @@ pub(crate) struct Guest {
     /// Set when the guest cannot come back. A later peer with its id is another guest.
     has_left: AtomicBool,
     /// The actors that the guest may call without holding a reference, for as long as an extension keeps their entries.
-    pub(crate) passes: WeakTable<u64, ()>,
+    passes: WeakTable<u64, ()>,
 }
 
 impl Guest {
@@ -85,6 +85,26 @@ impl Guest {
 }
 
 impl Link {
+    /// Returns `false` for a guest. It reaches only what it was given, and the node believes neither its id nor its addresses.
+    #[inline]
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.guest.is_none()
+    }
+
+    /// Returns an actor of this node that the peer [may reach](Self::may_reach). Any other one counts as unknown.
+    pub(crate) fn given_actor(&self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
+        let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.may_reach(instance));
+        actor.ok_or_else(|| SystemError::UnknownActor {
+            actor: ActorId::new(self.inner.id, instance).to_string().into(),
+        })
+    }
+
+    /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
+    #[cfg(feature = "entities")]
+    pub(crate) fn pass_for(&self, instance: u64) -> Option<Arc<()>> {
+        Some(self.guest.as_ref()?.passes.get_or_add(instance, || ()))
+    }
+
     /// Ends the session, because the program no longer wants it. A guest is dismissed, unless it has made a newer connection.
     pub(crate) fn dismiss(self: &Arc<Self>) {
         if let Some(guest) = &self.guest

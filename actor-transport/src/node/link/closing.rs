@@ -101,7 +101,7 @@ impl Link {
         let lost = actor_core::NetworkError::new(self.peer, why.to_string());
         self.watches.lose(&Terminated::NodeLost(lost));
         self.inner.references_lost(self, why.has_peer_ended());
-        if self.guest.is_none() {
+        if self.is_trusted() {
             self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
         }
         self.changed.notify_waiters();

@@ -248,7 +248,7 @@ impl Link {
             free
         });
         self.changed.notify_waiters();
-        if attached && self.guest.is_none() {
+        if attached && self.is_trusted() {
             self.inner.extensions.iter().for_each(|extension| extension.peer_connected(self));
         }
         attached

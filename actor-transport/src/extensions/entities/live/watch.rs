@@ -166,9 +166,8 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
     };
     allowed?;
     let number = number(&link.inner, &id, &entity).instance();
-    let Some(guest) = &link.guest else { return Ok((number, notices)) };
     // The subscriber reads the entity by this number, and holds no reference.
-    let pass = guest.passes.get_or_add(number, || ());
+    let Some(pass) = link.pass_for(number) else { return Ok((number, notices)) };
     Ok((number, Streaming::endless(notices.inspect_ok(move |_| _ = &pass))))
 }
 
