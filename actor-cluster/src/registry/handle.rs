@@ -108,16 +108,16 @@ impl Registry {
     ///
     /// ```
     /// # use distributed_actor::{cluster::{Key, Registry}, distributed_actor};
-    /// # struct Guest;
+    /// # struct Screen;
     /// # #[distributed_actor]
-    /// # impl Guest {
+    /// # impl Screen {
     /// #     #[distributed]
     /// #     fn say(&mut self, text: String) { drop(text) }
     /// # }
-    /// const ROOM: Key<Guest> = Key::new("room");
+    /// const ROOM: Key<Screen> = Key::new("room");
     ///
     /// async fn greet(registry: &Registry) -> usize {
-    ///     registry.broadcast(&ROOM, |guest| async move { guest.say("hello".into()).cast().await }).await
+    ///     registry.broadcast(&ROOM, |screen| async move { screen.say("hello".into()).cast().await }).await
     /// }
     /// ```
     ///
