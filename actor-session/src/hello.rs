@@ -105,7 +105,7 @@ pub mod feature {
     pub(crate) const RESERVE: u64 = 1 << 9;
     /// Concerns one connection. Its dialer must not use the login of another one, or its acceptor gives it a user.
     #[doc(hidden)]
-    pub const LOGIN: u64 = 1 << 10;
+    pub const LOGIN: u64 = 1 << 12;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
 

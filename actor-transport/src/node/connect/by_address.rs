@@ -102,12 +102,13 @@ impl Inner {
             let begun = now();
             let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
-            let is_denied = inner.connector.known_at.is_denied(&endpoint.address);
-            *failed = match &linked {
-                Ok(_) => None,
-                Err(error) if is_denied => Some(FailedDial::denied(error.clone(), begun)),
-                Err(error) => Some(FailedDial::new(error.clone(), begun, failed.take())),
-            };
+            *failed = linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take()));
+            // A refused login answers only the requests that are older than the dial. The user may have logged in since.
+            if let Some(failed) = &mut *failed
+                && inner.connector.known_at.is_denied(&endpoint.address)
+            {
+                failed.retry_at = begun;
+            }
             drop(failed);
             inner.connector.known_at.release_attempts(&endpoint);
             drop(sender.send(linked));

@@ -182,11 +182,6 @@ impl FailedDial {
         Self { error, begun, retry_at: later(now(), pauses.take()), pauses }
     }
 
-    /// Returns a failure that answers only the requests that are older than the dial. The user may have logged in since.
-    pub(super) fn denied(error: SystemError, begun: Instant) -> Self {
-        Self { error, begun, retry_at: begun, pauses: FAILURE_PAUSES }
-    }
-
     fn is_recent(&self) -> bool {
         now() < later(self.retry_at, FAILURE_AGE_MAX)
     }
