@@ -1,4 +1,6 @@
 //! Checks for errors that are visible in the source. Each message says what to write instead.
+//!
+//! A parameter `kind` is the name of a method's attribute, "distributed" or "local", as the messages call the method.
 
 use proc_macro2::Ident;
 use syn::{
@@ -9,7 +11,7 @@ use syn::{
 use crate::{
     attr,
     diagnostics::Errors,
-    model::{ActorOptions, Hook, Method, Receiver},
+    model::{ActorOptions, Hook, Method, SelfParameter},
     tokens::{has_arguments, mentions, parameter_names, peeled, plain_name},
 };
 
@@ -76,18 +78,23 @@ pub(crate) fn header(item: &ItemImpl, errors: &mut Errors) -> Option<Ident> {
         for argument in &arguments.args {
             if let GenericArgument::Lifetime(lifetime) = argument
                 && lifetime.ident != "static"
+                // A lifetime that the impl declares was reported above.
                 && item.generics.lifetimes().all(|declared| declared.lifetime != *lifetime)
             {
                 errors.at(lifetime, "an actor cannot borrow: write `'static`");
             }
         }
     }
-    (errors.count() == before).then(|| segment.ident.clone())
+    if errors.count() > before {
+        return None;
+    }
+    Some(segment.ident.clone())
 }
 
 /// Checks that there is an actor system: `actor_core` has no default one. Returns `None` if there is none.
 pub(crate) fn system(options: &ActorOptions, errors: &mut Errors) -> Option<()> {
-    if let (Some(path), None) = (&options.krate, &options.system)
+    if options.system.is_none()
+        && let Some(path) = &options.krate
         && path.segments.len() == 1
         && path.segments.last().is_some_and(|segment| segment.ident == "actor_core")
     {
@@ -101,13 +108,14 @@ pub(crate) fn system(options: &ActorOptions, errors: &mut Errors) -> Option<()> 
 pub(crate) fn extension(
     item: &ItemImpl,
     options: &ActorOptions,
-    (hooks, replies): (&[Hook], &[Method]),
+    hooks: &[Hook],
+    reply_methods: &[Method],
     errors: &mut Errors,
 ) -> Option<()> {
     if let Some(name) = &options.name {
         errors.at(name, "the impl without `extend` names all methods of the actor: put this option there");
     }
-    for ident in hooks.iter().map(|hook| &hook.ident).chain(replies.iter().map(|reply| &reply.ident)) {
+    for ident in hooks.iter().map(|hook| &hook.ident).chain(reply_methods.iter().map(|reply| &reply.ident)) {
         errors.at(ident, "the runtime calls this method: move it into the impl without `extend`");
     }
     if has_arguments(&item.self_ty) {
@@ -120,16 +128,13 @@ pub(crate) fn extension(
 
 /// Checks that a reentrant actor has methods that can interleave, and none whose calls are set aside.
 pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut Errors) {
-    if let Some(option) = options.reentrant
-        && !methods.iter().any(|method| matches!(method.receiver, Receiver::Shared(_)))
-    {
+    let Some(option) = options.reentrant else { return };
+    if !methods.iter().any(|method| matches!(method.receiver, SelfParameter::Shared(_))) {
         let message = "only methods with `&self` interleave: add one, or remove `reentrant`";
         errors.add(syn::Error::new(option, message));
     }
-    if options.reentrant.is_some() {
-        for when in methods.iter().filter_map(|method| method.options.when.as_ref()) {
-            errors.at(when, "`when` does not work in a reentrant actor: wait inside the method instead");
-        }
+    for when in methods.iter().filter_map(|method| method.options.when.as_ref()) {
+        errors.at(when, "`when` does not work in a reentrant actor: wait inside the method instead");
     }
 }
 
@@ -138,14 +143,18 @@ pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut
 pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     let mut kept: Vec<Method> = Vec::new();
     for mut method in methods.drain(..) {
+        // Two methods that both have a `#[cfg]` may never exist in the same build.
         let conditional = method.condition.is_some();
-        let mut others = kept.iter().filter(|other| !conditional || other.condition.is_none());
-        if let Some(other) = others.clone().find(|other| pinned(other).is_some() && pinned(other) == pinned(&method)) {
+        let others: Vec<_> = kept.iter().filter(|other| !conditional || other.condition.is_none()).collect();
+        let wire_name = chosen_wire_name(&method);
+        if wire_name.is_some()
+            && let Some(other) = others.iter().find(|other| chosen_wire_name(other) == wire_name)
+        {
             let message = format!("`{}` already has this name: choose another one", other.name());
             errors.at(&method.options.name, message);
             method.options.name = None;
         }
-        if others.any(|other| other.name() == method.name()) {
+        if others.iter().any(|other| other.name() == method.name()) {
             let message = format!("two distributed methods are named `{}`: rename one of them", method.name());
             errors.at(&method.ident, message);
         } else {
@@ -155,15 +164,15 @@ pub(crate) fn names(methods: &mut Vec<Method>, errors: &mut Errors) {
     *methods = kept;
 }
 
-fn pinned(method: &Method) -> Option<String> {
+/// Returns the value of the option `name = ".."`.
+fn chosen_wire_name(method: &Method) -> Option<String> {
     method.options.name.as_ref().map(syn::LitStr::value)
 }
 
 /// Checks one method, whose own attributes have been removed. `contexts` are the `#[ctx]` attributes of its inputs.
-pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], is_local: bool, errors: &mut Errors) {
-    let kind = if is_local { attr::LOCAL } else { attr::DISTRIBUTED };
+pub(crate) fn method(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, errors: &mut Errors) {
     qualifiers(signature, kind, errors);
-    name(signature, is_local, errors);
+    name(signature, kind, errors);
     generics(signature, kind, errors);
     receiver(signature, kind, errors);
     inputs(signature, contexts, kind, errors);
@@ -205,7 +214,7 @@ pub(crate) fn constructors_of(generics: &Generics, constructors: &mut Vec<Method
 pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Errors) -> Option<()> {
     let before = errors.count();
     if let Some(keyword) = item.unsafety {
-        errors.at(keyword, "an actor's impl cannot be `unsafe`: remove the keyword");
+        errors.at(keyword, "a protocol cannot be `unsafe`: remove the keyword");
     }
     for parameter in item.generics.lifetimes() {
         errors.at(parameter, "a protocol cannot borrow: remove the lifetime");
@@ -214,7 +223,7 @@ pub(crate) fn protocol(item: &ItemTrait, options: &ActorOptions, errors: &mut Er
         errors.add(syn::Error::new(option, "each actor decides whether it is reentrant: put `reentrant` on the impl"));
     }
     not_extended(options, errors);
-    (errors.count() == before).then_some(())
+    if errors.count() > before { None } else { Some(()) }
 }
 
 /// Rejects `#[async_trait]` on a protocol or its impl, and removes it. If that macro has run first, `signatures` have its
@@ -260,7 +269,8 @@ pub(crate) fn implementation(item: &ItemImpl, options: &ActorOptions, errors: &m
     if let Some(choice) = &options.cancellation {
         errors.at(&choice.word, format!("put `{}` on the trait, or on the actor's own impl", choice.word));
     }
-    header(item, errors).filter(|_| errors.count() == before)
+    let ident = header(item, errors);
+    if errors.count() > before { None } else { ident }
 }
 
 fn not_extended(options: &ActorOptions, errors: &mut Errors) {
@@ -281,10 +291,11 @@ fn qualifiers(signature: &Signature, kind: &str, errors: &mut Errors) {
     }
 }
 
-fn name(signature: &Signature, is_local: bool, errors: &mut Errors) {
+fn name(signature: &Signature, kind: &str, errors: &mut Errors) {
     let name = plain_name(&signature.ident);
     if RESERVED.contains(&name.as_str()) {
-        let hint = if is_local { "" } else { " (`#[distributed(name = \"..\")]` can keep the name on the wire)" };
+        let hint =
+            if kind == attr::LOCAL { "" } else { " (`#[distributed(name = \"..\")]` can keep the name on the wire)" };
         errors.at(
             &signature.ident,
             format!("`{name}` is already a method of `ActorRef`, so callers could not reach this one: rename it{hint}"),
@@ -306,6 +317,7 @@ fn generics(signature: &Signature, kind: &str, errors: &mut Errors) {
             ),
         }
     }
+    // The bounds of a generic method need no error of their own: its parameters were reported above.
     if let Some(clause) = &signature.generics.where_clause
         && parameter_names(&signature.generics).is_empty()
         && !clause.predicates.iter().all(|predicate| matches!(predicate, WherePredicate::Lifetime(_)))
@@ -333,7 +345,8 @@ fn receiver(signature: &Signature, kind: &str, errors: &mut Errors) {
 }
 
 fn inputs(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, errors: &mut Errors) {
-    let (mut parameters, mut seen_context) = (0, false);
+    let mut parameters = 0;
+    let mut seen_context = false;
     for (input, context) in signature.inputs.iter().zip(contexts) {
         let FnArg::Typed(input) = input else {
             if let Some(attribute) = context {
@@ -357,6 +370,7 @@ fn inputs(signature: &Signature, contexts: &[Option<Attribute>], kind: &str, err
             }
             None => {
                 parameters += 1;
+                // Only the first parameter beyond the limit is reported.
                 if parameters == PARAMETERS_MAX + 1 {
                     let message =
                         format!("a {kind} method takes at most 12 parameters: put some of them into a struct");

@@ -1,4 +1,12 @@
 //! Generates code from the model.
+//!
+//! `actor.rs`, `extension.rs`, `protocol.rs` and `implementation.rs` each expand one kind of item. The other files
+//! generate pieces for them. In generated code, `#support` is the module `__macro` of `actor-core`, which has all that
+//! the code uses.
+//!
+//! A macro sees no types, so the generated code asks the compiler. A *probe* such as `<Probe<T>>::IS_RESULT` has an
+//! inherent constant that exists only if `T` meets a bound. Otherwise the constant of a trait applies, which the code
+//! imports with `use .. as _`. A probe works only on a type without generic parameters.
 
 mod actor;
 mod answer;
@@ -33,7 +41,9 @@ use crate::{attr, conditional, diagnostics::Errors, fragments, model::ActorOptio
 pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> TokenStream {
     let mut errors = Errors::default();
     let options = attr::actor_options(written.clone(), &mut errors);
-    let (support, mut parsed) = (common::support(&options), fragments::parse_item(item.clone()));
+    let support = common::support(&options);
+    let mut parsed = fragments::parse_item(item.clone());
+    // Errors in the options are dropped here. The expansion of the item that remains reports them.
     if let Ok(item) = &mut parsed
         && let Some(both) = conditional::split(item, &quote!(#[#support::distributed_actor(#written)]))
     {
@@ -51,7 +61,7 @@ pub(crate) fn distributed_actor(written: TokenStream, item: TokenStream) -> Toke
         },
         Ok(mut other) => {
             not_an_actor(&other, &mut errors);
-            Strip.visit_item_mut(&mut other);
+            RemoveOwnAttributes.visit_item_mut(&mut other);
             other.into_token_stream()
         }
         Err(error) => {
@@ -69,7 +79,7 @@ pub(crate) fn misplaced(item: TokenStream) -> TokenStream {
     let error = syn::Error::new(Span::call_site(), message).to_compile_error();
     let item = match syn::parse2::<ImplItemFn>(item.clone()) {
         Ok(mut function) => {
-            Strip.visit_impl_item_fn_mut(&mut function);
+            RemoveOwnAttributes.visit_impl_item_fn_mut(&mut function);
             function.into_token_stream()
         }
         Err(_) => item,
@@ -105,9 +115,9 @@ fn not_an_actor(item: &Item, errors: &mut Errors) {
 }
 
 /// Removes this macro's attributes from methods, so that rustc does not report them as unknown.
-struct Strip;
+struct RemoveOwnAttributes;
 
-impl Strip {
+impl RemoveOwnAttributes {
     fn method(attributes: &mut Vec<Attribute>, signature: &mut syn::Signature) {
         for name in attr::OF_METHODS {
             attr::take(attributes, name);
@@ -116,7 +126,7 @@ impl Strip {
     }
 }
 
-impl VisitMut for Strip {
+impl VisitMut for RemoveOwnAttributes {
     fn visit_impl_item_fn_mut(&mut self, function: &mut ImplItemFn) {
         Self::method(&mut function.attrs, &mut function.sig);
     }

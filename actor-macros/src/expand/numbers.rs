@@ -1,7 +1,9 @@
 //! Numbers the impls for types of one name, in the order of their expansion.
 //!
-//! The macro cannot tell two types of one name apart. So an impl leaves a mark with its number on its type, and asks the
-//! compiler which of the earlier marks that type has: see `bare.rs` of `actor-core`.
+//! The macro sees one impl at a time, and cannot tell `a::Shop` from `b::Shop`. So an impl leaves a *mark* on its type:
+//! it implements a trait with its number, such as `NumberedPart<2>`. It then asks the compiler which of the earlier
+//! marks that type has. Their count is its index among the impls of that very type. The traits are in `system/bare.rs`
+//! of `actor-core`.
 
 use std::{
     collections::BTreeMap,
@@ -15,7 +17,7 @@ use crate::tokens;
 
 /// The impls that are counted together.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Series {
+pub(crate) enum ImplSeries {
     /// Impls without generic parameters and without `extend`.
     OwnImpls,
     /// Impls under `extend`.
@@ -30,27 +32,30 @@ pub(crate) enum Series {
     PartsOfInstances,
 }
 
-static IMPLS: Mutex<BTreeMap<(String, Series), Vec<String>>> = Mutex::new(BTreeMap::new());
+/// The impls that have a number, which is their index here. The compiler loads the macro once, so this outlives each
+/// expansion.
+static IMPLS: Mutex<BTreeMap<(String, ImplSeries), Vec<String>>> = Mutex::new(BTreeMap::new());
 
 /// Returns the number of the impl that is being expanded. `label` tells impls apart that have no position.
 ///
 /// An editor expands an impl again and again, and gets the same number for it.
-pub(crate) fn number(actor: &Ident, series: Series, label: &str) -> usize {
+pub(crate) fn number(actor: &Ident, series: ImplSeries, label: &str) -> usize {
     let this = format!("{label} {:?}", Span::call_site());
     with(actor, series, |known| {
-        known.iter().position(|other| *other == this).unwrap_or_else(|| {
-            known.push(this);
-            known.len() - 1
-        })
+        if let Some(number) = known.iter().position(|other| *other == this) {
+            return number;
+        }
+        known.push(this);
+        known.len() - 1
     })
 }
 
 /// Returns how many impls have a number so far.
-pub(crate) fn count(actor: &Ident, series: Series) -> usize {
+pub(crate) fn count(actor: &Ident, series: ImplSeries) -> usize {
     with(actor, series, |known| known.len())
 }
 
-fn with<T>(actor: &Ident, series: Series, run: impl FnOnce(&mut Vec<String>) -> T) -> T {
+fn with<T>(actor: &Ident, series: ImplSeries, run: impl FnOnce(&mut Vec<String>) -> T) -> T {
     let mut impls = IMPLS.lock().unwrap_or_else(PoisonError::into_inner);
     run(impls.entry((tokens::plain_name(actor), series)).or_default())
 }
@@ -67,7 +72,8 @@ pub(crate) fn earlier(support: &TokenStream, ty: &TokenStream, mark: &TokenStrea
     })
 }
 
-/// Declares what [`chosen`] needs for the type `ty`.
+/// Declares `__Choice`, a function on types that maps `true` to `ty` and `false` to an unused type. [`chosen`] applies
+/// it.
 pub(crate) fn choice(support: &TokenStream, ty: &TokenStream) -> TokenStream {
     quote! {
         enum __Nobody {}
@@ -82,7 +88,8 @@ pub(crate) fn chosen(support: &TokenStream, condition: &TokenStream) -> TokenStr
     quote!(#support::Select<dyn __Choice, #support::Flag<{ #condition }>>)
 }
 
-/// Declares the type `name`, whose `Names::Type` is `ty`. A public impl can use that even if `ty` is private.
+/// Returns the declaration of the type `name`, and a path through it that stands for `ty`. A public impl can use that
+/// path even if `ty` is private.
 pub(crate) fn public_name(support: &TokenStream, name: &TokenStream, ty: &TokenStream) -> (TokenStream, TokenStream) {
     let declaration = quote! {
         pub enum #name {}
