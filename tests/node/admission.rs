@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use actor_testkit::{CapturedLog, alone_in_virtual_time, in_own_process};
 use actor_transport::stream_connection;
 use async_trait::async_trait;
 use distributed_actor::{
@@ -146,6 +147,23 @@ async fn clients_behind_a_trusted_proxy_do_not_share_the_limit_of_one_address() 
         others.push(client);
     }
     assert_eq!(others.len(), 64);
+}
+
+#[test]
+fn the_warning_of_too_many_connections_from_one_address_names_trusted_proxy() {
+    in_own_process(|| {
+        let log = CapturedLog::start();
+        alone_in_virtual_time(async {
+            let lines = Lines::default();
+            let _server = lines.serve(|builder| builder).await;
+            let mut clients = Vec::new();
+            for _ in 0..70 {
+                clients.extend(lines.lets_in([10, 0, 0, 5]).await);
+            }
+            assert_eq!(clients.len(), 64);
+            assert_eq!(log.lines(&["WARN", "10.0.0.5", "NodeBuilder::trusted_proxy"]).len(), 1, "{log:?}");
+        });
+    });
 }
 
 #[tokio::test(start_paused = true)]

@@ -17,7 +17,10 @@ use super::{
     transports::Transports,
 };
 use crate::{
-    Address, TransportError, node::link::closing::ClosingLinks, protocol::Secret, transport::Connection,
+    Address, TransportError,
+    node::link::closing::ClosingLinks,
+    protocol::{Reject, Secret},
+    transport::Connection,
     weak_table::WeakTable,
 };
 
@@ -69,7 +72,9 @@ impl Connector {
     /// Reports an incoming connection that was refused.
     pub(crate) fn refused(&self, remote: &str, reason: RefusedReason) {
         let (from, why) = (OneLine(remote), OneLine(&reason));
-        match reason.is_about_identity().then(|| self.lines.admit(reason.to_string())).flatten() {
+        let needs_operator =
+            reason.is_about_identity() || reason == RefusedReason::Rejected(Reject::TooManyConnections);
+        match needs_operator.then(|| self.lines.admit(reason.to_string())).flatten() {
             Some(line) => {
                 tracing::warn!(remote = %from, reason = %why, skipped = line.skipped, "a connection was refused")
             }
