@@ -195,6 +195,8 @@ impl TryFrom<&str> for Address {
 }
 
 /// Converts strings and addresses into an address.
+///
+/// In a web page, a path such as `/actors` stands for the WebSocket at that path of the page's own origin.
 pub trait IntoAddress {
     /// Converts `self` into an address.
     ///
@@ -217,19 +219,23 @@ impl IntoAddress for &Address {
 
 impl IntoAddress for &str {
     fn into_address(self) -> Result<Address, SystemError> {
+        #[cfg(target_family = "wasm")]
+        if self.starts_with('/') && !self.starts_with("//") {
+            return super::browser::at_own_origin(self);
+        }
         self.parse()
     }
 }
 
 impl IntoAddress for &String {
     fn into_address(self) -> Result<Address, SystemError> {
-        self.parse()
+        self.as_str().into_address()
     }
 }
 
 impl IntoAddress for String {
     fn into_address(self) -> Result<Address, SystemError> {
-        self.parse()
+        self.as_str().into_address()
     }
 }
 

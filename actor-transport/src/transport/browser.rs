@@ -7,12 +7,15 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_wire::runtime::after_panic;
+use actor_wire::{SystemError, runtime::after_panic};
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use wasm_bindgen::prelude::*;
-use web_sys::{BinaryType, MessageEvent, WebSocket, js_sys::Uint8Array};
+use web_sys::{
+    BinaryType, MessageEvent, WebSocket,
+    js_sys::{Reflect, Uint8Array, global},
+};
 
 use super::{
     Address, Connection, Listener, Receiver, Sender, Transport, TransportError,
@@ -42,6 +45,21 @@ impl Transport for BrowserTransport {
         };
         let (sender, carries) = (SocketSender(receiver.socket.clone()), Carries { checksum: true, ..Carries::INTACT });
         Ok(carries.established(address.to_string(), (Box::new(receiver), Box::new(sender)), Proven::default()))
+    }
+}
+
+/// Returns the address of the WebSocket at a path of the server from which the page or the worker was loaded.
+pub(super) fn at_own_origin(path: &str) -> Result<Address, SystemError> {
+    let origin =
+        Reflect::get(&global(), &"location".into()).and_then(|location| Reflect::get(&location, &"origin".into()));
+    let origin = origin.ok().and_then(|origin| origin.as_string()).unwrap_or_default();
+    match origin.split_once("://") {
+        Some(("http", host)) => ["ws://", host, path].concat().parse(),
+        Some(("https", host)) => ["wss://", host, path].concat().parse(),
+        _ => {
+            let why = "a path needs a page from `http` or `https`; give the whole address, as in `wss://host/path`";
+            Err(SystemError::BadAddress { address: path.into(), why: why.into() })
+        }
     }
 }
 

@@ -5,13 +5,16 @@ use std::{
     sync::atomic::{AtomicU32, Ordering},
 };
 
+use crate::IN_PAGE;
+
 /// The default of `DecodeLimits::depth_max`. A program that allows more has to provide the stack for it.
 pub(super) const DEPTH_DEFAULT: u32 = 2048;
-/// The levels of nesting that any stack has room for.
-pub(super) const SHALLOW: u32 = 128;
+/// The levels of nesting that any stack has room for. A level may take several KiB in a debug build.
+pub(super) const SHALLOW: u32 = if IN_PAGE { 32 } else { 128 };
 
 /// The stack that the levels beyond [`SHALLOW`] may take, in bytes: half of the smallest one that threads usually have.
-const STACK_MAX: usize = if cfg!(windows) { 512 * 1024 } else { 1024 * 1024 };
+/// A web page has 1 MiB in all.
+const STACK_MAX: usize = if cfg!(windows) || IN_PAGE { 512 * 1024 } else { 1024 * 1024 };
 
 static DEPTH_ALLOWED: AtomicU32 = AtomicU32::new(DEPTH_DEFAULT);
 

@@ -7,6 +7,7 @@ use std::{future::pending, time::Duration};
 use distributed_actor::{
     ActorRef, Bytes, Context, Node, Streaming, distributed_actor,
     supervision::{Child, Strategy, Supervisor},
+    transport::IntoAddress,
 };
 use page_tests::{Glass, Mirror, exercise};
 use wasm_bindgen::prelude::*;
@@ -53,6 +54,11 @@ impl Checks {
         // This replaces any hook of the node, as pages do.
         console_error_panic_hook::set_once();
         Self { own: node.spawn(Glass::default()).into(), server: node.service(address, "mirror").unwrap(), node }
+    }
+
+    /// Returns the address for which a text stands, or the error.
+    pub fn address(text: &str) -> String {
+        text.into_address().map_or_else(|error| error.to_string(), |address| address.to_string())
     }
 
     pub async fn local(&self) {

@@ -3,9 +3,20 @@
 use std::{future::pending, time::Duration};
 
 use distributed_actor::{ActorRef, Bytes, Context, Streaming, distributed_actor};
+use serde::{Deserialize, Serialize};
 
 /// The value that the hook `admit` attaches for a credential.
 pub struct Token(pub String);
+
+/// A value that is nested as deep as it is long.
+#[derive(Serialize, Deserialize)]
+pub struct Chain(Vec<Chain>);
+
+impl Chain {
+    pub fn of(length: u32) -> Self {
+        (0..length).fold(Self(Vec::new()), |chain, _| Self(vec![chain]))
+    }
+}
 
 /// Runs on the server, and in the page.
 #[distributed_actor]
@@ -14,6 +25,8 @@ pub trait Mirror {
     fn numbers(&self, count: u32) -> Streaming<u32>;
     async fn sum(&self, numbers: Streaming<u32>) -> u32;
     fn refuse(&self) -> Result<(), String>;
+    fn measure(&self, chain: Chain) -> usize;
+    fn chain(&self, length: u32) -> Chain;
     fn token(&self, #[ctx] ctx: &Context<Self>) -> Option<String>;
     #[distributed(cancellable)]
     async fn hang(&self);
@@ -46,6 +59,14 @@ impl Mirror for Glass {
 
     fn refuse(&self) -> Result<(), String> {
         Err("refused".into())
+    }
+
+    fn measure(&self, chain: Chain) -> usize {
+        std::iter::successors(chain.0.first(), |rest| rest.0.first()).count()
+    }
+
+    fn chain(&self, length: u32) -> Chain {
+        Chain::of(length)
     }
 
     fn token(&self, #[ctx] ctx: &Context<Self>) -> Option<String> {

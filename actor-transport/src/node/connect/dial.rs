@@ -49,8 +49,10 @@ const RETURN_WAIT: Duration = Duration::from_millis(100);
 pub(super) const NO_NODE: NodeId = NodeId::from_bits(0);
 /// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
 /// expected node has announced, and at any other. A load balancer would have chosen differently by then.
+///
+/// A server announces no address to its web pages, and all of them dial at once after its restart.
 const ANSWERS_AT_OWN_ADDRESS: usize = 2;
-const ANSWERS_AT_ANY_ADDRESS: usize = 8;
+const ANSWERS_AT_ANY_ADDRESS: usize = if IN_PAGE { ANSWERS_AT_OWN_ADDRESS } else { 8 };
 /// Maximum number of connections through a load balancer in one dial.
 const BALANCED_ATTEMPTS_MAX: usize = 64;
 /// Maximum number of reads that are dropped before a hello. The next attempt drops more.

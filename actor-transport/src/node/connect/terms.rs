@@ -10,6 +10,9 @@ use crate::{Limits, node::Inner};
 /// More frequent pings would exceed what peers accept by default.
 const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
 
+/// How long a web page may be silent by default. Browsers pause a page, for example while it shows a dialog.
+const PAGE_SILENCE_MAX: Duration = Duration::from_secs(60);
+
 /// The maker of a connection.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) enum MadeBy {
@@ -66,10 +69,17 @@ impl Terms {
 
     /// Returns the limits of the connection, if they differ from those of its node.
     pub(crate) fn limits(&self, of_node: &Limits) -> Option<Limits> {
-        let (time, mut limits) = (self.silence_max?, of_node.clone());
+        let time = self.silence_max.or_else(|| self.silence_of_page(of_node))?;
+        let mut limits = of_node.clone();
         (limits.silence_max, limits.write_stall_max) = (time, time);
         limits.message_stall_max = limits.message_stall_max.max(time);
         limits.ping_interval = limits.ping_interval.min((time / 5).max(PING_INTERVAL_MIN));
         Some(limits)
+    }
+
+    /// Returns how long a page may be silent, unless the program has chosen a time for all peers.
+    fn silence_of_page(&self, of_node: &Limits) -> Option<Duration> {
+        let is_default = of_node.silence_max == Limits::default().silence_max;
+        (self.standing == Standing::Page && is_default).then_some(PAGE_SILENCE_MAX)
     }
 }

@@ -19,9 +19,9 @@ pub struct DecodeLimits {
     /// takes two levels for each node. Values of types such as `serde_json::Value`, untagged enums and flattened structs
     /// may nest an eighth as deep as this, or 256 levels if that is more.
     ///
-    /// Up to the default, a value is also refused once it takes 1 MiB of stack (512 KiB on Windows). With a higher limit,
-    /// the program has to give its threads enough stack. A sender refuses what is deeper than the default, or than the
-    /// highest limit in its process.
+    /// Up to the default, a value is also refused once it takes 1 MiB of stack (512 KiB on Windows and in a web page).
+    /// With a higher limit, the program has to give its threads enough stack. A sender refuses what is deeper than the
+    /// default, or than the highest limit in its process.
     pub depth_max: u32,
     /// The heap that any value may take, however short its message, in bytes. Default: 16 MiB.
     pub heap_base_bytes: usize,

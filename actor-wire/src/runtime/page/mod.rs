@@ -17,7 +17,7 @@ pub use self::{
     timers::{sleep_until as sleep_until_or_end, *},
 };
 
-// These exist in windows and in workers.
+// These exist in windows and in workers. Node.js has all but the last.
 #[wasm_bindgen]
 extern "C" {
     #[wasm_bindgen(js_name = setTimeout)]
@@ -26,8 +26,8 @@ extern "C" {
     fn clear_timeout(timer: &JsValue);
     #[wasm_bindgen(js_name = queueMicrotask)]
     fn queue_microtask(run: &JsValue);
-    #[wasm_bindgen(js_name = addEventListener)]
-    fn add_event_listener(event: &str, run: &JsValue);
+    #[wasm_bindgen(js_name = addEventListener, catch)]
+    fn add_event_listener(event: &str, run: &JsValue) -> Result<(), JsValue>;
 }
 
 fn callback(run: fn()) -> JsValue {

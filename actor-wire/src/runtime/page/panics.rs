@@ -27,8 +27,10 @@ thread_local! {
         // The event may come while a task runs that is not its cause. If the page's own script catches the exception, there is
         // no event, and the next task or timer notices the panic.
         let notice = callback(|| drop(set_timeout(&callback(notice_panic), 0.0)));
-        add_event_listener("error", &notice);
-        add_event_listener("unhandledrejection", &notice);
+        for event in ["error", "unhandledrejection"] {
+            // This fails in Node.js, which has no such events.
+            drop(add_event_listener(event, &notice));
+        }
         RefCell::default()
     });
 }

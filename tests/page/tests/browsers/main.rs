@@ -3,6 +3,7 @@
 #![cfg(not(target_family = "wasm"))]
 
 mod browser;
+mod runtime;
 
 use std::{
     fmt::Display,
@@ -14,7 +15,7 @@ use std::{
 
 use axum::{Router, response::Html, routing::get};
 use browser::{Browser, Kind};
-use distributed_actor::{ActorRef, Bytes, CallError, Node, Pages, SystemError, Terminated};
+use distributed_actor::{ActorRef, Bytes, CallError, Limits, Node, Pages, SystemError, Terminated};
 use page_tests::{Glass, Mirror, Token, exercise};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
@@ -43,9 +44,13 @@ struct Site {
 
 impl Site {
     async fn start() -> Self {
+        Self::with(Limits::default()).await
+    }
+
+    async fn with(limits: Limits) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let host = listener.local_addr().unwrap().to_string();
-        let node = Node::builder().admit(|call| {
+        let node = Node::builder().limits(limits).admit(|call| {
             let token = Token(call.credential().unwrap_or_default().into());
             Ok::<_, String>(call.with(token))
         });
@@ -71,7 +76,7 @@ impl Site {
 
     /// Returns the page's actor.
     async fn meet(&self, browser: &mut Browser) -> ActorRef<dyn Mirror> {
-        self.visit(browser, &format!("ws://{}/actors", self.host)).await;
+        self.visit(browser, "/actors").await;
         browser.evaluate("checks.meet()").await;
         self.mirror.met().await.unwrap().unwrap()
     }
@@ -147,7 +152,10 @@ async fn after_a_panic_the_server_sees_the_page_leave_and_calls_fail() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_that_has_slept_comes_back_as_the_same_guest() {
     for kind in KINDS {
-        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        let mut limits = Limits::default();
+        limits.silence_max = Duration::from_secs(6);
+        let site = Site::with(limits).await;
+        let browser = &mut Browser::start(kind).await;
         let page = site.meet(browser).await;
         let end = page.terminated();
         browser.evaluate("(() => { for (const end = Date.now() + 8000; Date.now() < end; ); })()").await;
