@@ -36,7 +36,11 @@ impl Room for Lobby {
 
     fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String) {
         let line = format!("{}: {text}", ctx.get::<User>().0);
-        self.screens.retain(|screen| screen.show(line.clone()).send().is_ok());
+        self.screens.retain(ActorRef::is_alive);
+        for screen in &self.screens {
+            // A slow page misses the line, but stays in the room.
+            let _ = screen.show(line.clone()).send();
+        }
     }
 }
 
