@@ -49,8 +49,8 @@ impl<S: SupervisionSystem> Supervisor<S> {
                     Ok(arguments) => *arguments,
                     Err(_) => return Err(bad(format!("they are not a {}", std::any::type_name::<T>()))),
                 },
-                Arguments::Sent(mut bytes) => {
-                    let context = DecodeContext::new(system.clone());
+                Arguments::Sent(mut bytes, context) => {
+                    let context = context.unwrap_or_else(|| DecodeContext::new(system.clone()));
                     let decoded = run_users_code(|| <S::Requirement as Codec<T>>::decode(&mut bytes, &context));
                     match decoded {
                         Ok(Ok(arguments)) if bytes.is_empty() => arguments,

@@ -2,7 +2,7 @@
 
 use std::{any::Any, sync::Arc};
 
-use actor_core::{ActorSystem, Bytes};
+use actor_core::{ActorSystem, Bytes, DecodeContext};
 
 use crate::{child_driver::ChildDriver, error::ChildError, policy::Spec};
 
@@ -18,8 +18,8 @@ pub(crate) type MakeFrom<S> = dyn Fn(&S, Arguments) -> Result<Box<dyn ChildDrive
 /// The arguments of one start.
 pub(crate) enum Arguments {
     Here(Box<dyn Any + Send>),
-    /// Encoded as the system encodes them.
-    Sent(Bytes),
+    /// Encoded as the system encodes them. The context is set if it restricts the references that their sender may pass.
+    Sent(Bytes, Option<DecodeContext>),
 }
 
 impl<S> Clone for Factory<S> {

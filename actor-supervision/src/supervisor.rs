@@ -3,7 +3,7 @@
 use std::{fmt, sync::Arc};
 
 use actor_core::{
-    ActorRef, Bytes, CallError, Callable, Codec, EncodeBuffer, SpawnSystem, SystemError, distributed_actor,
+    ActorRef, Bytes, CallError, CallScope, Callable, Codec, EncodeBuffer, SpawnSystem, SystemError, distributed_actor,
 };
 use actor_wire::{Reads, system_error};
 
@@ -102,7 +102,8 @@ impl<S: SpawnSystem> Supervisor<S> {
     /// `arguments` are encoded as the system encodes them. [`Supervisor::start_at`] does the same with typed arguments.
     #[distributed]
     pub async fn start_new(&mut self, arguments: Bytes) -> Result<(String, S::ActorId), ChildError> {
-        let arguments = vec![Arguments::Sent(arguments)];
+        let context = CallScope::current().and_then(|call| call.context_of_caller());
+        let arguments = vec![Arguments::Sent(arguments, context)];
         let started = self.shared.ask(|to| Command::StartNew(arguments, to)).await;
         let new = started.and_then(|mut started| started.pop()).unwrap_or(Err(ChildError::Ended))?;
         let NewChild { name, id, .. } = new;

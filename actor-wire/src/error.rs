@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::NodeId;
+use crate::{NodeId, concealed};
 
 /// The error of a call: the method's own error, or a failure of the system.
 ///
@@ -169,6 +169,7 @@ pub enum SystemError {
     UnknownActor {
         /// The id that was called, as printed. If the actor could not start, or its node was dropped, that follows in
         /// parentheses.
+        #[serde(serialize_with = "concealed::from_address_on")]
         actor: Box<str>,
     },
     /// The actor has no method of this name. Not executed.
@@ -245,20 +246,23 @@ pub enum SystemError {
     #[error("cannot connect to {address}: {why}")]
     Connect {
         /// The address or addresses that were tried.
+        #[serde(serialize_with = "concealed::place")]
         address: Box<str>,
         /// The error of the last attempt.
+        #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
     },
     /// The peer is not allowed to make this call. Not executed.
     #[error("not authorized: {why}")]
     Unauthorized {
         /// The reason for the refusal.
+        #[serde(serialize_with = "concealed::refusal")]
         why: Box<str>,
     },
     /// The node that the reference points to has restarted, and its actors are gone. Not executed.
     ///
-    /// A client also assumes this if a load balancer leads it to the same wrong node 8 times in a row. Calls then fail until a
-    /// `lookup` reaches the wanted node again.
+    /// A client also assumes this if a load balancer leads it to the same wrong node 8 times in a row, and a web page after 2.
+    /// Calls then fail until a `lookup` reaches the wanted node again.
     #[error(
         "node {old} has been replaced by {new} at its address (look the name up again, or use `node.service`, whose \
          references outlive restarts); its actors are gone"
@@ -299,8 +303,10 @@ pub enum SystemError {
     #[error("{}", bad_address(.address, .why))]
     BadAddress {
         /// The text. If it is empty, `why` is the whole message.
+        #[serde(serialize_with = "concealed::from_address_on")]
         address: Box<str>,
         /// The reason why it cannot be used.
+        #[serde(serialize_with = "concealed::from_address_on")]
         why: Box<str>,
     },
     /// The limits of a node contradict each other. Nothing was started.
@@ -361,6 +367,7 @@ pub enum SystemError {
     #[error("{text}")]
     Opaque {
         /// The error, as displayed by its node.
+        #[serde(serialize_with = "concealed::from_address_on")]
         text: Box<str>,
     },
     /// The caller cancelled the call before it had ended. The method may have run.
@@ -380,6 +387,7 @@ pub enum SystemError {
     #[error("the actor could not start: {why}")]
     StartFailed {
         /// The reason and its causes, in words.
+        #[serde(serialize_with = "concealed::from_address_on")]
         why: Box<str>,
     },
     /// The actor's state could not be loaded from its store, or a change could not be saved there.
@@ -388,6 +396,7 @@ pub enum SystemError {
         /// The actor, as its type and its key.
         actor: Box<str>,
         /// The reason, in words.
+        #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
         /// `NotExecuted` if the call has changed nothing, `Unknown` if the store may have saved the change.
         outcome: Outcome,
@@ -398,6 +407,7 @@ pub enum SystemError {
         /// The method's mangled name.
         method: Box<str>,
         /// The service's own words.
+        #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
         /// `Unknown`, unless the service tells whether the method ran.
         outcome: Outcome,
@@ -539,6 +549,7 @@ fn outcome_in_words(outcome: Outcome) -> &'static str {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub struct NetworkError {
     node: NodeId,
+    #[serde(serialize_with = "concealed::from_address_on")]
     why: Box<str>,
 }
 

@@ -46,6 +46,7 @@ pub enum Exit {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ExitReason {
     exit: Exit,
+    #[serde(serialize_with = "crate::concealed::from_address_on")]
     why: Box<str>,
     causes: Vec<Cause>,
 }
@@ -54,6 +55,7 @@ pub struct ExitReason {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Cause {
     exit: Exit,
+    #[serde(serialize_with = "crate::concealed::from_address_on")]
     why: Box<str>,
 }
 

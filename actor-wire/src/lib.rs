@@ -20,6 +20,7 @@ pub mod runtime;
 mod sort;
 
 // Ids and errors.
+mod concealed;
 mod dead_letter;
 mod entity_names;
 mod error;
@@ -67,6 +68,7 @@ pub use self::{
 pub use self::{
     clock::{FOR_EVER, after},
     codec::{Described, JsonForms, KeptMessage, Piece, Reads},
+    concealed::conceal_addresses_if,
     entity_names::{EntityNames, NameTable},
     error::system_error,
     future::{now_or_never, store_waker, wake},

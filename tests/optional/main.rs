@@ -22,6 +22,7 @@ mod end_simulation;
 mod ending_entities;
 mod frozen_owner;
 mod guest_entities;
+mod guest_references;
 mod guide_system;
 mod handshakes;
 mod limits;

@@ -174,6 +174,12 @@ pub struct OnceReply {
 
 type Deliver = Box<dyn FnOnce(Result<Bytes, SystemError>) + Send>;
 
+/// Writes a result.
+type Encode<'a> = &'a dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>;
+
+/// Hands the references in a stored result over to the caller, or says why it cannot.
+type OnRepeat = Box<dyn FnOnce(Encode<'_>) -> Result<(), Box<str>> + Send>;
+
 /// Records a value, or else an error, that another version of the method has written.
 #[cfg(feature = "keys")]
 pub(crate) type Convert = fn(Arc<OnceReply>, bool, &mut Bytes, &DecodeContext) -> Result<(), CodecError>;
@@ -198,6 +204,7 @@ struct OnceState {
     deliver: Option<Deliver>,
     /// Whether `deliver` gets the text of a panic.
     panics: PanicPolicy,
+    on_repeat: Option<OnRepeat>,
 }
 
 impl OnceState {
@@ -209,6 +216,7 @@ impl OnceState {
             method: None,
             deliver: Some(deliver),
             panics: PanicPolicy::WithText,
+            on_repeat: None,
         })
     }
 }
@@ -258,6 +266,12 @@ impl OnceReply {
         }
     }
 
+    /// Sets what is called with a stored result before that is repeated. The system has not seen its references leave.
+    #[doc(hidden)]
+    pub fn on_repeat(&self, hand_over: OnRepeat) {
+        lock(&self.state).on_repeat = Some(hand_over);
+    }
+
     pub(crate) fn set_method(&self, method: ResultTypes) {
         lock(&self.state).method = Some(method);
     }
@@ -282,6 +296,12 @@ impl OnceReply {
     /// Records the value or the own error of `method`, which `encode` writes.
     #[doc(hidden)]
     pub fn encode(&self, method: &str, is_value: bool, encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>) {
+        let on_repeat = lock(&self.state).on_repeat.take();
+        if let Some(hand_over) = on_repeat
+            && let Err(why) = hand_over(encode)
+        {
+            return self.fail(SystemError::BadReply { method: method.into(), why });
+        }
         if !self.wants_result {
             return self.record(is_value, &[]);
         }
@@ -351,7 +371,8 @@ impl OnceReply {
     ) {
         let structure = self.structure(context);
         if stored.starts_with(&structure) {
-            self.set_result(Ok(stored.split_off(structure.len())));
+            let result = stored.split_off(structure.len());
+            self.set_result(self.hand_over(&result, context).map(|()| result));
         } else if let Some(text) = stored.strip_prefix(FAILURE) {
             self.set_result(Err(SystemError::Opaque { text: String::from_utf8_lossy(text).into() }));
         } else if stored == OnceId::reused_key() {
@@ -367,6 +388,24 @@ impl OnceReply {
         }
     }
 
+    /// Decodes a stored result for [`on_repeat`](Self::on_repeat). The caller is still sent the stored bytes.
+    #[cfg(feature = "keys")]
+    fn hand_over(&self, result: &Bytes, context: &DecodeContext) -> Result<(), SystemError> {
+        let method = lock(&self.state).method;
+        let on_repeat = lock(&self.state).on_repeat.take();
+        let (Some(method), Some(on_repeat)) = (method, on_repeat) else { return Ok(()) };
+        let copy = Self::of_post(None, false, drop);
+        copy.on_repeat(on_repeat);
+        // A result that this node cannot read may still be of use to the caller.
+        drop(copy.record_again(method, result.clone(), context));
+        copy.result().transpose().map(drop)
+    }
+
+    #[cfg(not(feature = "keys"))]
+    fn hand_over(&self, _: &Bytes, _: &DecodeContext) -> Result<(), SystemError> {
+        Ok(())
+    }
+
     #[cfg(feature = "keys")]
     fn convert(
         self: &Arc<Self>,
@@ -376,10 +415,22 @@ impl OnceReply {
     ) -> Result<(), String> {
         let (method, theirs) = (lock(&self.state).method, stored.try_get_u64_le().ok().and_then(schema_of));
         let (method, theirs) = method.zip(theirs).ok_or(UNDESCRIBED)?;
-        let (is_value, mut result) = Self::split(stored);
+        let (is_value, _) = Self::split(stored.clone());
         let written = method.types.schema(context).result_of(&theirs, is_value).map_err(|why| why.to_string())?;
-        let (names, context) = (crate::NameTable::at_end_of(&result), context.clone().with_written(written));
-        let convert = || (method.convert)(self.clone(), is_value, &mut result, &context);
+        self.record_again(method, stored, &context.clone().with_written(written))
+    }
+
+    /// Decodes a recorded result, and passes it to [`encode`](Self::encode).
+    #[cfg(feature = "keys")]
+    fn record_again(
+        self: &Arc<Self>,
+        method: ResultTypes,
+        recorded: Bytes,
+        context: &DecodeContext,
+    ) -> Result<(), String> {
+        let (is_value, mut result) = Self::split(recorded);
+        let names = crate::NameTable::at_end_of(&result);
+        let convert = || (method.convert)(self.clone(), is_value, &mut result, context);
         match crate::catch_panic(|| crate::NameTable::scope(names.as_ref(), convert)) {
             Ok(converted) => converted.map_err(|why| why.to_string()),
             Err(_) => Err("a `Deserialize` impl panicked".into()),

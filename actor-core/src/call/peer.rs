@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use crate::NodeId;
+use crate::{DecodeContext, NodeId};
 
 /// The node that a call came from: see [`Context::peer`](crate::Context::peer).
 #[derive(Clone)]
@@ -30,6 +30,9 @@ struct Values {
     own: AssertUnwindSafe<Vec<Box<dyn Any + Send + Sync>>>,
     earlier: Option<Arc<Self>>,
 }
+
+/// The context in which the references of a peer have to be decoded.
+struct ContextOfPeer(DecodeContext);
 
 /// The process at the other end of a Unix socket.
 #[doc(hidden)]
@@ -62,6 +65,13 @@ impl Peer {
     #[must_use]
     pub fn with_values(self, values: Vec<Box<dyn Any + Send + Sync>>) -> Self {
         Self { values: Some(Arc::new(Values { own: AssertUnwindSafe(values), earlier: self.values })), ..self }
+    }
+
+    /// Sets what [`context_of_caller`](crate::CallScope::context_of_caller) returns for the calls of this peer.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_context(self, context: DecodeContext) -> Self {
+        self.with_values(vec![Box::new(ContextOfPeer(context))])
     }
 
     /// Returns the node's id. A node gets a new one each time it starts.
@@ -123,6 +133,10 @@ impl Peer {
     pub fn value<T: 'static>(&self) -> Option<&T> {
         let all = std::iter::successors(self.values.as_deref(), |values| values.earlier.as_deref());
         all.flat_map(|values| values.own.iter().rev()).find_map(|value| value.downcast_ref())
+    }
+
+    pub(crate) fn context(&self) -> Option<&DecodeContext> {
+        self.value::<ContextOfPeer>().map(|context| &context.0)
     }
 }
 

@@ -267,6 +267,13 @@ impl CallScope {
         self.0.peer.as_ref()
     }
 
+    /// Returns the context for encoded values among the call's arguments, if the caller may not pass just any reference.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn context_of_caller(&self) -> Option<crate::DecodeContext> {
+        self.parent()?.peer()?.context().cloned()
+    }
+
     pub(crate) fn actor(&self) -> String {
         match &self.0.actor {
             ActorName::Here(actor) => actor.name(),

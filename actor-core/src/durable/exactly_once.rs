@@ -72,6 +72,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     /// If the method returns a [`Delegated`](crate::Delegated) reply that fails, its changes stay, and the call fails
     /// without being repeated.
     ///
+    /// A stored result keeps no actor alive. A reference in it works after a repetition if its actor still runs.
+    ///
     /// After an upgrade, a stored result is converted to the new types. If it does not fit them, a repeated call fails
     /// with [`SystemError::BadReply`], and does not run again.
     ///

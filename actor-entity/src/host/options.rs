@@ -92,6 +92,7 @@ impl<A> Entities<A> {
     /// Lets the node's guests call and watch entities of this type, and pass references to them.
     ///
     /// A guest can then name any key, so check it in the methods. It reaches an entity only at the node that runs it.
+    /// If it has not connected to that member of a cluster, its call fails at once with `Unauthorized`.
     #[must_use]
     pub fn open_to_guests(mut self) -> Self {
         self.settings.is_open_to_guests = true;

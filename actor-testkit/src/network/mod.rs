@@ -68,6 +68,8 @@ struct NetworkState {
     lines: BTreeMap<(String, String), Line>,
     /// The number of times that a node was started at each place.
     started: BTreeMap<String, u64>,
+    /// Places of the nodes whose addresses no other node is told, and that are told none.
+    clients: BTreeSet<String>,
     /// Places of paused nodes.
     paused: BTreeSet<String>,
     /// What suspends the tasks of the latest node at each place.

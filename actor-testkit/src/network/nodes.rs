@@ -1,11 +1,12 @@
 //! Starts the nodes of a simulated network.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorSystem, NodeId};
-use actor_transport::{Node, NodeBuilder};
+use actor_transport::{Address, Node, NodeBuilder};
+use actor_wire::lock;
 
-use super::{Network, freezer::Freezer, transport::SimulatedTransport};
+use super::{Network, freezer::Freezer, place, transport::SimulatedTransport};
 
 impl Network {
     /// Starts `N` nodes that know each other.
@@ -47,6 +48,9 @@ impl Network {
 
     /// Starts one more node. It and the existing nodes know each other.
     ///
+    /// A node becomes a guest when it dials a listener for guests. It and the others then forget the addresses of each other that they
+    /// have not used, so it reaches no more than a real guest does.
+    ///
     /// # Panics
     /// Outside a tokio runtime.
     pub async fn node(&self) -> Node {
@@ -83,6 +87,7 @@ impl Network {
         let (id, started) = {
             let mut state = self.lock();
             state.freezers.insert(name.clone(), freezer.clone());
+            state.clients.remove(&name);
             let id = NodeId::from_bits(u128::from(state.random.next()) << 64 | u128::from(state.random.next()));
             let started = state.started.entry(name.clone()).or_default();
             *started += 1;
@@ -92,21 +97,66 @@ impl Network {
             .id(id)
             .name(name.clone())
             .wrap_tasks(move |task| freezer.wrap(task))
-            .transport(SimulatedTransport { network: self.without_nodes(), name: name.clone(), started })
+            .transport(SimulatedTransport {
+                network: self.without_nodes(),
+                nodes: Arc::downgrade(&self.nodes),
+                name: name.clone(),
+                started,
+            })
             .listen(format!("sim://{name}"));
         #[allow(clippy::panic, reason = "a test that cannot set its nodes up has failed")]
         let node = build(builder).start().await.unwrap_or_else(|error| panic!("a node could not start: {error}"));
         let mut nodes = self.started_nodes();
         for other in &*nodes {
-            // A node refuses a guest with the id of a node that it knows.
-            for (told, of) in
-                [(&node, other), (other, &node)].into_iter().filter(|(told, _)| !told.listens_only_for_guests())
-            {
-                told.introduce(of.id(), of.addresses());
+            let is_client = self.lock().clients.contains(&place(other));
+            for (told, of) in [(&node, other), (other, &node)] {
+                introduce(told, of, is_client);
             }
         }
         nodes.push(node.unguarded());
         drop(nodes);
         node
+    }
+}
+
+/// Tells a node of another one. If one of the two is a guest, it learns no address.
+fn introduce(told: &Node, of: &Node, is_either_guest: bool) {
+    // A node refuses a guest with the id of a node that it knows.
+    let takes_guests = !told.addresses_for_guests().is_empty();
+    if takes_guests && (is_either_guest || ordinary_addresses(told).is_empty()) {
+        return;
+    }
+    let addresses = match ordinary_addresses(of) {
+        _ if is_either_guest => &[],
+        [] => of.addresses(),
+        ordinary => ordinary,
+    };
+    told.introduce(of.id(), addresses);
+}
+
+fn ordinary_addresses(node: &Node) -> &[Address] {
+    &node.addresses()[node.addresses_for_guests().len()..]
+}
+
+impl SimulatedTransport {
+    /// Makes this transport's node a guest if the address is one for guests.
+    ///
+    /// A real guest and the other nodes know nothing of each other, so their introductions are taken back.
+    pub(super) fn note_dial(&self, address: &Address) {
+        let Some(nodes) = self.nodes.upgrade() else { return };
+        let nodes = lock(&nodes);
+        if !nodes.iter().any(|node| node.addresses_for_guests().contains(address)) {
+            return;
+        }
+        let Some(guest) = nodes.iter().rfind(|node| place(node) == self.name) else { return };
+        if !self.network.lock().clients.insert(self.name.clone()) {
+            return;
+        }
+        for other in nodes.iter() {
+            other.forget_addresses(guest.id(), guest.addresses());
+            let mut unknown = other.addresses().to_vec();
+            unknown.retain(|known| known != address);
+            guest.forget_addresses(other.id(), &unknown);
+        }
     }
 }

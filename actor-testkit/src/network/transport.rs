@@ -4,12 +4,13 @@ use std::{
     collections::VecDeque,
     future::poll_fn,
     pin::Pin,
+    sync::{Mutex, Weak},
     task::{Context, Poll, Waker},
 };
 
 use actor_transport::{
     __private::{Carries, Halves, Proven},
-    Address, Connection, Listener, Receiver, Sender, Transport, TransportError,
+    Address, Connection, Listener, Node, Receiver, Sender, Transport, TransportError,
 };
 use actor_wire::wake;
 use async_trait::async_trait;
@@ -24,6 +25,8 @@ use super::{Network, NetworkState, cable::Cable, hesitant::hesitant};
 /// The transport of one node on the network, for addresses `sim://name`.
 pub(super) struct SimulatedTransport {
     pub(super) network: Network,
+    /// All nodes so far. A strong reference would let each node keep itself alive.
+    pub(super) nodes: Weak<Mutex<Vec<Node>>>,
     pub(super) name: String,
     /// The number of this node among those at its place. A node that has crashed cannot connect any more.
     pub(super) started: u64,
@@ -43,6 +46,7 @@ impl Transport for SimulatedTransport {
 
     /// Waits while the two nodes are partitioned, like a connection attempt over TCP.
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
+        self.note_dial(address);
         let to = address.rest();
         poll_fn(|cx| {
             let mut state = self.network.lock();

@@ -138,7 +138,10 @@ impl NodeBuilder {
     ///
     /// # Limits
     /// - A node that this one dials is never a guest, so two nodes cannot be each other's guests.
-    /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) at its connection.
+    /// - This node reaches a guest by the references that it has passed, or by a [`lookup`](Node::lookup) or a
+    ///   [`service`](Node::service) at its connection. A service that has other addresses, too, cannot send it references to
+    ///   the actors of guests.
+    /// - A guest of version 0.1.4 can pass an entity of a closed type back only for a minute.
     /// - A weak reference holds no right. Nor does a reference in a stream's item that stays unread for a minute.
     /// - While items of a guest's stream wait for their reader, the references that it drops still count for its limit.
     /// - For `exactly_once`, all guests together count as one user, and share their keys. So let them use random keys.

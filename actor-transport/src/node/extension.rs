@@ -136,6 +136,11 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
+    /// Returns `true` if the requests for this id go only to the connections of guests, which their aliases stand for.
+    fn leads_to_aliases(&self, id: &ActorId) -> bool {
+        false
+    }
+
     /// Called when the local actor with this id has ended.
     fn resign(&self, inner: &Inner, id: &ActorId) {}
 

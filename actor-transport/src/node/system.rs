@@ -78,7 +78,7 @@ impl ActorSystem for Node {
 
     #[inline]
     fn make_invocation_encoder_for(&self, target: &ActorId, _: &'static MethodInfo) -> NodeEncoder {
-        let references = self.guest_at(target.node()).map(|_| for_guest());
+        let references = if self.leads_to_guest(target) { Some(for_guest()) } else { None };
         NodeEncoder { references, body: EncodeBuffer::default(), failed: None }
     }
 

@@ -83,8 +83,7 @@ fn what_an_error_says_of_an_actor_or_address_is_the_reason_it_was_given() {
     assert!(unknown.to_string().starts_with("no actor 1.2: it has ended or never existed"));
     let elsewhere = SystemError::WrongNode { actor: "1.2".into(), why: "it is elsewhere".into() };
     assert_eq!(elsewhere.to_string(), "no actor 1.2 of this node: it is elsewhere");
-    let text =
-        |address: &str| SystemError::BadAddress { address: address.into(), why: "too far".into() }.to_string();
+    let text = |address: &str| SystemError::BadAddress { address: address.into(), why: "too far".into() }.to_string();
     assert_eq!(text("moon://1"), "`moon://1` is not an address this node can use: too far");
     assert_eq!(text(""), "too far");
 }

@@ -1,9 +1,12 @@
 //! What a guest can reach, and what it cannot.
 
+mod callbacks;
+mod errors;
 mod identity;
 mod limits;
 mod model;
 mod rights;
+mod simulated;
 
 use std::time::Duration;
 

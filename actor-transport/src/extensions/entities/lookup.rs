@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
 use actor_entity::EntityId;
-use actor_wire::compat::{ASK_THERE, StoreNews, is_about_entities};
+use actor_wire::compat::{ASK_THERE, ASK_THERE_IF_KNOWN, StoreNews, is_about_entities};
 
 use super::{
     names::{entity_named, not_hosted},
@@ -85,7 +85,8 @@ async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyL
                 };
                 tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
             }
-            Ok((ActorId::new(owner, ASK_THERE), None))
+            let instance = if link.guest.is_some() { ASK_THERE_IF_KNOWN } else { ASK_THERE };
+            Ok((ActorId::new(owner, instance), None))
         }
     }
 }

@@ -7,7 +7,10 @@ use std::{
 
 use actor_core::{ActorId, BoxFuture, Header, NodeId, SystemError};
 use actor_entity::EntityId;
-use actor_wire::{compat::ASK_THERE, lock, now};
+use actor_wire::{
+    compat::{ASK_THERE, ASK_THERE_IF_KNOWN},
+    lock, now,
+};
 use tokio::time::sleep;
 
 use super::{
@@ -177,6 +180,12 @@ impl Whereabouts {
                 return Ok(None);
             }
             node = actor.node();
+            if actor.instance() == ASK_THERE_IF_KNOWN
+                && inner.peers.attached(node).is_none()
+                && inner.peers.addresses(node).is_empty()
+            {
+                return Err(out_of_reach(&self.id));
+            }
         }
         Err(moving(&self.id))
     }
@@ -222,6 +231,15 @@ impl Drop for Whereabouts {
     fn drop(&mut self) {
         self.table.forget(&self.id.actor_id().node());
     }
+}
+
+/// Returns the error for an entity on a member whose address this node is not told.
+fn out_of_reach(id: &EntityId) -> SystemError {
+    let why = format!(
+        "{id} runs on another member of the cluster, and a guest reaches only the nodes that it has connected to; \
+         call the entity through an actor of the server"
+    );
+    SystemError::Unauthorized { why: why.into() }
 }
 
 /// The handle is a new one, because a link may keep the entity known, and so must not be kept by it.

@@ -118,6 +118,10 @@ impl Route for Services {
         Ok(())
     }
 
+    fn leads_to_aliases(&self, id: &ActorId) -> bool {
+        self.roles.get(id).is_some_and(|role| role.is_at_aliases)
+    }
+
     fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {
         Some(self.known(id).map(|role| role as _))
     }

@@ -24,6 +24,8 @@ pub(super) struct Role {
     pub(super) id: ActorId,
     pub(super) inner: Arc<Inner>,
     pub(super) addresses: Vec<Address>,
+    /// `true` if all addresses are connections of peers that this node knows by an alias.
+    pub(super) is_at_aliases: bool,
     /// Keeps the closure for which an address stands.
     closure: Option<Arc<Closure>>,
     pub(super) name: String,
@@ -73,6 +75,7 @@ impl Role {
             id,
             inner: inner.clone(),
             closure: addresses.first().and_then(|address| inner.connector.closures.get(address)),
+            is_at_aliases: inner.are_aliases(&addresses),
             addresses,
             name: name.into(),
             expected: Mutex::new(expected),

@@ -254,7 +254,9 @@ impl LentActors {
             let Some(loan) = loans.get_mut(id).filter(|loan| loan.version == *version) else { continue };
             if *holds {
                 // A guest may have released an earlier loan of the same actor.
-                (loan.check_at, loan.references) = (None, loan.references.max(1));
+                loan.references = loan.references.max(1);
+                // No release comes for an entity.
+                loan.check_at = if id.is_entity() { Some(later(now(), CHECK_PAUSE)) } else { None };
             } else {
                 gone.extend(loans.remove(id));
             }

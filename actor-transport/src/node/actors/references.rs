@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, EntityNames, Header, NameTable, NodeId, SystemError};
+use actor_core::{ActorId, CodecError, EncodeBuffer, EntityNames, Header, NameTable, NodeId, SystemError};
 use actor_wire::{now, runtime};
 use bytes::Bytes;
 
@@ -255,12 +255,30 @@ impl Link {
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         send_streams(self, streams, body)?;
+        let entities = self.entities_to_lend(&references);
         let mut names = EntityNames::default();
         for route in self.inner.extensions.routes() {
             route.send_references(self, &mut references, &mut names)?;
         }
         names.to_table().inspect(|table| body.put_slice(table.bytes()));
+        references.extend(entities);
         self.lend(references)
+    }
+
+    /// Prepares the peer for the references in a stored result, which `encode` writes once more.
+    pub(crate) fn pass_again(
+        &self,
+        encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>,
+    ) -> Result<(), Box<str>> {
+        let mut unsent = EncodeBuffer::new();
+        let (_, Some(mut references)) = noting(|| encode(&mut unsent)) else { return Ok(()) };
+        // A result for a guest has the ids that guests have claimed. Others may have those by now.
+        references.retain(|passed| match passed {
+            Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => !held.is_of_guest.load(Ordering::Relaxed),
+            Passed::Actor { keep, .. } => keep.is_some(),
+            _ => false,
+        });
+        self.pass_some(references, &mut unsent)
     }
 
     /// Keeps actors of this node alive for the peer, which is sent their plain ids.
@@ -383,7 +401,12 @@ pub(super) fn operations() -> [Handler; 3] {
 
 /// Tells the peer which actors this node still refers to. Queued messages may need the others, so they leave first.
 fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
-    let holds = |id| link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer()));
+    // References to entities are not counted. Strangers must not learn which entities are in use.
+    let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
+    let holds = |id: &ActorId| match link.inner.extensions.route(id) {
+        Some(route) if id.is_entity() => is_trusted && route.description(id).is_some(),
+        _ => link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer())),
+    };
     let answer: Vec<_> = actors.iter().map(holds).collect();
     if !answer.contains(&false) || !link.session.peek(Session::has_backlog) {
         return reply.send(Ok(answer));

@@ -165,14 +165,18 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
         _ => Some(Terminated::NoSuchActor),
     };
     if let Some(how) = how {
-        link.with(|session| session.terminated(instance, how));
+        tell_end(link, instance, how);
     }
 }
 
 /// Tells the peer which of the actors that it watches have ended.
 pub(crate) fn tell_ends(link: &Arc<Link>) {
-    let tell = |instance, how| link.with(|session| session.terminated(instance, how));
-    link.watches.tell_ended(|instance| end_waker(link, instance), tell);
+    link.watches.tell_ended(|instance| end_waker(link, instance), |instance, how| tell_end(link, instance, how));
+}
+
+fn tell_end(link: &Link, instance: u64, how: Terminated) {
+    let how = link.as_shown(how);
+    link.with(|session| session.terminated(instance, how));
 }
 
 fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {

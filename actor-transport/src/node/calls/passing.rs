@@ -9,7 +9,7 @@ use std::{
 };
 
 use actor_core::{ActorId, DecodeContext, EncodeBuffer, SystemError, catch_panic};
-use actor_wire::{Instant, now};
+use actor_wire::{Instant, conceal_addresses_if, now};
 
 use super::encoded::EncodedItems;
 use crate::{
@@ -251,6 +251,7 @@ pub(crate) fn is_noting() -> bool {
 /// Returns the notes with which a message for a guest begins.
 #[cold]
 pub(crate) fn for_guest() -> Vec<Passed> {
+    conceal_addresses_if(is_for_guest);
     vec![Passed::ForGuest]
 }
 

@@ -88,6 +88,8 @@ impl NodeReply {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
         });
+        let link = self.link.clone();
+        once.on_repeat(Box::new(move |encode| link.pass_again(encode)));
         self.origin = Origin::Once(once.clone());
         once
     }
@@ -160,6 +162,7 @@ impl NodeReply {
                     self.link.inner.kept.retire_name_number(self.instance);
                 }
                 self.link.no_longer_running(key);
+                let error = self.link.as_shown(error);
                 self.link.with(|session| session.reply(key, Reply::System(error)));
             }
             Origin::Once(once) => once.fail(error),

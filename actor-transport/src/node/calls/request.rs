@@ -35,7 +35,9 @@ impl Request {
         for passed in arguments.references.unwrap_or_default() {
             match passed {
                 Passed::Actor { id, keep } => actors.push((id, keep)),
-                stream => streams.push(stream),
+                Passed::Departing(_) => streams.push(passed),
+                // The other notes matter only while a message is encoded or decoded.
+                _ => {}
             }
         }
         let arguments = KeptArguments { body: arguments.body.keep(), actors, streams: Mutex::new(streams) };

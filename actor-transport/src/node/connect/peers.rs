@@ -412,6 +412,19 @@ impl Peers {
         lock(&self.table).named(node).learn_own(addresses);
     }
 
+    /// Forgets addresses of a node with which this one has had nothing to do.
+    pub(crate) fn forget_addresses(&self, node: NodeId, addresses: &[Address]) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node).filter(|peer| peer.is_unused()) {
+            peer.addresses.retain(|known| !addresses.contains(known));
+            peer.announced.retain(|known| !addresses.contains(known));
+        }
+    }
+
+    /// Forgets such a node if it has no address left.
+    pub(crate) fn forget_unless_reachable(&self, node: NodeId) {
+        lock(&self.table).retain(|id, peer| *id != node || !peer.is_unused() || !peer.addresses.is_empty());
+    }
+
     /// Records whether the node is a member of the cluster.
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);
@@ -520,6 +533,10 @@ impl PeerTable {
 }
 
 impl KnownNode {
+    fn is_unused(&self) -> bool {
+        self.sessions == 0 && self.link.is_none() && !self.is_member
+    }
+
     fn began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;

@@ -10,11 +10,15 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use actor_core::{ActorId, NodeId};
+use actor_core::{ActorId, EncodeBuffer, NodeId};
 use actor_wire::{lock, split_mix};
 
-use super::{Inner, Link, Node};
+use super::{
+    Inner, Link, Node,
+    calls::{operation::Payload, passing::noting_into},
+};
 use crate::{
+    Address,
     protocol::{PeerHello, Reject, SessionToken},
     weak_table::WeakTable,
 };
@@ -25,6 +29,8 @@ pub(crate) struct Guests {
     /// The latest guest with each id.
     by_id: WeakTable<NodeId, Guest>,
     pub(crate) by_alias: WeakTable<NodeId, Guest>,
+    /// Set once the program has made a service at a guest's connection. Until then, no call has to look for one.
+    has_services: AtomicBool,
 }
 
 /// A guest, over all its connections. Its links, the wait for its return and the references to its actors keep this alive.
@@ -83,11 +89,35 @@ impl Node {
         self.inner.dismiss_guest(guest)
     }
 
-    /// Returns `true` if the node has listeners, and all are for guests. For the testkit.
+    /// Returns the addresses at which guests connect. They are the first of the node's addresses. For the testkit.
     #[doc(hidden)]
     #[must_use]
-    pub fn listens_only_for_guests(&self) -> bool {
-        !self.addresses().is_empty() && self.inner.addresses_for(false).is_empty()
+    pub fn addresses_for_guests(&self) -> &[Address] {
+        self.inner.addresses_for(true)
+    }
+
+    /// Takes back addresses that this node was introduced to, unless it has used them. For the testkit.
+    #[doc(hidden)]
+    pub fn forget_addresses(&self, node: NodeId, addresses: &[Address]) {
+        self.inner.peers.forget_addresses(node, addresses);
+        // A guest with the id of a known node would be refused.
+        if !self.addresses_for_guests().is_empty() {
+            self.inner.peers.forget_unless_reachable(node);
+        }
+    }
+}
+
+impl Link {
+    /// Returns an error or an actor's end as the peer may see it. A guest learns no addresses from it.
+    pub(crate) fn as_shown<T: Payload>(&self, report: T) -> T {
+        let mut notes = self.first_notes();
+        if notes.is_none() {
+            return report;
+        }
+        // The addresses are left out while the report is encoded for a guest, which the session does too late.
+        let mut encoded = EncodeBuffer::new();
+        let written = noting_into(&mut notes, || report.write(&mut encoded));
+        written.and_then(|()| T::read(&encoded.into_bytes())).unwrap_or(report)
     }
 }
 

@@ -6,13 +6,16 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use actor_core::{ActorId, NodeId, SystemError};
+use actor_core::{ActorId, NodeId, Peer, SystemError};
 
 use super::Guest;
-use crate::node::{
-    HandleRole, Inner, Link, Node,
-    actors::lent::KeepAlive,
-    calls::passing::{Passed, is_for_guest},
+use crate::{
+    Address,
+    node::{
+        HandleRole, Inner, Link, Node,
+        actors::lent::KeepAlive,
+        calls::passing::{Passed, is_for_guest},
+    },
 };
 
 /// Takes the place of an id that a guest has guessed. Actors are counted from one, and do not get that far.
@@ -31,6 +34,15 @@ impl Node {
             HandleRole::CallsGuest(guest) if guest.node == node => Some(guest),
             _ => None,
         }
+    }
+
+    /// Returns `true` if a request for this id goes to a guest.
+    #[inline]
+    pub(crate) fn leads_to_guest(&self, target: &ActorId) -> bool {
+        let inner = &self.inner;
+        let is_service_of_guest = || inner.extensions.route(target).is_some_and(|route| route.leads_to_aliases(target));
+        self.guest_at(target.node()).is_some()
+            || (inner.guests.has_services.load(Ordering::Relaxed) && is_service_of_guest())
     }
 
     /// Returns the link to the node of one of this handle's actors, which is dialed if necessary.
@@ -75,7 +87,42 @@ impl Node {
     }
 }
 
+impl Inner {
+    /// Returns `true` if all addresses of a new service stand for connections of guests.
+    pub(crate) fn are_aliases(&self, addresses: &[Address]) -> bool {
+        let is_alias = |address| self.peer_at(address).is_some_and(|node| self.guests.by_alias.get(&node).is_some());
+        let are_aliases = addresses.iter().all(is_alias);
+        if are_aliases {
+            self.guests.has_services.store(true, Ordering::Relaxed);
+        }
+        are_aliases
+    }
+}
+
 impl Link {
+    /// Has a guest's references checked also where a method decodes them later, as a dynamic supervisor does.
+    pub(crate) fn with_check_of_references(&self, peer: Peer) -> Peer {
+        if self.guest.is_some() { peer.with_context(self.context.clone()) } else { peer }
+    }
+
+    /// Returns the entities in a message that a guest can pass back only if they are on loan to it.
+    pub(crate) fn entities_to_lend(&self, references: &[Passed]) -> Vec<Passed> {
+        if self.guest.is_none() {
+            return Vec::new();
+        }
+        let is_closed = |id| self.inner.extensions.route(id).is_some_and(|route| !route.is_open_to_guests(id));
+        let mut entities = Vec::new();
+        for passed in references {
+            if let Passed::Actor { id, keep } = passed
+                && id.is_entity()
+                && is_closed(id)
+            {
+                entities.push(Passed::Actor { id: *id, keep: keep.clone() });
+            }
+        }
+        entities
+    }
+
     /// Checks the id with which the peer has answered a look-up. A guest can name only its own actors.
     pub(crate) fn check_found(&self, id: ActorId) -> Result<ActorId, SystemError> {
         let is_own = id.node() == self.peer() && self.inner.extensions.route(&id).is_none();
@@ -92,7 +139,8 @@ fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Op
     if id.node() == inner.id {
         guest.may_reach(inner, id.instance()).then_some(None)
     } else if let Some(route) = inner.extensions.route(id) {
-        route.is_open_to_guests(id).then_some(None)
+        let is_lent = || !guest.has_left() && inner.lent.get(guest.node, id).is_some();
+        (route.is_open_to_guests(id) || is_lent()).then_some(None)
     } else if id.node() == guest.node {
         Some(Some(guest.clone()))
     } else {

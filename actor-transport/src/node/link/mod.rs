@@ -227,7 +227,7 @@ impl Link {
                 let peer =
                     Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
                         .with_values(terms.values);
-                let _ = self.caller.set(CallScope::of_peer(peer));
+                let _ = self.caller.set(CallScope::of_peer(self.with_check_of_references(peer)));
                 let _ = self.identity.set(identity);
                 session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
                 session.set_costly_writes(carries.has_costly_writes);

@@ -241,6 +241,9 @@ impl ItemSender {
             items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));
             Poll::Ready(())
         });
+        if let Some(Err(error)) = &mut items.end {
+            *error = link.as_shown(error.clone());
+        }
         if let Err(what) = link.pass(references, &mut items.body) {
             *items = OutgoingItems { end: Some(Err(SystemError::Overloaded { what })), ..OutgoingItems::default() };
         }

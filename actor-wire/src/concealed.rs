@@ -1,0 +1,53 @@
+//! Keeps the addresses of backends and stores out of the errors that strangers are sent.
+//!
+//! An error may be anywhere in a user's value, so this happens while its texts are serialized.
+
+use std::sync::OnceLock;
+
+use serde::Serializer;
+
+const NOT_SHOWN: &str = "(not shown)";
+
+static IS_CONCEALED: OnceLock<fn() -> bool> = OnceLock::new();
+
+/// Sets the function that returns `true` while this thread encodes a message for a stranger. Only the first call counts.
+pub fn conceal_addresses_if(is_for_stranger: fn() -> bool) {
+    IS_CONCEALED.get_or_init(|| is_for_stranger);
+}
+
+fn is_concealed() -> bool {
+    IS_CONCEALED.get().is_some_and(|is_concealed| is_concealed())
+}
+
+/// Writes a text that has nothing but addresses.
+pub(crate) fn place<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(if is_concealed() { "a backend" } else { text })
+}
+
+/// Writes the words of a transport, a store or a foreign service, which name hosts and files in any form.
+pub(crate) fn reason<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(if is_concealed() { "the reason stays on the server" } else { text })
+}
+
+/// Writes the reason for a refusal. That of a failed dial begins with an address. Any other one is meant for the caller.
+pub(crate) fn refusal<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    let is_of_dial = is_concealed() && address_start(text) == Some(0);
+    serializer.serialize_str(if is_of_dial { "a backend has refused the server" } else { text })
+}
+
+/// Writes a text that may quote another error. All that follows an address is left out, because it may name the host again.
+pub(crate) fn from_address_on<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    if is_concealed()
+        && let Some(start) = address_start(text)
+    {
+        return serializer.serialize_str(&[&text[..start], NOT_SHOWN].concat());
+    }
+    serializer.serialize_str(text)
+}
+
+/// Returns the position of the first address of the form `scheme://rest`.
+fn address_start(text: &str) -> Option<usize> {
+    let (before, _) = text.split_once("://")?;
+    let is_of_scheme = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '+' | '-' | '.');
+    Some(before.trim_end_matches(is_of_scheme).len())
+}
