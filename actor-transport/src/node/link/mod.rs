@@ -238,6 +238,7 @@ impl Link {
                 let peer =
                     Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
                         .with_values(terms.values);
+                let peer = self.with_check_of_references(peer);
                 let metadata = terms.user.iter().map(|user| compat::metadata_link(USER, &user.name)).collect();
                 let of_user = CallScope::from_links(metadata, Some(peer.clone()));
                 let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));

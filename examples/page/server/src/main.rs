@@ -38,7 +38,11 @@ impl Room for Lobby {
     fn say(&mut self, #[ctx] ctx: &Context<Self>, text: String) -> Result<(), String> {
         let user = ctx.metadata("user").ok_or("log in first")?;
         let line = format!("{user}: {text}");
-        self.screens.retain(|screen| screen.show(line.clone()).send().is_ok());
+        self.screens.retain(ActorRef::is_alive);
+        for screen in &self.screens {
+            // A slow page misses the line, but stays in the room.
+            let _ = screen.show(line.clone()).send();
+        }
         Ok(())
     }
 }
