@@ -12,16 +12,26 @@ use crate::attr;
 /// Returns the item for both values of its first open predicate, or `None` if it has none. `attribute` is the invocation
 /// of this macro.
 pub(crate) fn split(item: &mut Item, attribute: &TokenStream) -> Option<TokenStream> {
-    let has_hooks = matches!(item, Item::Impl(_));
-    let predicate = functions(item).into_iter().find_map(|(attributes, signature)| {
-        open(attributes, signature).or_else(|| of_hook(attributes).filter(|_| has_hooks))
-    })?;
-    let [with, without] = [true, false].map(|is_met| {
-        let mut item = item.clone();
-        Decision { predicate: predicate.to_string(), is_met }.item(&mut item);
-        item
-    });
+    let predicate = first_open_predicate(item)?;
+    let mut with = item.clone();
+    Decision { predicate: predicate.to_string(), is_met: true }.apply_to_item(&mut with);
+    let mut without = item.clone();
+    Decision { predicate: predicate.to_string(), is_met: false }.apply_to_item(&mut without);
     Some(quote!(#[cfg(#predicate)] #attribute #with #[cfg(not(#predicate))] #attribute #without))
+}
+
+/// Returns the first predicate on which it depends whether a function is distributed, is a hook, or takes the context.
+fn first_open_predicate(item: &mut Item) -> Option<TokenStream> {
+    let has_hooks = matches!(item, Item::Impl(_));
+    for (attributes, signature) in functions(item) {
+        if let Some(predicate) = predicate_of_own_attribute(attributes, signature) {
+            return Some(predicate);
+        }
+        if has_hooks && let Some(predicate) = condition_of_hook(attributes) {
+            return Some(predicate);
+        }
+    }
+    None
 }
 
 fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
@@ -40,8 +50,8 @@ fn functions(item: &mut Item) -> Vec<(&mut Vec<Attribute>, &mut Signature)> {
     functions
 }
 
-/// Returns a predicate that decides what a function is to this macro.
-fn open(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
+/// Returns the predicate of the first `#[cfg_attr(..)]` around an attribute of this macro, on a function or its inputs.
+fn predicate_of_own_attribute(attributes: &[Attribute], signature: &mut Signature) -> Option<TokenStream> {
     let first = |attributes: &[Attribute]| {
         let mut conditional = attributes.iter().filter_map(|attribute| attr::conditional(&attribute.meta));
         conditional.find(|(_, inner)| inner.iter().any(is_own)).map(|(predicate, _)| predicate)
@@ -56,34 +66,39 @@ fn is_own(meta: &Meta) -> bool {
         || attr::conditional(meta).is_some_and(|(_, inner)| inner.iter().any(is_own))
 }
 
-/// Returns the condition under which a hook exists. Methods keep theirs: the generated code repeats it.
-fn of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
+/// Returns the `#[cfg]` of a hook or of a method under `#[on_reply]`. That of a distributed method need not be decided:
+/// the generated code repeats it.
+fn condition_of_hook(attributes: &[Attribute]) -> Option<TokenStream> {
     let is_hook =
         |attribute| !attr::is_mark(attribute) && attr::OF_METHODS.iter().any(|name| attr::is(attribute, name));
-    attr::condition(attributes).filter(|_| attributes.iter().any(is_hook)).map(|condition| condition.0)
+    if !attributes.iter().any(is_hook) {
+        return None;
+    }
+    attr::condition(attributes).map(|condition| condition.0)
 }
 
-/// The value of one predicate.
+/// The value that one predicate is assumed to have. Predicates are compared by their text.
 struct Decision {
     predicate: String,
     is_met: bool,
 }
 
 impl Decision {
-    fn item(&self, item: &mut Item) {
+    fn apply_to_item(&self, item: &mut Item) {
         if let Item::Impl(item) = item {
             item.items.retain_mut(|item| match item {
                 ImplItem::Fn(function) => self.keeps(&mut function.attrs),
                 _ => true,
             });
         }
+        // The methods of a protocol and of its impls are distributed without a mark.
         let has_marks = matches!(item, Item::Impl(item) if item.trait_.is_none());
         for (attributes, signature) in functions(item) {
             let is_marked = |attributes: &[Attribute]| attributes.iter().any(|attribute| is_own(&attribute.meta));
             let was_marked = is_marked(attributes);
-            self.attributes(attributes);
+            self.apply_to_attributes(attributes);
             for of_input in attr::of_inputs(signature) {
-                self.attributes(of_input);
+                self.apply_to_attributes(of_input);
                 // The function is an ordinary one in this build, and its context an ordinary parameter.
                 if has_marks && was_marked && !is_marked(attributes) {
                     of_input.retain(|attribute| !is_own(&attribute.meta));
@@ -94,27 +109,30 @@ impl Decision {
 
     /// Returns `false` for a hook that does not exist, and removes the condition of one that does.
     fn keeps(&self, attributes: &mut Vec<Attribute>) -> bool {
-        if of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
+        if condition_of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
             return true;
         }
-        let without_conditions = |mut attribute: Attribute| {
-            let is_condition = |meta: &Meta| meta.path().is_ident("cfg");
+        let is_condition = |meta: &Meta| meta.path().is_ident("cfg");
+        for mut attribute in std::mem::take(attributes) {
             if let Some((predicate, mut inner)) = attr::conditional(&attribute.meta) {
                 inner.retain(|meta| !is_condition(meta));
                 attribute = parse_quote!(#[cfg_attr(#predicate, #(#inner),*)]);
             }
-            (!is_condition(&attribute.meta)).then_some(attribute)
-        };
-        *attributes = attributes.drain(..).filter_map(without_conditions).collect();
+            if !is_condition(&attribute.meta) {
+                attributes.push(attribute);
+            }
+        }
         self.is_met
     }
 
-    fn attributes(&self, attributes: &mut Vec<Attribute>) {
+    /// Replaces each `#[cfg_attr(..)]` with this predicate by the attributes within it, or by nothing.
+    fn apply_to_attributes(&self, attributes: &mut Vec<Attribute>) {
         for attribute in std::mem::take(attributes) {
             match attr::conditional(&attribute.meta) {
                 Some((predicate, inner)) if predicate.to_string() == self.predicate => {
-                    let inner = inner.into_iter().filter(|_| self.is_met);
-                    attributes.extend(inner.map(|meta| Attribute { meta, ..attribute.clone() }));
+                    if self.is_met {
+                        attributes.extend(inner.into_iter().map(|meta| Attribute { meta, ..attribute.clone() }));
+                    }
                 }
                 _ => attributes.push(attribute),
             }

@@ -1,11 +1,13 @@
 //! The model of an actor, built from an impl that was read and checked.
+//!
+//! An actor's *own impl* is the one without `extend` and without a trait. A *further impl* has `extend`.
 
 use proc_macro2::{Span, TokenStream};
 use syn::{Attribute, GenericParam, Generics, Ident, Lifetime, LitStr, Path, Type, Visibility};
 
-use crate::shape::Shape;
+use crate::shape::BorrowShape;
 
-/// An impl under `#[distributed_actor]`, or a protocol: a trait under it.
+/// An own impl, a further impl, or a protocol: a trait under `#[distributed_actor]`.
 pub(crate) struct Actor {
     /// The type of the impl, with its generics.
     pub(crate) ty: Type,
@@ -14,15 +16,15 @@ pub(crate) struct Actor {
     pub(crate) generics: Generics,
     pub(crate) options: ActorOptions,
     /// The condition under which the whole impl exists.
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<CfgCondition>,
     pub(crate) methods: Vec<Method>,
     /// The functions under `#[distributed(spawn)]`.
     pub(crate) constructors: Vec<Method>,
     /// The methods under `#[on_reply]`. The last parameter of each is its `result`, and not among its `arguments`.
-    pub(crate) replies: Vec<Method>,
+    pub(crate) reply_methods: Vec<Method>,
     /// At most one of each kind.
     pub(crate) hooks: Vec<Hook>,
-    /// The names of the methods that are not distributed.
+    /// The names of the methods that are not distributed. A call of one through a reference gets an error that says so.
     pub(crate) undistributed: Vec<Ident>,
     /// `true` for a trait. `ty` is then its trait object.
     pub(crate) is_protocol: bool,
@@ -30,13 +32,18 @@ pub(crate) struct Actor {
 
 impl Actor {
     /// Returns the parameters in which the instances of a protocol differ: all but its lifetime and its actor system.
+    ///
+    /// `Subscriber<u8>` is an instance of `Subscriber<E>`. An impl has no such parameters.
     pub(crate) fn instance_generics(&self) -> Generics {
+        if !self.is_protocol {
+            return Generics::default();
+        }
         let is_of_instance = |parameter: &&GenericParam| match parameter {
             GenericParam::Type(parameter) => !self.options.is_system(&parameter.ident),
             GenericParam::Const(_) => true,
             GenericParam::Lifetime(_) => false,
         };
-        let params = self.generics.params.iter().filter(|_| self.is_protocol).filter(is_of_instance).cloned().collect();
+        let params = self.generics.params.iter().filter(is_of_instance).cloned().collect();
         Generics { params, ..Generics::default() }
     }
 }
@@ -51,14 +58,14 @@ pub(crate) struct Implementation {
     pub(crate) ident: Ident,
     pub(crate) generics: Generics,
     pub(crate) options: ActorOptions,
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<CfgCondition>,
     /// `true` if one type of actor implements many instances of a generic protocol, as in `impl<E> Sink<E> for Log`.
     pub(crate) is_open: bool,
 }
 
 /// A method that the runtime calls.
 pub(crate) struct Hook {
-    pub(crate) when: When,
+    pub(crate) event: HookEvent,
     pub(crate) ident: Ident,
     pub(crate) asynchronous: bool,
     /// `true` under `#[on_stop(always)]`.
@@ -68,7 +75,7 @@ pub(crate) struct Hook {
 
 /// The event on which a hook is called.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum When {
+pub(crate) enum HookEvent {
     Start,
     Stop,
     Terminated,
@@ -105,6 +112,7 @@ impl ActorOptions {
 
 /// The option `complete` or `cancellable`.
 pub(crate) struct Cancellation {
+    /// The option as the user wrote it, for errors to point at.
     pub(crate) word: Ident,
     pub(crate) completes: bool,
 }
@@ -118,18 +126,18 @@ pub(crate) struct Method {
     pub(crate) asynchronous: Option<Span>,
     /// `false` if the body is known to have no await.
     pub(crate) may_await: bool,
-    pub(crate) receiver: Receiver,
+    pub(crate) receiver: SelfParameter,
     pub(crate) arguments: Vec<Argument>,
     pub(crate) lifetimes: Vec<Lifetime>,
     /// The type of the reply, in its owned form. `None` if the signature declares no return type.
     pub(crate) result: Option<Type>,
-    /// The shape of the declared return type, if that borrows.
-    pub(crate) returned: Option<Shape>,
+    /// The shape of the declared return type, if that borrows, as `&'static str` does.
+    pub(crate) returned: Option<BorrowShape>,
     /// `true` if the method returns its reply in a `Delegated<..>`.
     pub(crate) delegates: bool,
     /// The attributes that are copied to the proxy's method: docs and deprecation.
     pub(crate) attributes: Vec<Attribute>,
-    pub(crate) condition: Option<Condition>,
+    pub(crate) condition: Option<CfgCondition>,
 }
 
 /// The options of `#[distributed(..)]` or `#[local(..)]`.
@@ -142,6 +150,7 @@ pub(crate) struct MethodOptions {
     pub(crate) urgent: bool,
     /// The method that tells whether a call may run.
     pub(crate) when: Option<Ident>,
+    /// `true` if the user says that the return type is a `Result`, whatever its name.
     pub(crate) result: bool,
     /// `true` for a constructor.
     pub(crate) spawn: bool,
@@ -149,7 +158,7 @@ pub(crate) struct MethodOptions {
 
 /// The `self` parameter of a method.
 #[derive(Clone, Copy)]
-pub(crate) enum Receiver {
+pub(crate) enum SelfParameter {
     /// `&self`, and its position in the source.
     Shared(Span),
     /// `&mut self`
@@ -171,13 +180,13 @@ pub(crate) struct Parameter {
     pub(crate) name: Ident,
     /// The type that callers pass, and the method gets.
     pub(crate) declared: Type,
-    pub(crate) shape: Shape,
+    pub(crate) shape: BorrowShape,
     /// The owned type that travels.
     pub(crate) ty: Type,
 }
 
 /// The predicate of all `#[cfg(..)]` on an item.
-pub(crate) struct Condition(pub(crate) TokenStream);
+pub(crate) struct CfgCondition(pub(crate) TokenStream);
 
 impl Method {
     /// Returns the name, without `r#`.

@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::NodeId;
+use crate::{NodeId, concealed};
 
 /// The error of a call: the method's own error, or a failure of the system.
 ///
@@ -97,6 +97,7 @@ impl<E: Display, F: Display> Display for CallError<E, F> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Actor(error) => {
+                // With `{:#}`, some errors append their causes. Others only change their layout, which is not wanted.
                 let whole = format!("{error:#}");
                 let has_causes = whole.strip_prefix(&error.to_string()).is_some_and(|rest| rest.starts_with(": "));
                 if has_causes { f.write_str(&whole) } else { Display::fmt(error, f) }
@@ -169,6 +170,7 @@ pub enum SystemError {
     UnknownActor {
         /// The id that was called, as printed. If the actor could not start, or its node was dropped, that follows in
         /// parentheses.
+        #[serde(serialize_with = "concealed::from_address_on")]
         actor: Box<str>,
     },
     /// The actor has no method of this name. Not executed.
@@ -245,20 +247,23 @@ pub enum SystemError {
     #[error("cannot connect to {address}: {why}")]
     Connect {
         /// The address or addresses that were tried.
+        #[serde(serialize_with = "concealed::place")]
         address: Box<str>,
         /// The error of the last attempt.
+        #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
     },
     /// The peer is not allowed to make this call. Not executed.
     #[error("not authorized: {why}")]
     Unauthorized {
         /// The reason for the refusal.
+        #[serde(serialize_with = "concealed::refusal")]
         why: Box<str>,
     },
     /// The node that the reference points to has restarted, and its actors are gone. Not executed.
     ///
-    /// A client also assumes this if a load balancer leads it to the same wrong node 8 times in a row. Calls then fail until a
-    /// `lookup` reaches the wanted node again.
+    /// A client also assumes this if a load balancer leads it to the same wrong node 8 times in a row, and a web page after 2.
+    /// Calls then fail until a `lookup` reaches the wanted node again.
     #[error(
         "node {old} has been replaced by {new} at its address (look the name up again, or use `node.service`, whose \
          references outlive restarts); its actors are gone"
@@ -299,8 +304,10 @@ pub enum SystemError {
     #[error("{}", bad_address(.address, .why))]
     BadAddress {
         /// The text. If it is empty, `why` is the whole message.
+        #[serde(serialize_with = "concealed::from_address_on")]
         address: Box<str>,
         /// The reason why it cannot be used.
+        #[serde(serialize_with = "concealed::from_address_on")]
         why: Box<str>,
     },
     /// The limits of a node contradict each other. Nothing was started.
@@ -361,6 +368,7 @@ pub enum SystemError {
     #[error("{text}")]
     Opaque {
         /// The error, as displayed by its node.
+        #[serde(serialize_with = "concealed::from_address_on")]
         text: Box<str>,
     },
     /// The caller cancelled the call before it had ended. The method may have run.
@@ -380,6 +388,7 @@ pub enum SystemError {
     #[error("the actor could not start: {why}")]
     StartFailed {
         /// The reason and its causes, in words.
+        #[serde(serialize_with = "concealed::from_address_on")]
         why: Box<str>,
     },
     /// The actor's state could not be loaded from its store, or a change could not be saved there.
@@ -388,6 +397,7 @@ pub enum SystemError {
         /// The actor, as its type and its key.
         actor: Box<str>,
         /// The reason, in words.
+        #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
         /// `NotExecuted` if the call has changed nothing, `Unknown` if the store may have saved the change.
         outcome: Outcome,
@@ -398,6 +408,7 @@ pub enum SystemError {
         /// The method's mangled name.
         method: Box<str>,
         /// The service's own words.
+        #[serde(serialize_with = "concealed::reason")]
         why: Box<str>,
         /// `Unknown`, unless the service tells whether the method ran.
         outcome: Outcome,
@@ -467,9 +478,7 @@ impl SystemError {
             | Self::UnknownConstructor { .. } => Outcome::NotExecuted,
         }
     }
-}
 
-impl SystemError {
     /// Returns the name of the variant, for statistics.
     #[doc(hidden)]
     #[must_use]
@@ -485,13 +494,13 @@ impl SystemError {
         }
     }
 
-    /// Returns the error for a call of an actor that has ended by this cause. The wire has no field for the cause.
+    /// Returns the error for a call of an ended actor. The wire has no field for the `cause`, so it follows the id.
     #[doc(hidden)]
     pub fn ended_because(actor: &dyn fmt::Display, cause: &dyn fmt::Display) -> Self {
         Self::UnknownActor { actor: format!("{actor} ({cause})").into() }
     }
 
-    /// Returns this error for a call of which a part has run, so that its outcome is not `NotExecuted`.
+    /// Returns this error for a call that has partly run. If it says `NotExecuted`, it becomes `Unknown` or `Opaque`.
     #[doc(hidden)]
     pub fn after_execution(mut self) -> Self {
         if let Self::Deadline { outcome, .. } | Self::ActorStopped { outcome } | Self::Storage { outcome, .. } =
@@ -513,7 +522,8 @@ fn unless_explained(actor: &str) -> &'static str {
      `register` keeps it)"
 }
 
-/// Returns the limits that may have set a deadline. The wire has no field for which one it was, and none is usually that short.
+/// Returns a hint that names all settings that may have set a deadline, because the wire has no field for which one
+/// did. They are rarely below a second, so a shorter deadline gets no hint.
 fn limits_of_deadline(after: Duration) -> &'static str {
     if after < Duration::from_secs(1) {
         return "";
@@ -539,6 +549,7 @@ fn outcome_in_words(outcome: Outcome) -> &'static str {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub struct NetworkError {
     node: NodeId,
+    #[serde(serialize_with = "concealed::from_address_on")]
     why: Box<str>,
 }
 
@@ -579,7 +590,7 @@ impl Display for NetworkError {
     }
 }
 
-/// The node of a [`NetworkError`] that concerns none. Nodes draw their ids at random, or count them up.
+/// The node of a [`NetworkError`] without one. Real ids are random or counted up, so none is this close to the top.
 const NO_NODE: NodeId = NodeId::from_bits(u128::MAX - 0x6e6f_6e65);
 
 /// An alias of [`NetworkError`].
@@ -594,106 +605,4 @@ pub fn system_error<F: SystemFailure>(error: &F) -> SystemError {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_failure_says_whether_the_method_ran() {
-        use Outcome::{Executed, NotExecuted, Unknown};
-        // In the order of the enum.
-        let expected = [
-            ("UnknownActor", NotExecuted),
-            ("UnknownMethod", NotExecuted),
-            ("SignatureMismatch", NotExecuted),
-            ("BadArguments", NotExecuted),
-            ("Unencodable", NotExecuted),
-            ("Overloaded", NotExecuted),
-            ("ShuttingDown", NotExecuted),
-            ("Deadlock", NotExecuted),
-            ("ChainTooLong", NotExecuted),
-            ("MessageTooLarge", NotExecuted),
-            ("Connect", NotExecuted),
-            ("Unauthorized", NotExecuted),
-            ("NodeReplaced", NotExecuted),
-            ("UnknownName", NotExecuted),
-            ("NameTaken", NotExecuted),
-            ("UnknownNode", NotExecuted),
-            ("WrongType", NotExecuted),
-            ("BadAddress", NotExecuted),
-            ("BadLimits", NotExecuted),
-            // These two carry their outcome, which is `NotExecuted` in this test.
-            ("Deadline", NotExecuted),
-            ("ActorStopped", NotExecuted),
-            ("Network", Unknown),
-            ("Panicked", Executed),
-            ("BadReply", Executed),
-            ("ReplyTooLarge", Executed),
-            ("Opaque", Executed),
-            ("Cancelled", Unknown),
-            ("UnknownConstructor", NotExecuted),
-            ("StartFailed", Executed),
-            // These carry their outcome, too.
-            ("Storage", NotExecuted),
-            ("Service", NotExecuted),
-            ("WrongNode", NotExecuted),
-        ];
-        // A variant is encoded as its position and its fields, and zeros are valid fields of all types that occur.
-        let variant = |position: usize| {
-            let mut encoded = [0; 64];
-            encoded[0] = position as u8;
-            crate::Postcard::take_own::<SystemError>(&encoded).ok().map(|(error, _)| error)
-        };
-        for (position, (name, outcome)) in expected.into_iter().enumerate() {
-            let error = variant(position).unwrap();
-            assert!(format!("{error:?}").starts_with(name), "{error:?} is not {name}");
-            assert_eq!(error.outcome(), outcome, "{name}");
-        }
-        assert_eq!(variant(expected.len()), None, "a variant is missing in this test");
-        for outcome in [NotExecuted, Unknown, Executed] {
-            assert_eq!(SystemError::Deadline { after: Duration::ZERO, outcome }.outcome(), outcome);
-            assert_eq!(SystemError::ActorStopped { outcome }.outcome(), outcome);
-        }
-    }
-
-    #[test]
-    fn the_question_mark_converts_between_errors_of_calls_and_of_the_system() {
-        fn start() -> Result<(), SystemError> {
-            Err(SystemError::ShuttingDown)
-        }
-        fn call() -> Result<(), CallError> {
-            Ok(start()?)
-        }
-        fn call_with_an_error_of_its_own() -> Result<(), CallError<String>> {
-            Ok(start()?)
-        }
-        fn system() -> Result<(), SystemError> {
-            Ok(call()?)
-        }
-        assert_eq!(call(), Err(CallError::System(SystemError::ShuttingDown)));
-        assert_eq!(call_with_an_error_of_its_own(), Err(CallError::System(SystemError::ShuttingDown)));
-        assert_eq!(system(), Err(SystemError::ShuttingDown));
-    }
-
-    #[test]
-    fn what_an_error_says_of_an_actor_or_address_is_the_reason_it_was_given() {
-        let unknown = SystemError::UnknownActor { actor: "1.2".into() };
-        assert!(unknown.to_string().starts_with("no actor 1.2: it has ended or never existed"));
-        let elsewhere = SystemError::WrongNode { actor: "1.2".into(), why: "it is elsewhere".into() };
-        assert_eq!(elsewhere.to_string(), "no actor 1.2 of this node: it is elsewhere");
-        let text =
-            |address: &str| SystemError::BadAddress { address: address.into(), why: "too far".into() }.to_string();
-        assert_eq!(text("moon://1"), "`moon://1` is not an address this node can use: too far");
-        assert_eq!(text(""), "too far");
-    }
-
-    #[test]
-    fn connection_lost_is_an_alias_of_the_network_error() {
-        let lost: ConnectionLost = NetworkError::new(NodeId::from_bits(1), "reset");
-        assert_eq!(lost.node(), NodeId::from_bits(1));
-    }
-
-    #[test]
-    fn a_system_error_stays_small() {
-        assert!(std::mem::size_of::<SystemError>() <= 56, "{}", std::mem::size_of::<SystemError>());
-    }
-}
+mod tests;

@@ -23,6 +23,7 @@ mod ending_entities;
 mod finding_entities;
 mod frozen_owner;
 mod guest_entities;
+mod guest_references;
 mod guide_system;
 mod handshakes;
 mod limits;
@@ -42,6 +43,7 @@ mod together;
 mod types;
 #[cfg(unix)]
 mod unix;
+mod user_entities;
 mod ways;
 mod websocket;
 mod zoo;

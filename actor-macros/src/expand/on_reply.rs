@@ -5,7 +5,7 @@ use quote::quote;
 
 use super::{
     assertions, borrowing,
-    common::{Common, Names, declare_marker},
+    common::{Common, MethodNames, declare_marker},
     info, method, reply,
 };
 use crate::{attr, model::Method, tokens};
@@ -14,11 +14,16 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let Method { visibility, attributes, condition, .. } = method;
     let attributes = attr::repeated(attributes);
-    let Names { marker, info: info_name, .. } = Names::of(method);
+    let MethodNames { marker, info: info_name, .. } = MethodNames::of(method);
     let (declared, _, bounds) = bounded.split_for_impl();
-    let (info, checks) = (info::expand(common, &quote!(0), method), assertions::expand(common, method));
-    let (types, (generics, parameters, arguments)) = (common.arguments(method), borrowing::taken(common, method));
-    let (reply, result, body) = (reply::reply(common, method), reply::declared(common, method), body(common, method));
+    // Such a method is in no dispatch table, so its position has no meaning.
+    let info = info::expand(common, &quote!(0), method);
+    let checks = assertions::expand(common, method);
+    let types = common.arguments(method);
+    let (generics, parameters, arguments) = borrowing::caller_side(common, method);
+    let reply = reply::reply(common, method);
+    let result = reply::declared(common, method);
+    let body = body(common, method);
     let function = tokens::ident(&format!("reply_{}", method.name()), method.ident.span());
     let declaration = declare_marker(common, method);
     quote! {
@@ -56,11 +61,12 @@ pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
 /// Generates the item of the `DistributedActor` impl that lists these methods.
 pub(crate) fn table(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, actor, .. } = common;
-    if actor.replies.is_empty() {
+    if actor.reply_methods.is_empty() {
         return TokenStream::new();
     }
-    let entries = actor.replies.iter().map(|method| {
-        let (condition, Names { marker, .. }) = (&method.condition, Names::of(method));
+    let entries = actor.reply_methods.iter().map(|method| {
+        let condition = &method.condition;
+        let MethodNames { marker, .. } = MethodNames::of(method);
         quote!(#condition &const { #support::ReplyEntry::<#checked>::of::<#marker>() })
     });
     quote! {
@@ -71,10 +77,12 @@ pub(crate) fn table(common: &Common<'_>) -> TokenStream {
 }
 
 fn body(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (ty, ident) = (&common.ty, &method.ident);
+    let ty = &common.ty;
+    let ident = &method.ident;
     let names: Vec<_> = (0..method.parameters().count()).map(method::argument).collect();
     let arguments = method::arguments(common, method);
-    let (lent, wait) = (method::lent(common, method), method.asynchronous.map(|_| quote!(.await)));
+    let lent = method::lent(common, method);
+    let wait = method::wait(method);
     quote! {
         let (#(#names,)*) = __arguments;
         ::std::boxed::Box::pin(async move { #lent <#ty>::#ident(__actor #(, #arguments)*, __result) #wait })

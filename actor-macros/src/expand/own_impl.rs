@@ -1,7 +1,11 @@
 //! Expands what makes an impl the actor's own: its checks, and what the actor's other impls need to know of it.
 //!
-//! A second impl without `extend` would conflict with the first in each of its traits. So if an earlier impl was for a
-//! type of the same name, this one implements them only if the compiler finds that it is another type.
+//! A second impl without `extend` is a mistake, and would conflict with the first in each of its traits. To get one
+//! clear error instead, an impl that [may be a second one](Common::may_be_second_impl) implements them only if
+//! `__IS_ONLY` holds, that is, if the compiler finds that the earlier impls were for other types.
+//!
+//! A check is a constant that has no value if it fails. `__IS_PLACED` checks that this is the only own impl.
+//! `__IS_SOUND` checks that, and that the state is `Send`.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{quote, quote_spanned};
@@ -9,7 +13,7 @@ use quote::{quote, quote_spanned};
 use super::{
     common::{Common, allow},
     info,
-    numbers::{self, Series},
+    numbers::{self, ImplSeries},
 };
 use crate::tokens;
 
@@ -18,11 +22,14 @@ pub(crate) fn checks(common: &Common<'_>) -> TokenStream {
     let Some(number) = common.number else { return TokenStream::new() };
     let Common { support, ty, actor, .. } = common;
     let at = actor.ident.span();
-    let (here, state) = (tokens::located(support.clone(), at), tokens::located(ty.clone(), at));
-    let (mut is_only, mut choice) = (None, None);
+    let here = tokens::located(support.clone(), at);
+    let state = tokens::located(ty.clone(), at);
+    let mut is_only = None;
+    let mut choice = None;
     if number > 0 {
         let earlier = numbers::earlier(support, ty, &quote!(IS_OWN_IMPL), number);
-        let (flag, declaration) = (tokens::ident("__IS_ONLY", at), numbers::choice(support, ty));
+        let flag = tokens::ident("__IS_ONLY", at);
+        let declaration = numbers::choice(support, ty);
         let check = quote_spanned!(at=> #here::assert_only_impl::<#state, #here::Flag<#flag>>());
         is_only = Some(quote!(let _: [(); __IS_PLACED as ::core::primitive::usize];));
         let failed_part = failed_part(common);
@@ -54,9 +61,9 @@ fn failed_part(common: &Common<'_>) -> TokenStream {
     if tokens::has_arguments(&actor.ty) {
         return TokenStream::new();
     }
-    let number = numbers::number(&actor.ident, Series::Parts, "");
-    let (index, second) =
-        (numbers::earlier(support, ty, &quote!(IS_PART), number), numbers::chosen(support, &quote!(!__IS_ONLY)));
+    let number = numbers::number(&actor.ident, ImplSeries::Parts, "");
+    let index = numbers::earlier(support, ty, &quote!(IS_PART), number);
+    let second = numbers::chosen(support, &quote!(!__IS_ONLY));
     quote! {
         const __INDEX: ::core::primitive::usize = #index;
 
@@ -78,18 +85,20 @@ fn own_impl_info(common: &Common<'_>) -> TokenStream {
     if tokens::has_arguments(&actor.ty) {
         return TokenStream::new();
     }
-    let (name, prefix, length) = (tokens::plain_name(&actor.ident), info::prefix(actor), info::count(&actor.methods));
+    let name = tokens::plain_name(&actor.ident);
+    let prefix = info::prefix(actor);
+    let length = info::count(&actor.methods);
     let completes = match actor.options.cancellation.as_ref().map(|choice| choice.completes) {
         Some(completes) => quote!(::core::option::Option::Some(#completes)),
         None => quote!(::core::option::Option::None),
     };
-    let (holds, bound) = match common.number {
-        Some(1..) => (
-            quote!(trait __Holds {} impl __Holds for #support::Flag<true> {}),
-            quote!(where for<'__any> #support::Flag<__IS_ONLY>: __Holds),
-        ),
-        _ => Default::default(),
-    };
+    // Two inherent constants of one name would be a further error, so that of a second impl gets a bound that fails.
+    let mut holds = TokenStream::new();
+    let mut bound = TokenStream::new();
+    if common.may_be_second_impl() {
+        holds = quote!(trait __Holds {} impl __Holds for #support::Flag<true> {});
+        bound = quote!(where for<'__any> #support::Flag<__IS_ONLY>: __Holds);
+    }
     quote! {
         #holds
         #[automatically_derived]
@@ -114,7 +123,9 @@ pub(crate) fn one_generic_impl(common: &Common<'_>) -> TokenStream {
     let name = format!("__put_all_distributed_methods_of_{}_into_one_impl", tokens::plain_name(&common.actor.ident));
     let name = tokens::ident(&name, Span::call_site());
     let (declared, _, bounds) = common.generics.split_for_impl();
-    let (ty, condition, allow) = (&common.ty, &common.actor.condition, allow());
+    let ty = &common.ty;
+    let condition = &common.actor.condition;
+    let allow = allow();
     quote! {
         #condition
         #allow

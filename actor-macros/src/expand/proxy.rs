@@ -11,11 +11,13 @@ use super::{
 };
 use crate::{attr, model::Method, tokens};
 
+/// Generates the proxy's type. It stands beside the user's item, so that users can name it.
 pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, proxy, generics, actor, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
     let doc = format!(" The distributed methods of `{}`, which are called through its references.", actor.ident);
-    let (condition, allow) = (&actor.condition, allow());
+    let condition = &actor.condition;
+    let allow = allow();
     let Some(module) = module(common) else {
         return quote! {
             #condition
@@ -48,19 +50,23 @@ fn module(common: &Common<'_>) -> Option<Ident> {
     Some(tokens::ident(&format!("__{}{number}", common.proxy), common.proxy.span()))
 }
 
+/// Generates the proxy's impls and methods, and the impl of `Callable` that names it.
 pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, checked, proxy, generics, bounded, actor, .. } = common;
     let (declared, arguments, bounds) = generics.split_for_impl();
     let (_, _, codec_bounds) = bounded.split_for_impl();
     let methods = actor.methods.iter().map(|method| self::method(common, method, &quote!(self.0), None));
-    let (field, proxy) = match module(common) {
-        Some(module) => {
-            (quote!(impl #module::__Field for () { type Type = #support::Target<#ty>; }), quote!(#module::#proxy))
-        }
-        None => (TokenStream::new(), quote!(#proxy #arguments)),
+    let module = module(common);
+    // The proxy's module cannot name the actor's type, so the type of its field is filled in from here.
+    let field =
+        module.as_ref().map(|module| quote!(impl #module::__Field for () { type Type = #support::Target<#ty>; }));
+    let proxy = match &module {
+        Some(module) => quote!(#module::#proxy),
+        None => quote!(#proxy #arguments),
     };
-    let (callable, stand_ins) = (callable(common, &proxy), stand_ins(common, generics, &proxy));
-    let deref = chain::deref(common, generics, &proxy, (ty, &common.chain), &quote!(&self.0));
+    let callable = callable(common, &proxy);
+    let stand_ins = stand_ins(common, generics, &proxy);
+    let deref = chain::deref(common, generics, &proxy, ty, &common.chain, &quote!(&self.0));
     quote! {
         #field
         #callable
@@ -88,15 +94,21 @@ pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
 fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let Common { support, implementor, generics, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();
-    let (message, called) = (message::name(common), table::called(common));
+    let message = message::name(common);
+    let called = table::called(common);
     let instance = instance::of_protocol(common);
-    let ((system_name, system), (context_name, context)) = match common.number {
-        Some(1..) => (
-            numbers::public_name(support, &quote!(__System), &common.system),
-            numbers::public_name(support, &quote!(__Context), &quote!(#support::Context<#implementor>)),
-        ),
-        _ => ((TokenStream::new(), common.system.clone()), (TokenStream::new(), common.context.clone())),
+    // rustc takes an impl for the chosen type to be public, and the actor or its system may be private.
+    let name_of = |name: TokenStream, ty: &TokenStream| {
+        if common.may_be_second_impl() {
+            numbers::public_name(support, &name, ty)
+        } else {
+            (TokenStream::new(), ty.clone())
+        }
     };
+    let (system_name, system) = name_of(quote!(__System), &common.system);
+    let context =
+        if common.may_be_second_impl() { quote!(#support::Context<#implementor>) } else { common.context.clone() };
+    let (context_name, context) = name_of(quote!(__Context), &context);
     quote! {
         #system_name
         #context_name
@@ -113,7 +125,8 @@ fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     }
 }
 
-/// Generates the function that calls `method` on `target`. That is of `common.ty`, unless `called` names a generic actor.
+/// Generates the function that calls `method` on `target`. In the view of a protocol, `called` is the generic parameter
+/// for the type that is called. Elsewhere that type is `common.ty`.
 ///
 /// In the view of a generic protocol, the function has the protocol's parameters. So a call selects one of the actor's
 /// instances by its arguments.
@@ -126,27 +139,29 @@ pub(crate) fn method(
     let support = &common.support;
     let Method { visibility, attributes, condition, .. } = method;
     let attributes = attr::repeated(attributes);
-    let ident = tokens::borrowed(&method.ident);
-    let (mut generics, parameters, tuple) = borrowing::taken(common, method);
+    let ident = tokens::repeated_ident(&method.ident);
+    let (mut generics, parameters, tuple) = borrowing::caller_side(common, method);
     let arguments = common.arguments_value(method, tuple);
-    let (marker, ty, bounds) = match called {
-        None => (common.marker(method), &common.ty, None),
-        Some(called) => {
-            let marker = common.marker_of(method, &quote!(#support::KindOf<#called>));
-            let types = method.parameters().map(|parameter| &parameter.ty);
-            let types = common.arguments_type(method, quote!((#(#types,)*)));
-            let mut bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
-            if common.instance.is_some() {
-                let (system, lifetimes) = (&common.system, &method.lifetimes);
-                let mut own = common.of_codec.clone();
-                own.params.extend(lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
-                let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
-                bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
-                generics = own.split_for_impl().0.into_token_stream();
-            }
-            (marker, called, Some(bounds))
-        }
+    let ty = called.unwrap_or(&common.ty);
+    let marker = match called {
+        None => common.marker(method),
+        Some(called) => common.marker_of(method, &quote!(#support::KindOf<#called>)),
     };
+    let mut bounds = TokenStream::new();
+    if let Some(called) = called {
+        let types = method.parameters().map(|parameter| &parameter.ty);
+        let types = common.arguments_type(method, quote!((#(#types,)*)));
+        bounds = quote!(where #marker: #support::Method<#called, Args = #types>);
+        if common.instance.is_some() {
+            let system = &common.system;
+            let mut own = common.codec_generics.clone();
+            own.params.extend(method.lifetimes.iter().map(|lifetime| -> GenericParam { parse_quote!(#lifetime) }));
+            let predicates = own.where_clause.iter().flat_map(|clause| &clause.predicates);
+            bounds.extend(quote!(, #called: #support::Callable<System = #system> #(, #predicates)*));
+            let (declared, _, _) = own.split_for_impl();
+            generics = declared.into_token_stream();
+        }
+    }
     quote! {
         #attributes
         #condition
@@ -156,7 +171,8 @@ pub(crate) fn method(
     }
 }
 
-/// Generates stand-ins for the methods that are not distributed. Their bound never holds, and explains why.
+/// Generates stand-ins for the methods that are not distributed. Their bound never holds, and its error tells the
+/// caller to add `#[distributed]`.
 pub(crate) fn stand_ins(common: &Common<'_>, generics: &Generics, proxy: &TokenStream) -> TokenStream {
     let Common { support, ty, actor, .. } = common;
     if actor.undistributed.is_empty() {
@@ -166,7 +182,7 @@ pub(crate) fn stand_ins(common: &Common<'_>, generics: &Generics, proxy: &TokenS
     let bound = parse_quote!(for<'__any> #support::ActorRef<#ty>: #support::PutDistributedOnTheMethod<#ty>);
     generics.make_where_clause().predicates.push(bound);
     let (declared, _, bounds) = generics.split_for_impl();
-    let names = actor.undistributed.iter().map(tokens::borrowed);
+    let names = actor.undistributed.iter().map(tokens::repeated_ident);
     quote! {
         #[doc(hidden)]
         impl #declared #proxy #bounds {

@@ -1,10 +1,15 @@
 //! What a guest can reach, and what it cannot.
 
+mod callbacks;
+mod dials;
+mod errors;
 mod identity;
 mod limits;
 mod model;
 mod rights;
 mod rounds;
+mod simulated;
+mod users;
 
 use std::time::Duration;
 

@@ -11,7 +11,10 @@ use std::{
 
 use actor_core::{ActorId, NodeId, SystemError};
 use actor_entity::EntityId;
-use actor_wire::{compat::ASK_THERE, lock};
+use actor_wire::{
+    compat::{ASK_THERE, ASK_THERE_IF_KNOWN},
+    lock,
+};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 
 use super::names::{look_up_name, not_hosted};
@@ -127,7 +130,7 @@ impl Guesses {
 
 /// Releases the answer to a look-up, whose actor `peer` keeps alive for this node.
 pub(super) fn release_found(inner: &Arc<Inner>, peer: NodeId, found: &ActorId) {
-    if found.node() == peer && found.instance() != ASK_THERE {
+    if found.node() == peer && ![ASK_THERE, ASK_THERE_IF_KNOWN].contains(&found.instance()) {
         drop(inner.hold_from(peer, found));
     }
 }
@@ -139,8 +142,7 @@ pub(super) fn is_final(error: &SystemError) -> bool {
 
 /// Returns the peers that may know of entities: first the connected ones, and then by id.
 pub(super) fn peers_to_ask(inner: &Inner) -> Vec<PeerInfo> {
-    let mut peers = inner.peers.list();
-    peers.retain(|peer| peer.id != inner.id && inner.guest(peer.id).is_none());
+    let mut peers = inner.trusted_peers();
     peers.sort_by_key(|peer| (!peer.connected, peer.id));
     peers
 }
