@@ -8,6 +8,7 @@ use crate::{
 const EXTENSION_LOOPBACK: u64 = 5;
 const EXTENSION_CHECKSUM: u64 = 6;
 const EXTENSION_TOKEN: u64 = 7;
+const EXTENSION_USER: u64 = 9;
 
 /// Random bits by which one side of a session can later prove that it has lost that session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +28,8 @@ pub struct ConnectionFacts {
     pub needs_checksum: bool,
     /// The sender's token for the session that begins.
     pub token: Option<SessionToken>,
+    /// For an acceptor: a hash of the user that it gives to the connection, or 0 if there is none.
+    pub user: Option<u64>,
 }
 
 impl ConnectionFacts {
@@ -36,7 +39,10 @@ impl ConnectionFacts {
             EXTENSION_LOOPBACK if self.loopback.is_none() => self.loopback = Some(LoopbackPorts::read(value)?),
             EXTENSION_CHECKSUM if !self.needs_checksum => self.needs_checksum = true,
             EXTENSION_TOKEN if self.token.is_none() => self.token = Some(SessionToken::read(value)?),
-            EXTENSION_LOOPBACK | EXTENSION_CHECKSUM | EXTENSION_TOKEN => return Err(Malformed("repeated extension")),
+            EXTENSION_USER if self.user.is_none() => self.user = Some(value.u64("user")?),
+            EXTENSION_LOOPBACK | EXTENSION_CHECKSUM | EXTENSION_TOKEN | EXTENSION_USER => {
+                return Err(Malformed("repeated extension"));
+            }
             _ => _ = value.rest(),
         }
         Ok(())
@@ -54,6 +60,10 @@ impl ConnectionFacts {
         if let Some(token) = self.token {
             out.put_varint(EXTENSION_TOKEN);
             out.put_bytes(&token.to_bytes());
+        }
+        if let Some(user) = self.user {
+            out.put_varint(EXTENSION_USER);
+            out.put_bytes(&user.to_le_bytes());
         }
     }
 }

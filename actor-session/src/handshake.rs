@@ -243,6 +243,12 @@ impl Handshake {
         }
     }
 
+    /// Has the answer of an acceptor say which [user](ConnectionFacts::user) the connection has.
+    #[doc(hidden)]
+    pub fn announce_user(&mut self, user: u64) {
+        self.connection.user = Some(user);
+    }
+
     /// Accepts the connection. The session can begin once the bytes from [`transmit`](Self::transmit) are sent.
     ///
     /// # Errors

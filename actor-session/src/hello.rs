@@ -103,7 +103,7 @@ pub mod feature {
     pub const PACKED: u64 = 1 << 8;
     /// The node accepts a reserve of credit beyond its inbound bytes, with which its peer fills a long path.
     pub(crate) const RESERVE: u64 = 1 << 9;
-    /// Concerns one connection. Its dialer must not use the login of another one, or its acceptor gives it a user.
+    /// Concerns one connection: its dialer must not use the login of another one.
     #[doc(hidden)]
     pub const LOGIN: u64 = 1 << 12;
     /// The features that a node with the default limits announces.

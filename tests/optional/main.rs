@@ -15,6 +15,8 @@ mod other_process;
 mod support;
 #[path = "../support/switch.rs"]
 mod switch;
+#[path = "../support/tab.rs"]
+mod tab;
 
 mod client_simulation;
 mod contract_protobuf;

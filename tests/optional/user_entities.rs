@@ -9,6 +9,8 @@ use distributed_actor::{
 use serde::{Deserialize, Serialize};
 use tokio::{io::duplex, time::sleep};
 
+use crate::tab::Tab;
+
 const KEYS_MAX: usize = 5;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -25,6 +27,13 @@ impl Account {
         }
         self.0 += 1;
         Ok((user.into(), self.0))
+    }
+
+    #[distributed]
+    async fn order_slowly(&mut self) -> u32 {
+        sleep(Duration::from_secs(1)).await;
+        self.0 += 1;
+        self.0
     }
 
     #[distributed]
@@ -85,6 +94,58 @@ async fn a_user_neither_reads_the_result_for_the_key_of_another_nor_fills_its_li
     // Her other devices have her keys.
     let (_phone, on_phone) = account_of(&server, Some("anna")).await;
     assert_eq!(order(&on_phone, 0).await, Ok(("anna".into(), 1)));
+}
+
+struct Door;
+
+#[distributed_actor]
+impl Door {
+    #[distributed]
+    fn knock(&self) {}
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_whose_reply_was_lost_is_repeated_only_as_its_own_user() {
+    for next in ["anna", "bert"] {
+        let server = server().await;
+        server.register("door", &server.spawn(Door)).unwrap();
+        let client = Node::builder().start().await.unwrap();
+        let tab = Tab::new(&server, "anna");
+        let door: ActorRef<Door> = client.service(tab.dial.clone(), "door").unwrap();
+        door.knock().await.unwrap();
+        let account: ActorRef<Account> = client.entity("anna");
+        let log_in = async {
+            sleep(Duration::from_millis(100)).await;
+            tab.jar().user = Some(next);
+            tab.cut();
+        };
+        let (result, ()) = tokio::join!(account.order_slowly().exactly_once(), log_in);
+        match result {
+            Ok(count) => assert_eq!((next, count), ("anna", 1)),
+            Err(error) => assert!(next == "bert" && error.to_string().contains("another user"), "{error}"),
+        }
+        assert_eq!(order(&account, 0).await, Ok((next.into(), 2)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_waits_for_a_given_connection_runs_only_as_its_own_user() {
+    for next in ["anna", "bert"] {
+        let server = server().await;
+        let (client, account) = account_of(&server, Some("anna")).await;
+        assert_eq!(order(&account, 0).await, Ok(("anna".into(), 1)));
+        server.dismiss_user("anna");
+        sleep(Duration::from_secs(1)).await;
+        let come_back = async {
+            sleep(Duration::from_secs(2)).await;
+            log_in(&server, &client, Some(next)).await;
+        };
+        match tokio::join!(order(&account, 1), come_back).0 {
+            Ok((user, _)) => assert_eq!([&user, next], ["anna"; 2]),
+            Err(error) => assert!(next == "bert" && error.to_string().contains("another user"), "{error}"),
+        }
+        assert_eq!(order(&account, 2).await.unwrap().0, next);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -76,7 +76,7 @@ impl Carries {
 
     /// Returns what a hello says about such a connection.
     pub(crate) fn facts(self, token: SessionToken) -> ConnectionFacts {
-        ConnectionFacts { loopback: self.loopback, needs_checksum: self.checksum, token: Some(token) }
+        ConnectionFacts { loopback: self.loopback, needs_checksum: self.checksum, token: Some(token), user: None }
     }
 
     /// Returns a connection that needs no further setup.

@@ -9,6 +9,7 @@ mod model;
 mod rights;
 mod simulated;
 mod users;
+mod waiting;
 
 use std::time::Duration;
 

@@ -87,6 +87,24 @@ impl Seat {
         self.visitor.shop = self.visitor.node.service(self.visitor.tab.dial.clone(), "shop").unwrap();
     }
 
+    /// Makes a call in an outage, at whose end this user has the cookie.
+    async fn wait_through_login(&mut self, user: &'static str, place: &str) {
+        let shop = self.visitor.shop.clone();
+        let maker = self.user;
+        self.visitor.tab.jar().is_offline = true;
+        self.visitor.tab.cut();
+        settle().await;
+        let log_in = async {
+            settle().await;
+            self.set_user(Some(user));
+            self.visitor.tab.jar().is_offline = false;
+        };
+        match tokio::join!(user_at(&shop), log_in).0 {
+            Ok(ran_as) => assert_eq!(Some(&*ran_as), maker, "{place}"),
+            Err(error) => assert!(maker != Some(user), "{place}: {error}"),
+        }
+    }
+
     async fn check(&self, place: &str) {
         let ran_as = user_at(&self.visitor.shop).await;
         match self.user {
@@ -131,7 +149,7 @@ async fn each_call_runs_as_its_user_and_no_login_or_logout_touches_the_calls_of_
                 }
             }
             let seat = &mut seats[number];
-            match (random >> 16) % 7 {
+            match (random >> 16) % 8 {
                 0 | 1 if seat.user.is_some() => seat.own.push(seat.visitor.cart_and_callback(&scene).await),
                 2 => seat.visitor.tab.cut(),
                 3 => seat.replace_dial(&scene, user),
@@ -148,6 +166,7 @@ async fn each_call_runs_as_its_user_and_no_login_or_logout_touches_the_calls_of_
                     scene.server.dismiss_user(user);
                     seats[number].visitor.tab.jar().is_offline = false;
                 }
+                7 if seat.user.is_some() => seat.wait_through_login(user, &place).await,
                 _ => {
                     seat.set_user(Some(user));
                     seat.visitor.tab.cut();

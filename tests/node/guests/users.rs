@@ -35,7 +35,7 @@ pub(super) async fn user_at(shop: &ActorRef<Shelf>) -> Result<String, SystemErro
     Ok(shop.metadata("user".into()).await?.unwrap_or_default())
 }
 
-struct Porter;
+struct Porter(ActorRef<Shelf>);
 
 #[distributed_actor]
 impl Porter {
@@ -45,6 +45,38 @@ impl Porter {
         let nested = ctx.system().spawn(Shelf::default()).metadata("user".into()).await.unwrap();
         [ctx.metadata("user").map(Into::into), nested]
     }
+
+    /// Returns the metadata that the shop's latest callback sees.
+    #[distributed]
+    async fn shown(&self, key: String) -> Option<String> {
+        self.0.last().await.unwrap().metadata(key).await.unwrap()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_callback_shows_a_guest_its_own_user_and_no_other() {
+    let scene = Scene::begin().await;
+    scene.server.register("porter", &scene.server.spawn(Porter(scene.shop.clone()))).unwrap();
+    let anna = Visitor::new(&scene.server, "anna").await;
+    let porter: ActorRef<Porter> = anna.node.service(anna.tab.dial.clone(), "porter").unwrap();
+    let ways: [fn(Accept) -> Accept; 3] =
+        [|accept| accept.as_guest().user("anna"), |accept| accept.as_guest().user("bert"), Accept::as_guest];
+    for (prepare, user) in ways.into_iter().zip([Some("anna"), None, None]) {
+        let client = Node::builder().start().await.unwrap();
+        let line = Line::open(&scene.server, &client, prepare).await.unwrap();
+        line.shop.keep(client.spawn(Shelf::default())).await.unwrap();
+        assert_eq!(porter.shown("user".into()).await.unwrap().as_deref(), user);
+        assert_eq!(porter.shown("tenant".into()).metadata("tenant", "north").await.unwrap().unwrap(), "north");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_without_users_passes_all_metadata_on_to_its_guests() {
+    let scene = Scene::begin().await;
+    let (client, shop) = scene.guest().await;
+    shop.keep(client.spawn(Shelf::default())).await.unwrap();
+    let porter = scene.server.spawn(Porter(scene.shop.clone()));
+    assert_eq!(porter.shown("user".into()).metadata("user", "anna").await.unwrap().unwrap(), "anna");
 }
 
 #[tokio::test(start_paused = true)]
@@ -53,7 +85,7 @@ async fn each_call_has_the_user_of_its_connection_whatever_it_claims() {
         builder.admit(|call| if call.metadata("user") == Some("anna") { Ok(call) } else { Err("not anna") })
     })
     .await;
-    scene.server.register("porter", &scene.server.spawn(Porter)).unwrap();
+    scene.server.register("porter", &scene.server.spawn(Porter(scene.shop.clone()))).unwrap();
     let ways: [fn(Accept) -> Accept; 2] = [|accept| accept.as_guest().user("anna"), |accept| accept.user("anna")];
     for prepare in ways {
         let client = Node::builder().start().await.unwrap();

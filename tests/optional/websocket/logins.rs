@@ -7,13 +7,17 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicUsize, Ordering},
     },
+    time::Duration,
 };
 
 use distributed_actor::{
     ActorRef, Context, Dial, Login, Node, Pages, SystemError, distributed_actor, transport::message_connection,
 };
 use futures_util::{SinkExt, StreamExt, TryStreamExt};
-use tokio::sync::{RwLock, watch};
+use tokio::{
+    sync::{RwLock, watch},
+    time::{sleep, timeout},
+};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::pages::{open, serve};
@@ -23,6 +27,15 @@ struct Desk;
 
 #[distributed_actor]
 impl Desk {
+    /// Keeps the reference for a minute.
+    #[distributed]
+    fn subscribe(&self, screen: ActorRef<Desk>) {
+        tokio::spawn(async move {
+            sleep(Duration::from_secs(60)).await;
+            drop(screen);
+        });
+    }
+
     /// Returns the user, and the cookie of the login.
     #[distributed]
     fn login(&self, #[ctx] ctx: &Context<Self>) -> Option<(String, String)> {
@@ -145,6 +158,24 @@ async fn a_url_never_uses_the_login_of_another_one() {
     lost.await;
     assert_eq!(login_at(&berts).await.unwrap().0, "bert");
     assert!(login_at(&annas).await.unwrap_err().contains("as another user"));
+}
+
+#[tokio::test]
+#[allow(deprecated, reason = "`admit` refuses with a status, as a proxy does")]
+async fn a_subscriber_without_a_user_comes_back_by_itself_after_a_refusal() {
+    let server = page().await;
+    server.register("desk", &server.spawn(Desk)).unwrap();
+    let (dials, mut seen) = watch::channel(0);
+    let pages = Pages::new(&server).admit(move |_| {
+        dials.send_modify(|count| *count += 1);
+        (!(2..=3).contains(&*dials.borrow())).then_some(())
+    });
+    let client = page().await;
+    let desk: ActorRef<Desk> = client.service(format!("ws://{}/actors", serve(pages).await), "desk").unwrap();
+    let screen = client.spawn(Desk);
+    desk.subscribe(screen.clone()).await.unwrap();
+    assert!(server.dismiss(client.id()));
+    timeout(Duration::from_secs(30), seen.wait_for(|count| *count == 4)).await.unwrap().unwrap();
 }
 
 #[tokio::test]

@@ -205,7 +205,7 @@ impl Inner {
 
     /// Returns the link to a lost peer. Dials it, unless it has refused this node's login.
     fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<Link>, SystemError> {
-        if self.is_denied_by(peer) {
+        if self.awaits_login_at(peer) {
             return self.peers.attached(peer).ok_or(SystemError::UnknownNode { node: peer });
         }
         self.link_by_id(peer)

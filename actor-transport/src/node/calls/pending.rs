@@ -180,7 +180,7 @@ impl Drop for PendingCast<'_> {
 fn prepare(link: &Link, request: &mut Request) -> Result<Vec<u8>, SystemError> {
     let Request { header, arguments, .. } = request;
     link.pass(arguments.references.take(), &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
-    Ok(header.encode_chain())
+    Ok(if link.is_trusted() { header.encode_chain() } else { link.chain_for_guest(header) })
 }
 
 #[inline(always)]

@@ -124,6 +124,11 @@ impl Node {
             Some(link) => ToLink::Known(link),
             None => ToLink::Found(self.link_to(node).inspect(|link| self.remember_link(link))?),
         };
+        // After the link is found, because a change of the user is recorded before its connection begins.
+        let users = &self.inner.connector.own_users;
+        if users.has_changed() {
+            users.check(node, users.made_at(&request.header))?;
+        }
         if LevelFilter::current() >= LevelFilter::DEBUG {
             self.note_address(node);
         }

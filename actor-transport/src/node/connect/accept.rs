@@ -21,6 +21,7 @@ use super::{
     entrance::{ConnectionSlot, Entrance},
     identity::check,
     login::{PendingUser, log_in},
+    own_users::{NO_USER, hash_of_user},
     refused::RefusedReason,
     terms::{MadeBy, Side, Standing, Terms},
     turns::Turn,
@@ -228,7 +229,6 @@ async fn shake_hands(
     let mut own = inner.hello(None, 0);
     own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
     if terms.has_user() {
-        own.features |= feature::LOGIN;
         // A dial to one of them would go around the login.
         own.addresses.clear();
     }
@@ -301,9 +301,13 @@ async fn shake_hands(
             return None;
         }
     };
+    let user = terms.user.clone();
+    handshake.announce_user(user.as_ref().map_or(NO_USER, |user| hash_of_user(&user.name)));
+    if user.is_some() {
+        inner.guests.hide_users();
+    }
     // Attach the link before sending the answer, so that a simultaneous dial of this node finds it taken.
     let agreed = handshake.accept().ok()?;
-    let user = terms.user.clone();
     terms.side = Side::Acceptor { has_login: terms.has_login() };
     if !link.attach(agreed, proof, inbound.remote.clone(), carries, terms, token) {
         return None;

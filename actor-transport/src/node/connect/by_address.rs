@@ -127,7 +127,7 @@ impl Inner {
     pub(crate) fn may_use(&self, link: &Arc<Link>, address: &Address) -> bool {
         match (link.side(), self.connector.closures.get(address)) {
             // Only a dialer logs in.
-            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer), None) => true,
+            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer | Side::Uninformed), None) => true,
             (_, Some(closure)) => closure.may_use(link),
             (Some(Side::User), None) => self.peers.addresses(link.peer()).contains(address),
         }
@@ -215,11 +215,16 @@ impl Inner {
                 return Ok(link);
             } else if !earlier.iter().any(|known| Arc::ptr_eq(known, &link)) {
                 return Err(try_again());
-            } else if may_share {
+            }
+            let closures = self.connector.closures.values();
+            let owner = closures.iter().find(|other| other.has_made(&link));
+            // Programs without logins rely on sharing, and an earlier release does not say whether there is a login.
+            let must_share = link.side() == Some(Side::Uninformed)
+                && (owner.is_none() || closures.iter().any(|other| other.needs(&link)));
+            if may_share || must_share {
                 closure.shares(&link);
                 return Ok(link);
             }
-            let owner = self.connector.closures.values().into_iter().find(|other| other.has_made(&link));
             let owner = owner.ok_or_else(|| self.other_login(&endpoint.address))?;
             // The last messages of the former user have to arrive first.
             timeout(self.limits.dial_time_max, link.round_trip()).await.map_err(|_| try_again())?;

@@ -14,7 +14,10 @@ use std::{
 use actor_core::{BoxFuture, NodeId, SystemError};
 use actor_wire::{Instant, later, lock, now, runtime::sleep};
 
-use super::{dial::Failure, terms::Terms};
+use super::{
+    dial::{Failure, is_refused_login},
+    terms::Terms,
+};
 use crate::{
     Address, Connection, IntoAddresses,
     node::{Inner, Link, NodeStage},
@@ -43,10 +46,11 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// has dialed already:
 ///
 /// - It shares that connection if the peer gives neither of the two a [user](crate::Accept::user) or a [value](crate::Accept::with).
-///   A peer of version 0.1.4 or earlier does not say so.
 /// - Otherwise it replaces the connection of a `Dial` whose services, references and streams were dropped.
 /// - Otherwise its calls fail with `Unauthorized`. For several users at once, start several nodes, or use
 ///   [credentials](actor_core::ActorRef::with_credential).
+///
+/// A peer of version 0.1.4 or earlier does not say whether there is a login. A connection to it that is in use is always shared.
 ///
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
 #[derive(Clone)]
@@ -77,7 +81,8 @@ impl Dial {
     /// takes. A call that finds no connection until its deadline fails with `Connect`, and with the text of the last error.
     ///
     /// If the login is refused, return an [`io::Error`] of the kind `PermissionDenied`, by itself or in a `Box<dyn Error>`. The waiting
-    /// calls then fail with `Unauthorized` at once, and only the next call runs the closure again.
+    /// calls then fail with `Unauthorized` at once, and only the next call runs the closure again. An error of the operating system,
+    /// such as that of a socket whose mode is not set yet, is no refusal. Neither is one within another type, such as `anyhow::Error`.
     pub fn with<F, C, E>(mut make: impl FnMut() -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<C, E>> + Send + 'static,
@@ -159,9 +164,7 @@ fn is_denial(error: &dyn Any) -> bool {
         return error.downcast_ref::<io::ErrorKind>() == Some(&io::ErrorKind::PermissionDenied);
     };
     let causes = std::iter::successors(Some(error), |error| (*error).source());
-    causes
-        .filter_map(|cause| cause.downcast_ref::<io::Error>())
-        .any(|cause| cause.kind() == io::ErrorKind::PermissionDenied)
+    causes.filter_map(|cause| cause.downcast_ref::<io::Error>()).any(is_refused_login)
 }
 
 impl IntoAddresses for Dial {
@@ -216,11 +219,16 @@ impl Closure {
         self.has_made(link) || lock(&self.shared).as_ptr() == Arc::as_ptr(link)
     }
 
-    /// Forgets the closure's link, so that another login can replace it. Returns `false` if the program may still call through it.
-    pub(super) fn give_up(&self, link: &Link) -> bool {
+    /// Returns `true` if the program may still call through a link with this closure.
+    pub(super) fn needs(&self, link: &Arc<Link>) -> bool {
         let has_references = !link.inner.held.from(link.peer()).is_empty();
         let has_streams = link.session.peek(Session::stats).streams > 0;
-        if self.services.load(Ordering::Relaxed) > 0 || has_references || has_streams {
+        self.may_use(link) && (self.services.load(Ordering::Relaxed) > 0 || has_references || has_streams)
+    }
+
+    /// Forgets the closure's link, so that another login can replace it. Returns `false` if the program may still call through it.
+    pub(super) fn give_up(&self, link: &Arc<Link>) -> bool {
+        if self.needs(link) {
             return false;
         }
         lock(&self.latest).take();

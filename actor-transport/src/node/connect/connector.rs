@@ -12,6 +12,7 @@ use super::{
     known_addresses::KnownAddresses,
     listening::Listening,
     login::Logouts,
+    own_users::OwnUsers,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
     tokens::Tokens,
@@ -34,6 +35,7 @@ pub(crate) struct Connector {
     pub(crate) closures: WeakTable<Address, Closure>,
     /// The logins in flight, by arbitrary numbers.
     pub(super) logins: WeakTable<u64, Logouts>,
+    pub(crate) own_users: OwnUsers,
     pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,

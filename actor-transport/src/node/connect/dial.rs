@@ -13,8 +13,10 @@ use bytes::BytesMut;
 use super::{
     announced::retain_meaningful,
     crossing::OpenHello,
+    given::address_of_session,
     identity::{check, is_id_for},
     known_addresses::Endpoint,
+    own_users::NO_USER,
     peers::{DialStage, Ownership},
     refused::RefusedReason,
     terms::{MadeBy, Side, Terms},
@@ -62,10 +64,13 @@ const LEFTOVER_READS_MAX: usize = 128;
 /// Dials the peer of a link without a connection.
 async fn dial(link: &Arc<Link>) {
     let (inner, node) = (&link.inner, link.peer());
-    if let Some(retry_at) = inner.peers.retry_at(node)
-        && timeout_at(retry_at.into(), link.settled()).await.is_ok()
-    {
-        return;
+    if let Some(retry_at) = inner.peers.retry_at(node) {
+        let pauses = retry_at > now();
+        if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
+            return;
+        } else if pauses {
+            inner.connector.own_users.note_pause(node);
+        }
     }
     let Some(error) = inner.peers.slow_refusal(node) else { return try_addresses(link).await };
     if timeout(RETURN_WAIT, try_addresses(link)).await.is_err() {
@@ -112,6 +117,12 @@ async fn try_addresses(link: &Arc<Link>) {
         };
         is_gone &= matches!(attempt, Err(Failure::Gone(_)));
         match attempt {
+            // The link has failed with the calls of the former user.
+            Ok(connection) if link.is_closed() && connection.terms.side == Side::User => {
+                connection.forget_other_logins(inner, &address);
+                drop(inner.adopt(connection));
+                return;
+            }
             Ok(connection) => {
                 inner.peers.connected(&connection.hello());
                 connection.forget_other_logins(inner, &address);
@@ -146,9 +157,9 @@ async fn try_addresses(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried.join(", "), refused, last);
-    let is_denied = inner.is_denied_by(node);
+    let awaits_login = inner.awaits_login_at(node);
     inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
-        if is_denied { Duration::ZERO } else { backoff(inner, failures) }
+        if awaits_login { Duration::ZERO } else { backoff(inner, failures) }
     });
     link.fail(error);
 }
@@ -170,9 +181,10 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     let (mut earlier, mut attempts) = (Vec::new(), 0);
     loop {
         let mut answers = Vec::new();
+        let begun = now();
         let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), sessions, &mut answers));
         let attempt = connecting.await;
-        inner.connector.known_at.set_denied(address, matches!(attempt, Err(Failure::Denied(_))));
+        inner.note_dial(address, begun, &attempt);
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
@@ -298,15 +310,15 @@ impl From<TransportError> for Failure {
             {
                 Self::Gone(error.to_string())
             }
-            // The refusals of the operating system may pass, as that of a socket whose mode is not set yet.
-            TransportError::Io(error)
-                if error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none() =>
-            {
-                Self::Denied(error.to_string())
-            }
+            TransportError::Io(error) if is_refused_login(&error) => Self::Denied(error.to_string()),
             error => Self::Other(error.to_string()),
         }
     }
+}
+
+/// The refusals of the operating system do not count. They may pass, as that of a socket whose mode is not set yet.
+pub(super) fn is_refused_login(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none()
 }
 
 impl From<SystemError> for Failure {
@@ -369,9 +381,21 @@ impl Inner {
         Ok(accepted.link)
     }
 
-    /// Returns `true` if a node has refused this one's latest login. It is then dialed only for a request.
+    /// Returns `true` if a node has refused this one's latest login.
     pub(crate) fn is_denied_by(&self, node: NodeId) -> bool {
         self.peers.addresses(node).iter().any(|address| self.connector.known_at.is_denied(address))
+    }
+
+    /// Returns `true` if a node that has refused this one is dialed only for a request, and then without a pause.
+    ///
+    /// An address that has never had a user may only have a proxy that fails for a while. Its subscribers go on dialing.
+    pub(crate) fn awaits_login_at(&self, node: NodeId) -> bool {
+        let has_login =
+            |address: &Address| IN_PAGE || address.is_of_closure() || self.connector.own_users.has_had_user_at(address);
+        self.peers
+            .addresses(node)
+            .iter()
+            .any(|address| self.connector.known_at.is_denied(address) && has_login(address))
     }
 
     pub(super) fn is_local(&self, address: &Address) -> bool {
@@ -414,9 +438,14 @@ pub(super) async fn greet_over(
     terms: Terms,
 ) -> Result<Arc<Link>, SystemError> {
     let (remote, time) = (connection.remote(), terms.handshake_time(&inner.limits));
+    let begun = now();
     let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
     let connected = connected.unwrap_or_else(|_| Err(silent_for(time))).map_err(|failure| failure.at(&remote))?;
+    let server = connected.agreed.peer();
+    // No call causes such a connection, so all that wait are older than its login.
+    inner.connector.own_users.note_pause(server.node);
+    inner.note_login(&address_of_session(server.node)?, begun, server);
     inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
 }
 
@@ -433,8 +462,9 @@ pub(super) fn connect<'a>(
     sessions: u64,
 ) -> Connecting<'a> {
     Box::pin(async move {
+        let begun = now();
         let attempt = try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await;
-        inner.connector.known_at.set_denied(&endpoint.address, matches!(attempt, Err(Failure::Denied(_))));
+        inner.note_dial(&endpoint.address, begun, &attempt);
         attempt
     })
 }
@@ -563,9 +593,11 @@ async fn shake_hands(
                     part(inner, agreed, carries, &mut *sender, &reject).await;
                     return Err(RefusedReason::Rejected(reject).into());
                 }
-                if agreed.peer().features & feature::LOGIN != 0 {
-                    terms.side = Side::User;
-                }
+                terms.side = match agreed.peer().connection.user {
+                    None => Side::Uninformed,
+                    Some(NO_USER) => Side::Dialer,
+                    Some(_) => Side::User,
+                };
                 return Ok(Connected {
                     agreed,
                     proof,

@@ -260,8 +260,12 @@ impl fmt::Debug for PeerConnection {
 
 impl IntoAddress for &PeerConnection {
     fn into_address(self) -> Result<Address, SystemError> {
-        format!("{SCHEME}://{}", self.0.guest.as_ref().map_or(self.node(), |guest| guest.alias)).parse()
+        address_of_session(self.0.guest.as_ref().map_or(self.node(), |guest| guest.alias))
     }
+}
+
+pub(super) fn address_of_session(node: NodeId) -> Result<Address, SystemError> {
+    format!("{SCHEME}://{node}").parse()
 }
 
 impl Inner {

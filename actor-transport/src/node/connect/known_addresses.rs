@@ -130,7 +130,7 @@ impl KnownAddresses {
         shared.insert(address.clone());
     }
 
-    /// Returns `true` if the latest dial was refused for its login. Only a request dials again, and it does so without a pause.
+    /// Returns `true` if the latest dial was refused for its login. The next request dials without a pause.
     pub(crate) fn is_denied(&self, address: &Address) -> bool {
         lock(&self.0).denied.contains(address)
     }

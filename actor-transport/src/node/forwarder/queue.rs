@@ -71,6 +71,8 @@ pub(super) struct Queued {
 pub(super) struct Entry {
     number: u64,
     pub(super) request: Queued,
+    /// `None` unless this node has had a user at a server.
+    pub(super) made_at: Option<Instant>,
     state: Mutex<EntryState>,
 }
 
@@ -149,7 +151,8 @@ impl Entry {
         let forwarder = locator.forwarder();
         let state = Mutex::new(EntryState { stage: Stage::Waiting, waker: Waker::noop().clone() });
         let number = forwarder.queue().next_number();
-        let entry = Arc::new(Self { number, request, state });
+        let made_at = inner.connector.own_users.made_at(&request.header);
+        let entry = Arc::new(Self { number, request, made_at, state });
         let (mut state, mut queue) = (lock(&entry.state), forwarder.queue());
         queue.has_unrepeatable |= entry.request.kind != RequestKind::Call;
         let known = locator.known(inner, entry.request.kind);

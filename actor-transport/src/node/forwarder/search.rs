@@ -113,10 +113,13 @@ impl Search {
             drop(queue);
             entry.change(|state| match state.stage {
                 Stage::Waiting if entry.is_overdue() => entry.expire(forwarder, state),
-                Stage::Waiting => {
-                    forwarder.queue().depart(forwarder, &entry);
-                    entry.send(forwarder, to.clone(), state);
-                }
+                Stage::Waiting => match self.inner.connector.own_users.check(to.actor.node(), entry.made_at) {
+                    Ok(()) => {
+                        forwarder.queue().depart(forwarder, &entry);
+                        entry.send(forwarder, to.clone(), state);
+                    }
+                    Err(error) => entry.end(forwarder, state, Some(error)),
+                },
                 // Its caller has just given up.
                 _ => {}
             });

@@ -1,8 +1,10 @@
-//! What the node believes of a peer's calls.
+//! What the node believes of a peer's calls, and what it shows a guest of the users of its own calls.
 //!
 //! A trusted peer may speak for any user, as a gateway does. A guest speaks for none, and a connection with a user only for that one.
 
-use actor_core::{ChainLink, OnceId};
+use std::sync::atomic::Ordering;
+
+use actor_core::{ChainLink, Header, OnceId};
 use actor_wire::{RareFields, compat};
 
 use crate::node::{Link, connect::login::USER};
@@ -31,6 +33,19 @@ impl Link {
             None if rare.once.is_some() => links.push(compat::metadata_link(OnceId::OWNER, NO_USER)),
             None => {}
         }
+    }
+
+    /// Encodes the chain of a call to a guest, without the name of any other user than its own.
+    pub(crate) fn chain_for_guest(&self, header: &Header) -> Vec<u8> {
+        let Some(parent) = &header.parent else { return header.encode_chain() };
+        let mut links = parent.to_links();
+        if self.inner.guests.hides_users.load(Ordering::Relaxed) {
+            links.retain(|link| match compat::metadata_in(link) {
+                Some((USER | OnceId::OWNER, name)) => Some(name) == self.user(),
+                _ => true,
+            });
+        }
+        compat::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()))
     }
 }
 

@@ -33,6 +33,15 @@ pub(crate) struct Guests {
     pub(crate) by_alias: WeakTable<NodeId, Guest>,
     /// Set once the program has made a service at a guest's connection. Until then, no call has to look for one.
     has_services: AtomicBool,
+    /// Set once a connection has had a user. Programs without users may rely on guests getting all metadata.
+    hides_users: AtomicBool,
+}
+
+impl Guests {
+    /// Keeps the metadata `user` from all guests but those of that user.
+    pub(crate) fn hide_users(&self) {
+        self.hides_users.store(true, Ordering::Relaxed);
+    }
 }
 
 /// A guest, over all its connections. Its links, the wait for its return and the references to its actors keep this alive.

@@ -84,6 +84,9 @@ impl Link {
     }
 
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
+        if self.side().is_some() && !self.is_closed() {
+            self.inner.connector.own_users.note_loss(self.peer);
+        }
         let lost_casts = self.with(|session| {
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
