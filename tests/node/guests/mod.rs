@@ -10,6 +10,7 @@ mod rights;
 mod rounds;
 mod simulated;
 mod users;
+mod waiting;
 
 use std::time::Duration;
 
