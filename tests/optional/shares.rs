@@ -163,6 +163,68 @@ fn a_router_copies_nothing_of_a_group_that_has_not_changed() {
     });
 }
 
+#[test]
+fn a_choice_after_a_join_or_a_departure_costs_the_same_in_a_group_of_any_size() {
+    in_own_process(|| {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
+        runtime.block_on(async {
+            let (node, registry) = member().await;
+            let router = registry.router(&CREW);
+            let sailors = sailors(&node, 2000);
+            let before = Heap::now().allocations;
+            for sailor in &sailors {
+                registry.join(&CREW, sailor).unwrap();
+                assert!(router.next().is_some() && router.least_busy().is_some());
+            }
+            for sailor in &sailors[1..] {
+                assert!(registry.leave(&CREW, sailor));
+                assert!(router.next().is_some() && router.least_busy().is_some());
+            }
+            // Ranking the group again would allocate for each of its actors.
+            let allocations = Heap::now().allocations - before;
+            assert!(allocations < 4000 * 50, "{allocations}");
+        });
+    });
+}
+
+#[tokio::test(start_paused = true)]
+async fn routers_take_turns_among_the_reachable_actors_or_else_all_while_actors_join_and_leave() {
+    let network = Network::seeded(1);
+    let [here, there, _third] = network.cluster(|node| node).await;
+    let registry = Registry::of(&here).unwrap();
+    let far = there.spawn(Sailor::default());
+    let near = sailors(&here, 2);
+    Registry::of(&there).unwrap().join(&CREW, &far).unwrap();
+    sleep(Duration::from_secs(5)).await;
+    network.crash(&there);
+    while here.cluster().view().get(there.id()).is_some_and(|member| member.is_alive()) {
+        sleep(Duration::from_millis(10)).await;
+    }
+    let router = registry.router(&CREW);
+    let assert_turns = |expected: &[&ActorRef<Sailor>]| {
+        let expected: Vec<_> = expected.iter().map(|sailor| *sailor.id()).collect();
+        let mut turns: Vec<_> = expected.iter().map(|_| *router.next().unwrap().id()).collect();
+        turns.sort();
+        assert_eq!(turns, expected);
+        let jobs: Vec<_> = expected.iter().map(|_| router.least_busy().unwrap()).collect();
+        let mut busy: Vec<_> = jobs.iter().map(|job| *job.id()).collect();
+        busy.sort();
+        assert_eq!(busy, expected);
+    };
+    assert_turns(&[&far]);
+    registry.join(&CREW, &near[1]).unwrap();
+    assert_turns(&[&near[1], &near[1]]);
+    registry.join(&CREW, &near[0]).unwrap();
+    registry.join(&CREW, &near[0]).unwrap();
+    assert_turns(&[&near[0], &near[0], &near[1]]);
+    assert_eq!(registry.local_members(&CREW).len(), 3);
+    registry.leave(&CREW, &near[0]);
+    assert_turns(&[&near[0], &near[1]]);
+    registry.leave(&CREW, &near[0]);
+    registry.leave(&CREW, &near[1]);
+    assert_turns(&[&far]);
+}
+
 #[tokio::test(start_paused = true)]
 async fn routers_choose_correctly_while_actors_join_leave_and_end_and_jobs_come_and_go() {
     for seed in actor_testkit::seeds(50) {

@@ -31,6 +31,17 @@ pub(super) struct Index {
     pub(super) actors: BTreeMap<(Kind, Arc<str>), BTreeMap<ActorId, usize>>,
     /// The keys whose actors have changed, and whose watchers were not woken yet.
     pub(super) changed: BTreeSet<Arc<str>>,
+    /// The actors that have joined or left groups, and of which the routers do not know yet.
+    pub(super) regrouped: Vec<(Arc<str>, ActorId)>,
+}
+
+impl Index {
+    fn note_change(&mut self, kind: Kind, key: &Arc<str>, actor: ActorId) {
+        self.changed.insert(key.clone());
+        if kind == Kind::Group {
+            self.regrouped.push((key.clone(), actor));
+        }
+    }
 }
 
 /// The load of a node, as it last reported it.
@@ -237,15 +248,16 @@ fn names<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<String> {
 
 fn put(index: &mut Index, node: NodeId, entry: &Entry) {
     let key: Arc<str> = Arc::from(entry.key.as_str());
-    index.changed.insert(key.clone());
+    let actor = ActorId::new(node, entry.instance);
+    index.note_change(entry.kind, &key, actor);
     let actors = index.actors.entry((entry.kind, key)).or_default();
-    *actors.entry(ActorId::new(node, entry.instance)).or_default() += 1;
+    *actors.entry(actor).or_default() += 1;
 }
 
 fn take(index: &mut Index, node: NodeId, entry: &Entry) {
     let (key, actor) = ((entry.kind, Arc::from(entry.key.as_str())), ActorId::new(node, entry.instance));
+    index.note_change(entry.kind, &key.1, actor);
     let Some(actors) = index.actors.get_mut(&key) else { return };
-    index.changed.insert(key.1.clone());
     if let Some(count) = actors.get_mut(&actor) {
         *count -= 1;
         if *count == 0 {

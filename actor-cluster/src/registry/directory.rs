@@ -139,6 +139,21 @@ impl Directory {
         self.nodes.get(&node).map_or_else(Load::default, |copy| copy.load)
     }
 
+    /// Returns the actors of a group whose ids are in a range, and how often each has joined.
+    pub(crate) fn members_within(
+        &self,
+        group: &str,
+        ids: impl std::ops::RangeBounds<ActorId>,
+    ) -> impl Iterator<Item = (ActorId, usize)> {
+        let found = self.index.actors.get(&(Kind::Group, Arc::from(group))).map(|actors| actors.range(ids));
+        found.into_iter().flatten().map(|(actor, count)| (*actor, *count))
+    }
+
+    /// Returns the actors that have joined or left groups since the last call.
+    pub(crate) fn take_regrouped(&mut self) -> Vec<(Arc<str>, ActorId)> {
+        std::mem::take(&mut self.index.regrouped)
+    }
+
     /// Returns the own changes for all members. If they could not take in that many at once, returns just a summary.
     pub(crate) fn take_changes(&mut self) -> Vec<Packet> {
         let version = self.own_version();

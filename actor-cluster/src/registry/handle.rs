@@ -106,8 +106,11 @@ impl Registry {
     /// Returns the actors of a group that live on this node.
     #[must_use]
     pub fn local_members<A: Callable<System = Node> + ?Sized + 'static>(&self, key: &Key<A>) -> Vec<ActorRef<A>> {
-        let mut ids = self.ids(key.name());
-        ids.retain(|id| id.node() == self.node.id());
+        let own = ActorId::new(self.node.id(), 0)..=ActorId::new(self.node.id(), u64::MAX);
+        let ids = self.shared.with(|state| {
+            let actors = state.directory.members_within(key.name(), own);
+            actors.flat_map(|(actor, count)| std::iter::repeat_n(actor, count)).collect()
+        });
         self.resolve(ids)
     }
 

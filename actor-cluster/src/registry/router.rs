@@ -3,16 +3,17 @@
 use std::{
     fmt,
     ops::Deref,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::atomic::{AtomicUsize, Ordering},
 };
 
 use actor_core::{ActorId, ActorRef, Callable};
 use actor_transport::Node;
 
-use super::{handle::Registry, key::Key, routing::Choices};
+use super::{
+    handle::Registry,
+    key::Key,
+    routing::{Actors, Choices},
+};
 use crate::digest;
 
 /// Spreads work over the actors of a group: [`Registry::router`](super::Registry::router).
@@ -26,8 +27,8 @@ use crate::digest;
 /// Actors that join later, on any node, get their share. Actors that have ended get no more work. `next` and
 /// `least_busy` also pass over actors on nodes that this node cannot reach, unless there are no others.
 ///
-/// `next` and `least_busy` take the same time in a group of any size. `by_key` computes a hash for each actor. The first
-/// choice after the group or the cluster's members have changed lists the group again.
+/// `next` and `least_busy` take the same time in a group of any size, also while actors join and leave. `by_key` computes a
+/// hash for each actor. The first choice after the cluster's members have changed lists the group again.
 ///
 /// ```
 /// # use distributed_actor::{cluster::{Key, Registry}, distributed_actor};
@@ -59,11 +60,10 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Router<A> {
     /// Returns one actor after the other, each as often as it has joined, or `None` if the group is empty. Each router
     /// starts at a random actor.
     pub fn next(&self) -> Option<ActorRef<A>> {
-        let turns = self.actors(|choices| &choices.turns)?;
+        let turns = self.actors(Choices::turns)?;
         let turn = self.turn.fetch_add(1, Ordering::Relaxed).checked_rem(turns.len())?;
-        let (earlier, later) = turns.split_at(turn);
         // An actor that has just ended is skipped.
-        later.iter().chain(earlier).find_map(|id| self.registry.node().resolve(id).ok())
+        turns.range(turn..).chain(turns.range(..turn)).find_map(|id| self.registry.node().resolve(id).ok())
     }
 
     /// Returns the actor with the fewest pending jobs of this node, or `None` if the group is empty. If several have
@@ -77,7 +77,7 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Router<A> {
         let view = self.registry.node().cluster().view();
         loop {
             let id = self.registry.shared().with(|state| {
-                state.routing.choices(&state.directory, group, &view)?;
+                state.routing.choices(&mut state.directory, group, &view)?;
                 state.routing.assign(group, random)
             })?;
             if let Ok(actor) = self.registry.node().resolve(&id) {
@@ -96,7 +96,7 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Router<A> {
         let key = digest::of_bytes(key.as_ref());
         // Members of different releases have to agree, so this hash never changes.
         let rank = |id: &ActorId| digest::of_node(id.node(), key ^ id.instance());
-        let all = self.actors(|choices| &choices.all)?;
+        let all = self.actors(Choices::all)?;
         let mut rank_max = u64::MAX;
         loop {
             let ranked = all.iter().map(|id| (rank(id), id)).filter(|(rank, _)| *rank <= rank_max);
@@ -110,10 +110,10 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Router<A> {
     }
 
     /// Returns one of the lists of the group's actors, or `None` if the group is empty.
-    fn actors(&self, list: fn(&Choices) -> &Arc<[ActorId]>) -> Option<Arc<[ActorId]>> {
+    fn actors(&self, list: fn(&Choices) -> &Actors) -> Option<Actors> {
         let view = self.registry.node().cluster().view();
         self.registry.shared().with(|state| {
-            let choices = state.routing.choices(&state.directory, self.key.name(), &view)?;
+            let choices = state.routing.choices(&mut state.directory, self.key.name(), &view)?;
             Some(list(choices).clone())
         })
     }

@@ -1,7 +1,7 @@
 //! What the routers of a node keep about each group, so that a choice need not go through all its actors.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, VecDeque},
     iter::repeat_n,
     sync::Arc,
 };
@@ -13,7 +13,7 @@ use super::{directory::Directory, packet::Kind};
 
 #[derive(Default)]
 pub(crate) struct Routing {
-    /// The groups among which a router has chosen since they last changed.
+    /// The groups among which a router has chosen, until they are empty.
     groups: HashMap<Arc<str>, Choices>,
     /// The groups whose rankings have each actor.
     ranked_in: HashMap<ActorId, Vec<Arc<str>>>,
@@ -21,14 +21,17 @@ pub(crate) struct Routing {
     assigned: HashMap<ActorId, usize>,
 }
 
-/// The actors of one group, in the order of their ids.
+/// Actors in the order of their ids, each as often as it has joined. A router reads them without the lock.
+///
+/// Actors mostly join at one end and leave at the other, which moves no others in a deque.
+pub(super) type Actors = Arc<VecDeque<ActorId>>;
+
+/// The actors of one group.
 pub(super) struct Choices {
     /// The members by which it was decided which actors are reachable.
     view: ClusterView,
-    /// All actors, each once.
-    pub(super) all: Arc<[ActorId]>,
-    /// The actors that get work, each as often as it has joined: the reachable ones, or else all.
-    pub(super) turns: Arc<[ActorId]>,
+    all: Actors,
+    reachable: Actors,
     /// Made when a router first asks for the least busy actor.
     ranking: Option<Ranking>,
 }
@@ -49,7 +52,8 @@ struct Place {
 
 impl Routing {
     /// Returns the actors of a group, or `None` if it is empty.
-    pub(super) fn choices(&mut self, directory: &Directory, group: &str, view: &ClusterView) -> Option<&Choices> {
+    pub(super) fn choices(&mut self, directory: &mut Directory, group: &str, view: &ClusterView) -> Option<&Choices> {
+        self.catch_up(directory);
         if self.groups.get(group).is_none_or(|choices| choices.view != *view) {
             self.forget(group);
             self.groups.insert(group.into(), Choices::new(directory, group, view)?);
@@ -63,10 +67,11 @@ impl Routing {
     /// Assigns a job to the least busy actor among the group's [`choices`](Self::choices). `random` decides between equals.
     pub(super) fn assign(&mut self, group: &str, random: usize) -> Option<ActorId> {
         let choices = self.groups.get_mut(group)?;
+        let turns = choices.turns().clone();
         let ranking = choices.ranking.get_or_insert_with(|| {
             let group: Arc<str> = group.into();
             let mut ranking = Ranking::default();
-            for joins in choices.turns.chunk_by(ActorId::eq) {
+            for joins in turns.iter().copied().collect::<Vec<_>>().chunk_by(ActorId::eq) {
                 let actor = joins[0];
                 ranking.insert(actor, joins.len(), self.assigned.get(&actor).copied().unwrap_or(0));
                 self.ranked_in.entry(actor).or_default().push(group.clone());
@@ -93,15 +98,54 @@ impl Routing {
         }
     }
 
-    /// Drops what is kept about a group that has changed.
-    pub(super) fn forget(&mut self, group: &str) {
+    /// Applies the joins and departures that the directory has recorded.
+    pub(super) fn catch_up(&mut self, directory: &mut Directory) {
+        for (group, actor) in directory.take_regrouped() {
+            if self.groups.contains_key(&group) {
+                let joins = directory.members_within(&group, actor..=actor).next().map_or(0, |(_, joins)| joins);
+                self.set_joins(&group, actor, joins);
+            }
+        }
+    }
+
+    fn set_joins(&mut self, group: &Arc<str>, actor: ActorId, joins: usize) {
+        let Some(choices) = self.groups.get_mut(group) else { return };
+        let had_reachable = !choices.reachable.is_empty();
+        let is_reachable = is_reachable(&choices.view, actor);
+        set_count(&mut choices.all, actor, joins);
+        if is_reachable {
+            set_count(&mut choices.reachable, actor, joins);
+        }
+        // With the first or the last reachable actor, all the others lose or get their turns.
+        if choices.all.is_empty() || had_reachable == choices.reachable.is_empty() {
+            self.forget(group);
+            return self.unrank(group, actor);
+        }
+        let Some(ranking) = &mut choices.ranking else { return };
+        ranking.remove(actor);
+        if joins == 0 || (had_reachable && !is_reachable) {
+            return self.unrank(group, actor);
+        }
+        ranking.insert(actor, joins, self.assigned.get(&actor).copied().unwrap_or(0));
+        let groups = self.ranked_in.entry(actor).or_default();
+        if !groups.contains(group) {
+            groups.push(group.clone());
+        }
+    }
+
+    /// Drops what is kept about a group.
+    fn forget(&mut self, group: &str) {
         let Some(choices) = self.groups.remove(group).filter(|choices| choices.ranking.is_some()) else { return };
-        for actor in &*choices.turns {
-            if let Some(groups) = self.ranked_in.get_mut(actor) {
-                groups.retain(|other| **other != *group);
-                if groups.is_empty() {
-                    self.ranked_in.remove(actor);
-                }
+        for actor in &*choices.all {
+            self.unrank(group, *actor);
+        }
+    }
+
+    fn unrank(&mut self, group: &str, actor: ActorId) {
+        if let Some(groups) = self.ranked_in.get_mut(&actor) {
+            groups.retain(|other| **other != *group);
+            if groups.is_empty() {
+                self.ranked_in.remove(&actor);
             }
         }
     }
@@ -124,18 +168,40 @@ impl Routing {
 
 impl Choices {
     fn new(directory: &Directory, group: &str, view: &ClusterView) -> Option<Self> {
-        let mut actors: Vec<_> = directory.actors(Kind::Group, group).collect();
-        if actors.is_empty() {
+        let actors = directory.actors(Kind::Group, group);
+        let all: VecDeque<_> = actors.flat_map(|(actor, joins)| repeat_n(actor, joins)).collect();
+        if all.is_empty() {
             return None;
         }
-        let all = actors.iter().map(|(actor, _)| *actor).collect();
-        // Calls to an unreachable worker fail at once, so it would always be the least busy one.
-        let is_reachable = |(actor, _): &(ActorId, usize)| view.get(actor.node()).is_some_and(Member::is_alive);
-        if actors.iter().any(is_reachable) {
-            actors.retain(is_reachable);
-        }
-        let turns = actors.into_iter().flat_map(|(actor, joins)| repeat_n(actor, joins)).collect();
-        Some(Self { view: view.clone(), all, turns, ranking: None })
+        let reachable = all.iter().copied().filter(|actor| is_reachable(view, *actor)).collect();
+        Some(Self { view: view.clone(), all: Arc::new(all), reachable: Arc::new(reachable), ranking: None })
+    }
+
+    pub(super) fn all(&self) -> &Actors {
+        &self.all
+    }
+
+    /// Returns the actors that get work: the reachable ones, or else all. Calls to an unreachable worker fail at once, so it
+    /// would always be the least busy one.
+    pub(super) fn turns(&self) -> &Actors {
+        if self.reachable.is_empty() { &self.all } else { &self.reachable }
+    }
+}
+
+fn is_reachable(view: &ClusterView, actor: ActorId) -> bool {
+    view.get(actor.node()).is_some_and(Member::is_alive)
+}
+
+/// Lists an actor `count` times.
+fn set_count(actors: &mut Actors, actor: ActorId, count: usize) {
+    let actors = Arc::make_mut(actors);
+    let start = actors.partition_point(|other| *other < actor);
+    let end = actors.partition_point(|other| *other <= actor);
+    if start + count < end {
+        actors.drain(start + count..end);
+    }
+    for place in end..start + count {
+        actors.insert(place, actor);
     }
 }
 

@@ -229,8 +229,8 @@ impl Shared {
     /// Wakes the tasks that wait for a change of the registry, or of the members.
     pub(crate) fn changed(&self) {
         let keys = self.lock().directory.take_changed_keys();
-        for key in keys {
-            self.lock().routing.forget(&key);
+        if !keys.is_empty() {
+            self.with(|state| state.routing.catch_up(&mut state.directory));
         }
         self.changes.send_modify(|count| *count += 1);
     }
