@@ -1,7 +1,7 @@
 //! The tunnels that end at this node: connections that other nodes relay.
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     sync::{Arc, Mutex, OnceLock},
 };
 
@@ -16,9 +16,19 @@ use crate::node::calls::operation::Responder;
 /// Maximum number of packets from one end that the other end has not taken yet.
 pub(super) const PACKETS_MAX: usize = 8;
 
-/// The tunnels that end at this node, by the node at the other end.
+/// The tunnels that end at this node.
 #[derive(Default)]
-pub(crate) struct Tunnels(Mutex<HashMap<(NodeId, TunnelNumber), TunnelEntry>>);
+pub(crate) struct Tunnels(Mutex<TunnelTable>);
+
+/// The node at the other end of a tunnel, and the tunnel's number.
+type TunnelKey = (NodeId, TunnelNumber);
+
+#[derive(Default)]
+struct TunnelTable {
+    entries: HashMap<TunnelKey, TunnelEntry>,
+    /// The tunnels through each peer.
+    by_relay: HashMap<NodeId, HashSet<TunnelKey>>,
+}
 
 struct TunnelEntry {
     end: Arc<TunnelEnd>,
@@ -50,14 +60,17 @@ impl Tunnels {
         limit: usize,
     ) -> Result<mpsc::Receiver<IncomingPacket>, SystemError> {
         let mut tunnels = lock(&self.0);
-        if tunnels.len() >= limit {
+        if tunnels.entries.len() >= limit {
             return Err(SystemError::Overloaded {
                 what: format!("{limit} connections through other nodes (see `Limits::connections_per_listener_max`)")
                     .into(),
             });
         }
         let (incoming, receiver) = mpsc::channel(PACKETS_MAX);
-        tunnels.insert((end.to, end.number), TunnelEntry { end: end.clone(), incoming });
+        let key = (end.to, end.number);
+        tunnels.remove(&key);
+        tunnels.entries.insert(key, TunnelEntry { end: end.clone(), incoming });
+        tunnels.by_relay.entry(end.relay).or_default().insert(key);
         Ok(receiver)
     }
 
@@ -66,7 +79,7 @@ impl Tunnels {
         // If the other end has opened the tunnel, this one has not, and vice versa.
         let number = TunnelNumber { is_openers: !number.is_openers, ..number };
         let from = route.first().copied();
-        let incoming = from.and_then(|from| Some(lock(&self.0).get(&(from, number))?.incoming.clone()));
+        let incoming = from.and_then(|from| Some(lock(&self.0).entries.get(&(from, number))?.incoming.clone()));
         // Bytes that cannot be taken are dropped along with their reply, which reports the failure.
         if let Some(incoming) = incoming {
             let _ = incoming.try_send((bytes, reply));
@@ -75,8 +88,7 @@ impl Tunnels {
 
     /// Fails the tunnels through a peer to which the connection was lost.
     pub(super) fn lost(&self, peer: NodeId, why: &str) {
-        let of_peer = |tunnel: &&TunnelEntry| tunnel.end.relay == peer;
-        let lost: Vec<_> = lock(&self.0).values().filter(of_peer).map(|tunnel| tunnel.end.clone()).collect();
+        let lost = lock(&self.0).through(peer);
         for end in lost {
             self.fail(&end, format!("lost node {peer}, which relays to it: {why}"));
         }
@@ -91,5 +103,23 @@ impl Tunnels {
     pub(super) fn remove(&self, end: &TunnelEnd) {
         let removed = lock(&self.0).remove(&(end.to, end.number));
         drop(removed);
+    }
+}
+
+impl TunnelTable {
+    fn through(&self, relay: NodeId) -> Vec<Arc<TunnelEnd>> {
+        let keys = self.by_relay.get(&relay).into_iter().flatten();
+        keys.filter_map(|key| Some(self.entries.get(key)?.end.clone())).collect()
+    }
+
+    fn remove(&mut self, key: &TunnelKey) -> Option<TunnelEntry> {
+        let removed = self.entries.remove(key)?;
+        if let Some(keys) = self.by_relay.get_mut(&removed.end.relay) {
+            keys.remove(key);
+            if keys.is_empty() {
+                self.by_relay.remove(&removed.end.relay);
+            }
+        }
+        Some(removed)
     }
 }
