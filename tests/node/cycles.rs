@@ -1,6 +1,13 @@
 //! References that go round, and come back to a node that has passed them on.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use actor_testkit::Network;
 use distributed_actor::{ActorId, ActorRef, Limits, Node, distributed_actor};
@@ -204,4 +211,77 @@ async fn references_that_have_gone_round_stop_counting_towards_the_limit() {
             assert!(!subject.is_alive());
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_reference_keeps_its_actor_alive_although_its_node_refuses_to_hold_or_is_out_of_reach() {
+    for is_cut_off in [false, true] {
+        let network = Network::seeded(5);
+        let home = network.node_with(|node| node.authorize(move |_, method| is_cut_off || method.method() != "hold"));
+        let home = Holder::on(home.await);
+        let [guesser, middle, lender, last] = network.nodes().await.map(Holder::on);
+        if is_cut_off {
+            network.partition(&home.node, &middle.node);
+        }
+        let subject = home.spawn().await;
+        guesser.resolve(subject.id).await;
+        guesser.give(&middle, subject.id).await;
+        middle.give(&last, subject.id).await;
+        home.give(&lender, subject.id).await;
+        lender.give(&middle, subject.id).await;
+        home.forget(subject.id).await;
+        lender.forget(subject.id).await;
+        sleep(LONG).await;
+        assert!(subject.is_alive(), "{is_cut_off}");
+        middle.forget(subject.id).await;
+        last.forget(subject.id).await;
+        sleep(SOON).await;
+        assert!(!subject.is_alive(), "{is_cut_off}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_reference_keeps_its_actor_alive_although_the_first_one_has_lapsed_in_an_outage() {
+    for heals in [false, true] {
+        let network = Network::seeded(6);
+        let [home, middle, lender, last] = network.nodes().await.map(Holder::on);
+        let subject = home.spawn().await;
+        home.give(&middle, subject.id).await;
+        home.give(&lender, subject.id).await;
+        middle.give(&last, subject.id).await;
+        network.partition(&home.node, &middle.node);
+        sleep(LONG).await;
+        if heals {
+            network.heal();
+        }
+        lender.give(&middle, subject.id).await;
+        home.forget(subject.id).await;
+        lender.forget(subject.id).await;
+        sleep(LONG).await;
+        assert!(subject.is_alive(), "{heals}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_has_a_reference_from_the_actors_node_asks_it_for_nothing_when_that_comes_back() {
+    let network = Network::seeded(7);
+    let was_asked = Arc::new(AtomicBool::new(false));
+    let asked = was_asked.clone();
+    let home = network.node_with(|node| {
+        node.authorize(move |_, method| {
+            asked.fetch_or(method.method() == "hold", Ordering::Relaxed);
+            true
+        })
+    });
+    let home = Holder::on(home.await);
+    let ring = network.nodes::<3>().await.map(Holder::on);
+    let subject = home.spawn().await;
+    home.give(&ring[0], subject.id).await;
+    go_round(&ring, subject.id).await;
+    for holder in ring.iter().chain([&home]) {
+        holder.forget(subject.id).await;
+    }
+    sleep(SOON).await;
+    assert!(!subject.is_alive());
+    assert!(!was_asked.load(Ordering::Relaxed));
 }

@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{
     ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    SystemError,
+    SystemError, Terminated,
 };
 use bytes::Bytes;
 
@@ -149,9 +149,14 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
-    /// Returns `true` if the actors outlast their states and their nodes, so that a watch has nothing to report.
-    fn is_endless(&self) -> bool {
-        false
+    /// Returns `false` if nodes neither count nor release the references with these ids.
+    fn is_counted(&self) -> bool {
+        true
+    }
+
+    /// Returns what waits for the actor's end, if no watch of a plain actor does.
+    fn watch(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        None
     }
 
     /// Returns the locator of the plain actor that takes the watches and signals for this id, if the route has such actors.
@@ -237,6 +242,11 @@ impl Extensions {
     /// Returns the route that claims an id.
     pub(crate) fn route(&self, id: &ActorId) -> Option<&dyn Route> {
         self.routes().find(|route| route.claims(id))
+    }
+
+    /// Returns `false` if nodes neither count nor release the references with this id.
+    pub(crate) fn is_counted(&self, id: &ActorId) -> bool {
+        self.route(id).is_none_or(Route::is_counted)
     }
 
     /// Returns the operation that a peer calls by this name.

@@ -4,8 +4,8 @@
 //! on its way would wait for each other. The node that closes such a cycle always gets a reference to an actor that it has
 //! passed on. So a node that gets one stops borrowing from the sender.
 //!
-//! Its earlier lenders may not keep the actor alive, for example because they have made the reference from an id. So it first
-//! asks the actor's own node to do that.
+//! Its earlier lenders may not keep the actor alive, for example because they have made the reference from an id. So it does
+//! this only once the actor's own node keeps the actor alive for it. Otherwise the cycle stays: a leak is the lesser harm.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,11 +13,13 @@ use actor_core::{ActorId, NodeId, Pauses, SystemError};
 use actor_wire::runtime::sleep;
 
 use super::references::{BATCH_MAX, HOLD};
-use crate::node::Inner;
+use crate::node::{Inner, Link};
 
 /// References that arrive within this time are dealt with together. Most of them are dropped before, and need nothing.
 const GATHER_TIME: Duration = Duration::from_secs(1);
 const RETRY_PAUSES: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(60));
+/// How often the actors' node is tried. With the default limits, that takes about an hour.
+const ATTEMPTS_MAX: usize = 50;
 
 /// Breaks the cycles of the actors that become suspect from now on, for a moment.
 pub(super) async fn break_cycles(inner: Arc<Inner>) {
@@ -34,46 +36,56 @@ pub(super) async fn break_cycles(inner: Arc<Inner>) {
 
 /// Breaks the cycles of actors that run on `node`.
 async fn break_cycles_at(inner: Arc<Inner>, node: NodeId, mut actors: Vec<ActorId>) {
+    let held = &inner.held;
     let mut pauses = RETRY_PAUSES;
-    loop {
+    for _ in 0..ATTEMPTS_MAX {
         // With one lender, the sender has most likely just repeated itself. That is not worth a connection.
-        if inner.peers.attached(node).is_none() && actors.iter().any(|id| inner.held.lender_count(id) > 1) {
+        if inner.peers.attached(node).is_none() && actors.iter().all(|id| held.lender_count(id) <= 1) {
+            break;
+        }
+        if inner.peers.attached(node).is_none() {
             inner.comes_back(node).await;
         }
-        for batch in actors.chunks(BATCH_MAX) {
-            borrow_directly(&inner, node, batch.to_vec()).await;
+        if let Some(link) = inner.peers.attached(node) {
+            for batch in actors.chunks(BATCH_MAX) {
+                borrow_directly(&link, batch).await;
+            }
+        } else if matches!(inner.link_to_returning(node), Err(SystemError::NodeReplaced { .. })) {
+            // The actors have ended with their process.
+            return actors.iter().for_each(|id| held.release_indirect(id));
         }
-        actors.retain(|id| inner.held.is_suspect(id));
+        actors.retain(|id| held.is_suspect(id));
         if actors.is_empty() {
             return;
         }
         sleep(pauses.take()).await;
     }
+    for id in &actors {
+        held.keep_lenders(id);
+    }
 }
 
 /// Borrows actors from their own node instead of their lenders. They stay suspect if that has to be tried again.
-async fn borrow_directly(inner: &Arc<Inner>, node: NodeId, actors: Vec<ActorId>) {
-    let Some(link) = inner.peers.attached(node) else { return rely_on_earlier_lenders(inner, &actors) };
-    match HOLD.ask(&link, &actors).await {
-        Ok(()) => {
-            for id in &actors {
-                let _held = inner.hold_from(node, id);
-                // The node accepts a relayed connection only while the relay has references from it.
-                if link.is_relayed() { inner.held.release_late(id) } else { inner.held.release_indirect(id) }
+async fn borrow_directly(link: &Arc<Link>, actors: &[ActorId]) {
+    let inner = &link.inner;
+    let indirect: Vec<_> = actors.iter().filter(|id| !inner.held.is_direct(id)).copied().collect();
+    if !indirect.is_empty() {
+        match HOLD.ask(link, &indirect).await {
+            Ok(()) => indirect.iter().for_each(|id| drop(link.hold(id))),
+            Err(error) if may_pass(&error) => {}
+            Err(error) => {
+                tracing::debug!(node = %link.peer(), %error, "references that have gone round may keep their actors alive");
+                indirect.iter().for_each(|id| inner.held.keep_lenders(id));
             }
         }
-        Err(error) if error.may_have_moved() || matches!(error, SystemError::Deadline { .. }) => {}
-        Err(_) => rely_on_earlier_lenders(inner, &actors),
+    }
+    for id in actors.iter().filter(|id| inner.held.is_direct(id)) {
+        // The node accepts a relayed connection only while the relay has references from it.
+        if link.is_relayed() { inner.held.release_late(id) } else { inner.held.release_indirect(id) }
     }
 }
 
-/// Breaks cycles without the actors' node, which refuses or cannot be reached.
-fn rely_on_earlier_lenders(inner: &Inner, actors: &[ActorId]) {
-    for id in actors {
-        // A lender that is gone keeps nothing alive. If that is the actor's own node, no other lender has to.
-        let is_reliable = |lender: &NodeId| *lender == id.node() || inner.peers.attached(*lender).is_some();
-        if inner.held.lenders_before_late(id).is_none_or(|lenders| lenders.iter().any(is_reliable)) {
-            inner.held.release_late(id);
-        }
-    }
+/// Returns `true` if another attempt may succeed.
+fn may_pass(error: &SystemError) -> bool {
+    error.may_have_moved() || matches!(error, SystemError::Deadline { .. } | SystemError::Overloaded { .. })
 }

@@ -57,6 +57,8 @@ struct Entry {
     actor: Weak<HeldActor>,
     /// The lenders: the peers that have sent references to the actor, each with their number.
     received: HashMap<NodeId, u64>,
+    /// `true` if the actor's own node is a lender, and no connection to it was lost since it has last said so.
+    is_direct: bool,
     /// To how many peers the actor is passed on.
     borrowers: usize,
     /// The lenders that have come while it was passed on. They may have it only from this node.
@@ -129,11 +131,14 @@ impl HeldActors {
         lock(&self.table).actors.get(id).map_or(0, |entry| entry.received.len())
     }
 
-    /// Returns the lenders that the actor had before it was passed on. Returns `None` if it has no others.
-    pub(crate) fn lenders_before_late(&self, id: &ActorId) -> Option<Vec<NodeId>> {
-        let table = lock(&self.table);
-        let entry = table.actors.get(id).filter(|entry| !entry.late.is_empty())?;
-        Some(entry.received.keys().filter(|lender| !entry.late.contains(lender)).copied().collect())
+    /// Returns `true` if the actor's own node is sure to keep it alive for this one.
+    pub(crate) fn is_direct(&self, id: &ActorId) -> bool {
+        lock(&self.table).actors.get(id).is_some_and(|entry| entry.is_direct)
+    }
+
+    /// Stops suspecting the actor, and keeps all its lenders.
+    pub(crate) fn keep_lenders(&self, id: &ActorId) {
+        self.release_lenders(id, |_| Vec::new());
     }
 
     /// Releases the references of the lenders that have come since the actor was passed on.
@@ -236,7 +241,11 @@ impl HeldActor {
         if is_new {
             table.by_lender.entry(peer).or_default().insert(self.id);
         }
-        if entry.borrowers == 0 || peer == self.id.node() {
+        if peer == self.id.node() {
+            entry.is_direct = true;
+            return false;
+        }
+        if entry.borrowers == 0 {
             return false;
         }
         if is_new {
@@ -248,6 +257,15 @@ impl HeldActor {
         let is_first = table.suspects.is_empty();
         table.suspects.insert(self.id);
         is_first
+    }
+
+    /// Records that a connection to `peer` was lost, so that it may stop keeping the actor alive for this node.
+    pub(crate) fn doubt_loan(&self, peer: NodeId) {
+        if peer == self.id.node()
+            && let Some(entry) = lock(&self.table.table).actors.get_mut(&self.id)
+        {
+            entry.is_direct = false;
+        }
     }
 
     /// Releases a reference that `peer` has just sent, without borrowing the actor from it.

@@ -252,7 +252,8 @@ impl LentActors {
     }
 
     /// Records which of these actors the peer still has references to. Skips loans that have changed since the question.
-    pub(crate) fn checked(&self, peer: NodeId, asked: &[(ActorId, u64)], holds: &[bool]) {
+    pub(crate) fn checked(&self, link: &Link, asked: &[(ActorId, u64)], holds: &[bool]) {
+        let peer = link.peer();
         let mut gone = Vec::new();
         let mut all = lock(&self.loans);
         let Some(loans) = all.peers.get_mut(&peer) else { return };
@@ -262,7 +263,8 @@ impl LentActors {
                 // A guest may have released an earlier loan of the same actor.
                 loan.references = loan.references.max(1);
                 // No release comes for an entity.
-                loan.check_at = if id.is_entity() { Some(later(now(), CHECK_PAUSE)) } else { None };
+                loan.check_at =
+                    if link.inner.extensions.is_counted(id) { None } else { Some(later(now(), CHECK_PAUSE)) };
             } else {
                 gone.extend(loans.remove(id));
             }

@@ -132,6 +132,9 @@ impl Inner {
             }
         }
         let held = self.held.from(peer);
+        for held in &held {
+            held.doubt_loan(peer);
+        }
         self.hold_at_their_nodes(peer, &held);
         if has_ended {
             if self.lent.has(peer) {
@@ -218,7 +221,7 @@ impl Inner {
     }
 
     /// Returns the link to a lost peer. Dials it, unless it has refused this node's login.
-    fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<Link>, SystemError> {
+    pub(super) fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<Link>, SystemError> {
         if self.awaits_login_at(peer) {
             return self.peers.attached(peer).ok_or(SystemError::UnknownNode { node: peer });
         }
@@ -374,6 +377,10 @@ impl Link {
             held.is_of_guest.store(true, Ordering::Relaxed);
         }
         self.inner.count_loan(held, self.peer);
+        // A message may be decoded long after it has arrived.
+        if self.is_closed() {
+            held.doubt_loan(self.peer);
+        }
     }
 
     /// Holds an actor for a reference that the peer has sent as a plain id.
@@ -430,7 +437,7 @@ fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>
     // References to entities are not counted. Strangers must not learn which entities are in use.
     let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
     let holds = |id: &ActorId| match link.inner.extensions.route(id) {
-        Some(route) if id.is_entity() => is_trusted && route.description(id).is_some(),
+        Some(route) if !route.is_counted() => is_trusted && route.description(id).is_some(),
         _ => link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer())),
     };
     let answer: Vec<_> = actors.iter().map(holds).collect();
@@ -483,7 +490,7 @@ async fn check_peer(link: Arc<Link>, loans: LoanVersions) {
     for asked in loans.chunks(BATCH_MAX) {
         let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
         match HOLDS.ask(&link, &ids).await {
-            Ok(holds) => link.inner.lent.checked(link.peer(), asked, &holds),
+            Ok(holds) => link.inner.lent.checked(&link, asked, &holds),
             // The peer is asked again next time.
             Err(_) => break,
         }

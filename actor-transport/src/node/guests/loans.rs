@@ -82,7 +82,7 @@ async fn confirm(link: Arc<Link>, released: Arc<Released>) {
             std::iter::from_fn(|| waiting.pop_first()).take(BATCH_MAX).collect()
         };
         if let Ok(holds) = HOLDS.ask(&link, &asked.iter().map(|(id, _)| *id).collect()).await {
-            link.inner.lent.checked(link.peer(), &asked, &holds);
+            link.inner.lent.checked(&link, &asked, &holds);
         }
     }
 }

@@ -124,7 +124,7 @@ impl Link {
         let mut entities = Vec::new();
         for passed in references {
             if let Passed::Actor { id, keep } = passed
-                && id.is_entity()
+                && !self.inner.extensions.is_counted(id)
                 && is_closed(id)
             {
                 entities.push(Passed::Actor { id: *id, keep: keep.clone() });
