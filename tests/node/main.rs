@@ -12,6 +12,8 @@ mod other_process;
 mod support;
 #[path = "../support/switch.rs"]
 mod switch;
+#[path = "../support/tab.rs"]
+mod tab;
 
 mod actor_hooks;
 mod admission;
@@ -20,6 +22,7 @@ mod authority;
 mod calls;
 mod contract;
 mod credentials;
+mod cycles;
 mod determinism;
 mod ends;
 mod errors;

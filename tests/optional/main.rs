@@ -15,13 +15,17 @@ mod other_process;
 mod support;
 #[path = "../support/switch.rs"]
 mod switch;
+#[path = "../support/tab.rs"]
+mod tab;
 
 mod client_simulation;
 mod contract_protobuf;
 mod end_simulation;
 mod ending_entities;
+mod finding_entities;
 mod frozen_owner;
 mod guest_entities;
+mod guest_references;
 mod guide_system;
 mod handshakes;
 mod limits;
@@ -31,14 +35,17 @@ mod owned;
 mod peer;
 mod processes;
 mod quic;
+mod shares;
 mod slow_parts;
 mod standalone;
 mod stop_always;
+mod stopping_entities;
 mod tls;
 mod together;
 mod types;
 #[cfg(unix)]
 mod unix;
+mod user_entities;
 mod ways;
 mod websocket;
 mod zoo;

@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{
     ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    SystemError,
+    SystemError, Terminated,
 };
 use bytes::Bytes;
 
@@ -136,6 +136,11 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
+    /// Returns `true` if the requests for this id go only to the connections of guests, which their aliases stand for.
+    fn leads_to_aliases(&self, id: &ActorId) -> bool {
+        false
+    }
+
     /// Called when the local actor with this id has ended.
     fn resign(&self, inner: &Inner, id: &ActorId) {}
 
@@ -144,8 +149,23 @@ pub(crate) trait Route: Send + Sync {
         false
     }
 
+    /// Returns `false` if nodes neither count nor release the references with these ids.
+    fn is_counted(&self) -> bool {
+        true
+    }
+
+    /// Returns what waits for the actor's end, if no watch of a plain actor does.
+    fn watch(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
+        None
+    }
+
     /// Returns the locator of the plain actor that takes the watches and signals for this id, if the route has such actors.
     fn signals_through(&self, id: &ActorId) -> Option<Result<Arc<dyn Locator>, SystemError>> {
+        None
+    }
+
+    /// Returns what stops the actor, if no signal does.
+    fn stop(&self, inner: &Arc<Inner>, id: &ActorId, time: StopTime) -> Option<Killing> {
         None
     }
 
@@ -155,7 +175,14 @@ pub(crate) trait Route: Send + Sync {
     }
 }
 
-/// Kills an actor, and waits until its state is gone.
+/// When an actor is to stop.
+#[derive(Clone, Copy)]
+pub(crate) enum StopTime {
+    AfterMethod,
+    AfterQueue,
+}
+
+/// Stops or kills an actor, and waits until its state is gone.
 pub(crate) type Killing = BoxFuture<'static, Result<(), SystemError>>;
 
 /// A connection that an extension is making.
@@ -215,6 +242,11 @@ impl Extensions {
     /// Returns the route that claims an id.
     pub(crate) fn route(&self, id: &ActorId) -> Option<&dyn Route> {
         self.routes().find(|route| route.claims(id))
+    }
+
+    /// Returns `false` if nodes neither count nor release the references with this id.
+    pub(crate) fn is_counted(&self, id: &ActorId) -> bool {
+        self.route(id).is_none_or(Route::is_counted)
     }
 
     /// Returns the operation that a peer calls by this name.

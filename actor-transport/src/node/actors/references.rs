@@ -5,17 +5,21 @@
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
-use actor_core::{ActorId, EncodeBuffer, EntityNames, Header, NameTable, NodeId, SystemError};
+use actor_core::{ActorId, CodecError, EncodeBuffer, EntityNames, Header, NameTable, NodeId, SystemError};
 use actor_wire::{now, runtime};
 use bytes::Bytes;
 
 use super::{
+    cycles::break_cycles,
     held::{HeldActor, ReferenceCounts},
-    lent::{CHECK_PAUSE, KeepAlive},
+    lent::{CHECK_PAUSE, KeepAlive, LoanVersions},
 };
 use crate::{
     Address,
@@ -48,7 +52,8 @@ const GOODBYE_PAUSE: Duration = Duration::from_secs(1);
 const RELEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Keeps actors alive that another node has kept alive for the peer.
-static HOLD: Operation<Vec<ActorId>, ()> = Operation::new(Permission::new("distributed_actor::Node::hold"), Needs::Own);
+pub(super) static HOLD: Operation<Vec<ActorId>, ()> =
+    Operation::new(Permission::new("distributed_actor::Node::hold"), Needs::Own);
 
 // These two need no permission, because they concern references that this node has sent or received already.
 
@@ -90,8 +95,15 @@ impl Inner {
     /// Holds an actor for a reference that `peer` has sent as a plain id.
     pub(crate) fn hold_from(self: &Arc<Self>, peer: NodeId, id: &ActorId) -> Arc<HeldActor> {
         let held = self.held_actor(id);
-        held.arrived_from(peer);
+        self.count_loan(&held, peer);
         held
+    }
+
+    /// Counts a reference for which `peer` keeps the actor alive.
+    fn count_loan(self: &Arc<Self>, held: &HeldActor, peer: NodeId) {
+        if held.arrived_from(peer) {
+            self.clone().run_until_closed(break_cycles);
+        }
     }
 
     /// Returns the actor for a reference that has just arrived.
@@ -115,9 +127,14 @@ impl Inner {
         }
         if was_attached && self.peers.attached(peer).is_none() {
             self.peers.departed(peer, has_ended, self.limits.reconnect_time_max);
-            self.forget_departed();
+            if self.peers.count_departure() {
+                self.forget_departed();
+            }
         }
         let held = self.held.from(peer);
+        for held in &held {
+            held.doubt_loan(peer);
+        }
         self.hold_at_their_nodes(peer, &held);
         if has_ended {
             if self.lent.has(peer) {
@@ -154,7 +171,7 @@ impl Inner {
     }
 
     pub(crate) fn forget_departed(&self) {
-        self.peers.forget_departed(|| self.held.nodes());
+        self.peers.forget_departed(|node| self.held.has_at(node));
     }
 
     /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
@@ -173,7 +190,7 @@ impl Inner {
                 for batch in held.chunks(BATCH_MAX) {
                     let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
                     if HOLD.ask(&link, &ids).await.is_ok() {
-                        batch.iter().for_each(|held| held.arrived_from(node));
+                        batch.iter().for_each(|held| inner.count_loan(held, node));
                     }
                 }
             });
@@ -181,11 +198,11 @@ impl Inner {
     }
 
     /// Tries to reconnect to a peer. Returns `false` if the time for it has passed, or if the peer was restarted.
-    async fn comes_back(self: &Arc<Self>, peer: NodeId) -> bool {
+    pub(super) async fn comes_back(self: &Arc<Self>, peer: NodeId) -> bool {
         let mut left = self.limits.reconnect_time_max;
         while !left.is_zero() {
             let began = now();
-            match self.link_by_id(peer) {
+            match self.link_to_returning(peer) {
                 Ok(link) => {
                     let _ = runtime::timeout(left.min(RETURN_STEP), link.settled()).await;
                     if link.is_attached() {
@@ -203,6 +220,14 @@ impl Inner {
         false
     }
 
+    /// Returns the link to a lost peer. Dials it, unless it has refused this node's login.
+    pub(super) fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<Link>, SystemError> {
+        if self.awaits_login_at(peer) {
+            return self.peers.attached(peer).ok_or(SystemError::UnknownNode { node: peer });
+        }
+        self.link_by_id(peer)
+    }
+
     /// Goes on dialing a server for as long as one of the actors runs that it was sent, because it may have no way to reach
     /// them by itself. Returns `true` once it is connected, and has them on loan again.
     async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
@@ -214,7 +239,7 @@ impl Inner {
                 lent.pop();
                 continue;
             }
-            match self.link_by_id(peer) {
+            match self.link_to_returning(peer) {
                 Ok(link) => link.settled().await,
                 Err(SystemError::Connect { .. }) => {}
                 Err(_) => return false,
@@ -255,12 +280,30 @@ impl Link {
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         send_streams(self, streams, body)?;
+        let entities = self.entities_to_lend(&references);
         let mut names = EntityNames::default();
         for route in self.inner.extensions.routes() {
             route.send_references(self, &mut references, &mut names)?;
         }
         names.to_table().inspect(|table| body.put_slice(table.bytes()));
+        references.extend(entities);
         self.lend(references)
+    }
+
+    /// Prepares the peer for the references in a stored result, which `encode` writes once more.
+    pub(crate) fn pass_again(
+        &self,
+        encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>,
+    ) -> Result<(), Box<str>> {
+        let mut unsent = EncodeBuffer::new();
+        let (_, Some(mut references)) = noting(|| encode(&mut unsent)) else { return Ok(()) };
+        // A result for a guest has the ids that guests have claimed. Others may have those by now.
+        references.retain(|passed| match passed {
+            Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => !held.is_of_guest.load(Ordering::Relaxed),
+            Passed::Actor { keep, .. } => keep.is_some(),
+            _ => false,
+        });
+        self.pass_some(references, &mut unsent)
     }
 
     /// Keeps actors of this node alive for the peer, which is sent their plain ids.
@@ -326,10 +369,18 @@ impl Link {
 
     /// Counts a reference that the peer has sent.
     fn has_sent(&self, held: &HeldActor) {
-        if self.guest.is_some() && held.id().node() == self.peer {
+        if self.guest.is_some() {
+            // A guest has all other references from this node. Borrowing one back would keep its actor alive forever.
+            if held.id().node() != self.peer {
+                return held.hand_back(self.peer);
+            }
             held.is_of_guest.store(true, Ordering::Relaxed);
         }
-        held.arrived_from(self.peer);
+        self.inner.count_loan(held, self.peer);
+        // A message may be decoded long after it has arrived.
+        if self.is_closed() {
+            held.doubt_loan(self.peer);
+        }
     }
 
     /// Holds an actor for a reference that the peer has sent as a plain id.
@@ -383,7 +434,12 @@ pub(super) fn operations() -> [Handler; 3] {
 
 /// Tells the peer which actors this node still refers to. Queued messages may need the others, so they leave first.
 fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
-    let holds = |id| link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer()));
+    // References to entities are not counted. Strangers must not learn which entities are in use.
+    let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
+    let holds = |id: &ActorId| match link.inner.extensions.route(id) {
+        Some(route) if !route.is_counted() => is_trusted && route.description(id).is_some(),
+        _ => link.inner.held.get(id).is_some_and(|held| held.is_from(link.peer())),
+    };
     let answer: Vec<_> = actors.iter().map(holds).collect();
     if !answer.contains(&false) || !link.session.peek(Session::has_backlog) {
         return reply.send(Ok(answer));
@@ -418,16 +474,28 @@ async fn check(inner: Arc<Inner>) {
         let Some(due) = inner.lent.due() else { return };
         for (peer, loans) in due {
             let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
-            for asked in loans.chunks(BATCH_MAX) {
-                let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
-                match HOLDS.ask(&link, &ids).await {
-                    Ok(holds) => inner.lent.checked(peer, asked, &holds),
-                    // The peer is asked again next time.
-                    Err(_) => break,
-                }
+            // Each peer has a task, so that none waits for the answers of others.
+            if !link.state::<IsChecked>().0.swap(true, Ordering::AcqRel) {
+                inner.clone().run_until_closed(|_| check_peer(link, loans));
             }
         }
     }
+}
+
+/// `true` while the peer of a link is asked about its references.
+#[derive(Default)]
+struct IsChecked(AtomicBool);
+
+async fn check_peer(link: Arc<Link>, loans: LoanVersions) {
+    for asked in loans.chunks(BATCH_MAX) {
+        let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
+        match HOLDS.ask(&link, &ids).await {
+            Ok(holds) => link.inner.lent.checked(&link, asked, &holds),
+            // The peer is asked again next time.
+            Err(_) => break,
+        }
+    }
+    link.state::<IsChecked>().0.store(false, Ordering::Release);
 }
 
 /// Tells peers which references were dropped.

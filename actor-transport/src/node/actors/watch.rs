@@ -35,8 +35,7 @@ impl Node {
     pub fn watch_node(&self, node: NodeId) -> impl Future<Output = NetworkError> + Send + use<> {
         let inner = self.inner.clone();
         // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
-        // The program means a node that this one can dial, rather than a guest with the same id.
-        let handle = Self::towards(&inner, inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty()));
+        let handle = Self::towards_node(&inner, node);
         let lost = (node != inner.id).then(|| handle.link_to(node)).map(|link| {
             link.map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
@@ -85,6 +84,9 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
                 Err(SystemError::UnknownName { .. } | SystemError::UnknownActor { .. }) => Terminated::NoSuchActor,
                 Err(error) => not_reached(target.node(), &error),
             };
+        } else if let Some(ended) = route.watch(inner, &target) {
+            let closed = || not_reached(target.node(), &SystemError::ShuttingDown);
+            return inner.unless_closed(ended).await.unwrap_or_else(closed);
         } else if target.node() == inner.id {
             // No actor is behind the id, so only the end of this node can be reported.
             return inner.unless_closed(pending()).await.unwrap_or(Terminated::Stopped);
@@ -118,17 +120,17 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
 }
 
 /// Begins a watch at once, ahead of later requests.
-fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
+pub(crate) fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
     let node = node.clone();
     let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&node, target).await });
     now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
 }
 
-fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
+pub(crate) fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
-/// The actors of this node that have linked to those of a guest. It may watch them, but not call them.
+/// The actors of this node that have linked to those of a peer that is not trusted. It may watch them, but not call them.
 #[derive(Default)]
 pub(super) struct LinkingActors(Mutex<HashSet<u64>>);
 
@@ -165,14 +167,18 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
         _ => Some(Terminated::NoSuchActor),
     };
     if let Some(how) = how {
-        link.with(|session| session.terminated(instance, how));
+        tell_end(link, instance, how);
     }
 }
 
 /// Tells the peer which of the actors that it watches have ended.
 pub(crate) fn tell_ends(link: &Arc<Link>) {
-    let tell = |instance, how| link.with(|session| session.terminated(instance, how));
-    link.watches.tell_ended(|instance| end_waker(link, instance), tell);
+    link.watches.tell_ended(|instance| end_waker(link, instance), |instance, how| tell_end(link, instance, how));
+}
+
+fn tell_end(link: &Link, instance: u64, how: Terminated) {
+    let how = link.as_shown(how);
+    link.with(|session| session.terminated(instance, how));
 }
 
 fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {

@@ -88,6 +88,8 @@ impl NodeReply {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
         });
+        let link = self.link.clone();
+        once.on_repeat(Box::new(move |encode| link.pass_again(encode)));
         self.origin = Origin::Once(once.clone());
         once
     }
@@ -153,13 +155,16 @@ impl NodeReply {
         let error = self.link.inner.without_panic_text(error);
         match &self.origin {
             &Origin::Call(key) => {
-                if matches!(
+                let is_gone = matches!(
                     error,
                     SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
-                ) {
+                );
+                // All clients share the number of a name. The actor is still there if only this one has lost its right.
+                if is_gone && self.link.may_reach(self.instance) {
                     self.link.inner.kept.retire_name_number(self.instance);
                 }
                 self.link.no_longer_running(key);
+                let error = self.link.as_shown(error);
                 self.link.with(|session| session.reply(key, Reply::System(error)));
             }
             Origin::Once(once) => once.fail(error),

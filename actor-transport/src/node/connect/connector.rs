@@ -11,13 +11,18 @@ use super::{
     entrance::Entrance,
     known_addresses::KnownAddresses,
     listening::Listening,
+    login::Logouts,
+    own_users::OwnUsers,
     refused::{OnRefused, RefusedConnection, RefusedReason},
     resolver::Resolver,
     tokens::Tokens,
     transports::Transports,
 };
 use crate::{
-    Address, TransportError, node::link::closing::ClosingLinks, protocol::Secret, transport::Connection,
+    Address, TransportError,
+    node::link::closing::ClosingLinks,
+    protocol::{Reject, Secret},
+    transport::Connection,
     weak_table::WeakTable,
 };
 
@@ -28,6 +33,9 @@ pub(crate) struct Connector {
     pub(crate) known_at: KnownAddresses,
     /// The closures that services dial with, by the addresses that stand for them.
     pub(crate) closures: WeakTable<Address, Closure>,
+    /// The logins in flight, by arbitrary numbers.
+    pub(super) logins: WeakTable<u64, Logouts>,
+    pub(crate) own_users: OwnUsers,
     pub(super) tokens: Tokens,
     pub(super) resolver: Resolver,
     pub(super) crossings: Crossings,
@@ -69,7 +77,9 @@ impl Connector {
     /// Reports an incoming connection that was refused.
     pub(crate) fn refused(&self, remote: &str, reason: RefusedReason) {
         let (from, why) = (OneLine(remote), OneLine(&reason));
-        match reason.is_about_identity().then(|| self.lines.admit(reason.to_string())).flatten() {
+        let needs_operator =
+            reason.is_about_identity() || reason == RefusedReason::Rejected(Reject::TooManyConnections);
+        match needs_operator.then(|| self.lines.admit(reason.to_string())).flatten() {
             Some(line) => {
                 tracing::warn!(remote = %from, reason = %why, skipped = line.skipped, "a connection was refused")
             }

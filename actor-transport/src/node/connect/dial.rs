@@ -13,11 +13,13 @@ use bytes::BytesMut;
 use super::{
     announced::retain_meaningful,
     crossing::OpenHello,
+    given::address_of_session,
     identity::{check, is_id_for},
     known_addresses::Endpoint,
+    own_users::NO_USER,
     peers::{DialStage, Ownership},
     refused::RefusedReason,
-    terms::{MadeBy, Terms},
+    terms::{MadeBy, Side, Terms},
     tokens::OwnToken,
 };
 use crate::{
@@ -32,6 +34,7 @@ use crate::{
     },
     protocol::{
         Agreed, CloseReason, Goodbye, Handshake, HandshakeError, HelloConfig, PeerHello, Progress, Reject, Session,
+        feature,
     },
     transport::{
         Connection, DialTarget, Receiver, Sender, TransportError,
@@ -49,8 +52,10 @@ const RETURN_WAIT: Duration = Duration::from_millis(100);
 pub(super) const NO_NODE: NodeId = NodeId::from_bits(0);
 /// How often in a row the same other node has to answer before it counts as a replacement: at an address that the
 /// expected node has announced, and at any other. A load balancer would have chosen differently by then.
+///
+/// A server announces no address to its web pages, and all of them dial at once after its restart.
 const ANSWERS_AT_OWN_ADDRESS: usize = 2;
-const ANSWERS_AT_ANY_ADDRESS: usize = 8;
+const ANSWERS_AT_ANY_ADDRESS: usize = if IN_PAGE { ANSWERS_AT_OWN_ADDRESS } else { 8 };
 /// Maximum number of connections through a load balancer in one dial.
 const BALANCED_ATTEMPTS_MAX: usize = 64;
 /// Maximum number of reads that are dropped before a hello. The next attempt drops more.
@@ -59,10 +64,13 @@ const LEFTOVER_READS_MAX: usize = 128;
 /// Dials the peer of a link without a connection.
 async fn dial(link: &Arc<Link>) {
     let (inner, node) = (&link.inner, link.peer());
-    if let Some(retry_at) = inner.peers.retry_at(node)
-        && timeout_at(retry_at.into(), link.settled()).await.is_ok()
-    {
-        return;
+    if let Some(retry_at) = inner.peers.retry_at(node) {
+        let pauses = retry_at > now();
+        if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
+            return;
+        } else if pauses {
+            inner.connector.own_users.note_pause(node);
+        }
     }
     let Some(error) = inner.peers.slow_refusal(node) else { return try_addresses(link).await };
     if timeout(RETURN_WAIT, try_addresses(link)).await.is_err() {
@@ -109,8 +117,15 @@ async fn try_addresses(link: &Arc<Link>) {
         };
         is_gone &= matches!(attempt, Err(Failure::Gone(_)));
         match attempt {
+            // The link has failed with the calls of the former user.
+            Ok(connection) if link.is_closed() && connection.terms.side == Side::User => {
+                connection.forget_other_logins(inner, &address);
+                drop(inner.adopt(connection));
+                return;
+            }
             Ok(connection) => {
                 inner.peers.connected(&connection.hello());
+                connection.forget_other_logins(inner, &address);
                 connection.begin(link);
                 return;
             }
@@ -122,13 +137,17 @@ async fn try_addresses(link: &Arc<Link>) {
                 }
             }
             Err(Failure::Duplicate) => last = "the peer wanted to connect by itself, and did not".into(),
-            Err(Failure::Refused(why)) => {
+            Err(Failure::Refused(why) | Failure::Denied(why)) => {
                 refused = true;
                 last = why;
             }
             Err(Failure::Address(why) | Failure::Gone(why) | Failure::Other(why)) => last = why,
         }
         tried.push(address.to_string());
+        // Another address could go around the login.
+        if refused && inner.connector.known_at.is_denied(&address) {
+            break;
+        }
     }
     if !inner.peers.give_up(link) {
         return;
@@ -138,8 +157,9 @@ async fn try_addresses(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried.join(", "), refused, last);
+    let awaits_login = inner.awaits_login_at(node);
     inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
-        backoff(inner, failures)
+        if awaits_login { Duration::ZERO } else { backoff(inner, failures) }
     });
     link.fail(error);
 }
@@ -161,8 +181,10 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     let (mut earlier, mut attempts) = (Vec::new(), 0);
     loop {
         let mut answers = Vec::new();
+        let begun = now();
         let connecting: Connecting<'_> = Box::pin(try_sockets(inner, endpoint, Some(node), sessions, &mut answers));
         let attempt = connecting.await;
+        inner.note_dial(address, begun, &attempt);
         attempts += 1;
         let answered = match &attempt {
             Ok(_) | Err(Failure::Duplicate) => node,
@@ -228,6 +250,16 @@ impl Connected {
         hello
     }
 
+    /// Keeps later dials for the same peer from logging in as another user, by another closure or another URL.
+    pub(super) fn forget_other_logins(&self, inner: &Inner, address: &Address) {
+        let node = self.agreed.peer().node;
+        if self.terms.side == Side::User {
+            inner.peers.retain_addresses(node, |known| known == address);
+        } else if self.terms.made_by == MadeBy::Closure {
+            inner.peers.retain_addresses(node, |known| known == address || !known.is_of_closure());
+        }
+    }
+
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
     pub(crate) fn begin(self, link: &Arc<Link>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
@@ -245,6 +277,8 @@ pub(crate) enum Failure {
     Duplicate,
     /// One side does not accept the other's identity.
     Refused(String),
+    /// The login was refused. To dial again is useless until the user has logged in.
+    Denied(String),
     /// The address has no listener.
     Gone(String),
     /// The transport cannot use the address.
@@ -258,7 +292,7 @@ impl Failure {
         match self {
             Self::Replaced(node) => not_connected(address, false, format!("node {node} answers there")),
             Self::Duplicate => not_connected(address, false, Reject::Duplicate.to_string()),
-            Self::Refused(why) => not_connected(address, true, why),
+            Self::Refused(why) | Self::Denied(why) => not_connected(address, true, why),
             Self::Address(why) => SystemError::BadAddress { address: address.into(), why: why.into() },
             Self::Gone(why) | Self::Other(why) => not_connected(address, false, why),
         }
@@ -276,9 +310,15 @@ impl From<TransportError> for Failure {
             {
                 Self::Gone(error.to_string())
             }
+            TransportError::Io(error) if is_refused_login(&error) => Self::Denied(error.to_string()),
             error => Self::Other(error.to_string()),
         }
     }
+}
+
+/// The refusals of the operating system do not count. They may pass, as that of a socket whose mode is not set yet.
+pub(super) fn is_refused_login(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none()
 }
 
 impl From<SystemError> for Failure {
@@ -301,7 +341,7 @@ impl From<RefusedReason> for Failure {
             RejectedByPeer(Reject::NodeReplaced { actual })
             | Handshake(HandshakeError::NodeReplaced { actual, .. }) => Self::Replaced(*actual),
             RejectedByPeer(Reject::Duplicate | Reject::SelfConnection) => Self::Duplicate,
-            RejectedByPeer(Reject::Unauthorized(_)) => Self::Refused(reason.to_string()),
+            RejectedByPeer(Reject::Unauthorized(_)) => Self::Denied(reason.to_string()),
             _ if !reason.is_about_identity() => Self::Other(reason.to_string()),
             Handshake(error) => Self::Refused(format!("refused the peer: {error}")),
             _ => Self::Refused(reason.to_string()),
@@ -310,14 +350,14 @@ impl From<RefusedReason> for Failure {
 }
 
 impl Inner {
-    /// Returns the link to a node. If there is none, creates it and starts to dial. It is never a guest's link.
+    /// Returns the link to a node. If there is none, creates it and starts to dial. Its peer is trusted.
     pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<Link>, SystemError> {
         let (link, is_new) = self.peers.link(self, node)?;
-        if link.guest.is_some() {
+        if !link.is_trusted() {
             if self.peers.addresses(node).is_empty() {
                 return Err(SystemError::UnknownNode { node });
             }
-            // The guest has claimed the id before this node learned of its owner.
+            // That peer has claimed the id before this node learned of its owner.
             link.dismiss();
             return self.link_by_id(node);
         }
@@ -339,6 +379,23 @@ impl Inner {
         let accepted = self.peers.take_connection(self, &hello, true)?;
         connection.begin(&accepted.link);
         Ok(accepted.link)
+    }
+
+    /// Returns `true` if a node has refused this one's latest login.
+    pub(crate) fn is_denied_by(&self, node: NodeId) -> bool {
+        self.peers.addresses(node).iter().any(|address| self.connector.known_at.is_denied(address))
+    }
+
+    /// Returns `true` if a node that has refused this one is dialed only for a request, and then without a pause.
+    ///
+    /// An address that has never had a user may only have a proxy that fails for a while. Its subscribers go on dialing.
+    pub(crate) fn awaits_login_at(&self, node: NodeId) -> bool {
+        let has_login =
+            |address: &Address| IN_PAGE || address.is_of_closure() || self.connector.own_users.has_had_user_at(address);
+        self.peers
+            .addresses(node)
+            .iter()
+            .any(|address| self.connector.known_at.is_denied(address) && has_login(address))
     }
 
     pub(super) fn is_local(&self, address: &Address) -> bool {
@@ -381,9 +438,14 @@ pub(super) async fn greet_over(
     terms: Terms,
 ) -> Result<Arc<Link>, SystemError> {
     let (remote, time) = (connection.remote(), terms.handshake_time(&inner.limits));
+    let begun = now();
     let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
     let connected = connected.unwrap_or_else(|_| Err(silent_for(time))).map_err(|failure| failure.at(&remote))?;
+    let server = connected.agreed.peer();
+    // No call causes such a connection, so all that wait are older than its login.
+    inner.connector.own_users.note_pause(server.node);
+    inner.note_login(&address_of_session(server.node)?, begun, server);
     inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
 }
 
@@ -399,7 +461,12 @@ pub(super) fn connect<'a>(
     expected: Option<NodeId>,
     sessions: u64,
 ) -> Connecting<'a> {
-    Box::pin(async move { try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await })
+    Box::pin(async move {
+        let begun = now();
+        let attempt = try_sockets(inner, endpoint, expected, sessions, &mut Vec::new()).await;
+        inner.note_dial(&endpoint.address, begun, &attempt);
+        attempt
+    })
 }
 
 /// Boxed, so that the code that drops a handshake is not compiled into each future that waits for one.
@@ -419,7 +486,7 @@ async fn try_sockets(
     let node = expected.unwrap_or(NO_NODE);
     if let Some(closure) = inner.connector.closures.get(address) {
         let attempt: Connecting<'_> = Box::pin(async move {
-            let connection = closure.call(inner).await.map_err(Failure::Other)?;
+            let connection = closure.call(inner).await?;
             shake_hands(inner, connection, expected, sessions, closure.terms()).await
         });
         return timeout_at(until, attempt).await.map_err(silent)?;
@@ -477,7 +544,7 @@ async fn try_sockets(
         }
         let telling = failures.into_iter().min_by_key(|failure| match failure {
             Failure::Duplicate => 0,
-            Failure::Refused(_) => 1,
+            Failure::Refused(_) | Failure::Denied(_) => 1,
             Failure::Replaced(_) if is_asking => 2,
             // The expected node may be at an address that is silent.
             Failure::Address(_) | Failure::Other(_) => 3,
@@ -493,7 +560,7 @@ async fn shake_hands(
     mut connection: Box<dyn Connection>,
     expected: Option<NodeId>,
     sessions: u64,
-    terms: Terms,
+    mut terms: Terms,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
     let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
@@ -507,6 +574,9 @@ async fn shake_hands(
     let expected = expected.or((open_hello.is_none() && terms.made_by == MadeBy::Node).then_some(NO_NODE));
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
+    if terms.made_by == MadeBy::Closure {
+        own.features |= feature::LOGIN;
+    }
     let token = inner.connector.tokens.mint();
     let mut handshake = Handshake::dial_over(own, carries.facts(token.token));
     let mut rest = BytesMut::new();
@@ -523,6 +593,11 @@ async fn shake_hands(
                     part(inner, agreed, carries, &mut *sender, &reject).await;
                     return Err(RefusedReason::Rejected(reject).into());
                 }
+                terms.side = match agreed.peer().connection.user {
+                    None => Side::Uninformed,
+                    Some(NO_USER) => Side::Dialer,
+                    Some(_) => Side::User,
+                };
                 return Ok(Connected {
                     agreed,
                     proof,

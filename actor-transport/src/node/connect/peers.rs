@@ -1,7 +1,7 @@
 //! The nodes that are known, the links to them, and their addresses.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -28,6 +28,8 @@ const PEERS_MAX: usize = 65_536;
 /// reached, those without a link are forgotten. Nodes that the user has named, that this node has dialed or has
 /// references to are kept.
 const HEARSAY_MAX: usize = 8192;
+/// Departed peers are looked for when one in this many has departed.
+const DEPARTED_SHARE: usize = 16;
 /// The longest pause between attempts to reach a member of the cluster, so that calls succeed soon after a partition
 /// ends. Also applies to addresses without a listener, because such an attempt is short.
 const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
@@ -47,6 +49,14 @@ struct PeerTable {
     orders: SessionOrders,
     /// Number of peers known only by hearsay.
     hearsay: usize,
+    /// Number of members of the cluster.
+    members: usize,
+    /// How many peers, and how many of those known by hearsay, were left when room was last made among them. They have
+    /// links, so looking again is of no use before as many others have come.
+    peers_left: usize,
+    hearsay_left: usize,
+    /// Number of departures since departed peers were last looked for.
+    departures: usize,
     /// No node is forgotten before this time.
     forget_next: Option<Instant>,
     closed: bool,
@@ -231,14 +241,19 @@ impl Peers {
     }
 
     /// Makes a connection the link to a guest. It replaces an earlier one only if the guest has proved to be the same.
-    pub(crate) fn take_guest(&self, inner: &Arc<Inner>, hello: &PeerHello) -> Result<AcceptedLink, Reject> {
+    pub(crate) fn take_guest(
+        &self,
+        inner: &Arc<Inner>,
+        hello: &PeerHello,
+        user: Option<&Arc<str>>,
+    ) -> Result<AcceptedLink, Reject> {
         let mut table = lock(&self.table);
         if table.closed {
             return Err(Reject::ShuttingDown);
         }
         // A guest has an entry only while it has a link.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
-        let guest = inner.admit_guest(hello, table.peers.get(&hello.node).is_some_and(is_other))?;
+        let guest = inner.admit_guest(hello, user, table.peers.get(&hello.node).is_some_and(is_other))?;
         let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
         let superseded = table.heard_of(hello.node).link.replace(link.clone());
         drop(table);
@@ -287,6 +302,13 @@ impl Peers {
         peer.addresses.truncate(ADDRESSES_MAX);
     }
 
+    /// Forgets the addresses of a node for which `is_kept` returns `false`.
+    pub(crate) fn retain_addresses(&self, node: NodeId, is_kept: impl Fn(&Address) -> bool) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
+            peer.addresses.retain(is_kept);
+        }
+    }
+
     /// Records that a node was restarted and has a new id.
     pub(crate) fn replaced(&self, old: NodeId, new: NodeId) {
         if let Some(peer) = lock(&self.table).peers.get_mut(&old) {
@@ -321,15 +343,25 @@ impl Peers {
         table.forget_next = Some(table.forget_next.map_or(at, |next| next.min(at)));
     }
 
+    /// Counts a departure. Returns `true` if enough have come together to be worth a look at all peers.
+    pub(crate) fn count_departure(&self) -> bool {
+        let mut table = lock(&self.table);
+        table.departures += 1;
+        let is_time = table.departures * DEPARTED_SHARE >= table.peers.len();
+        if is_time {
+            table.departures = 0;
+        }
+        is_time
+    }
+
     /// Forgets the departed peers whose time has come, except for those to which this node has references.
-    pub(crate) fn forget_departed(&self, referenced: impl FnOnce() -> HashSet<NodeId>) {
+    pub(crate) fn forget_departed(&self, is_referenced: impl Fn(NodeId) -> bool) {
         let now = now();
-        if lock(&self.table).forget_next.is_none_or(|next| next > now) {
+        let mut table = lock(&self.table);
+        if table.forget_next.is_none_or(|next| next > now) {
             return;
         }
-        let referenced = referenced();
-        let mut table = lock(&self.table);
-        table.retain(|node, peer| peer.forget_at.is_none_or(|at| at > now) || referenced.contains(node));
+        table.retain(|node, peer| peer.forget_at.is_none_or(|at| at > now) || is_referenced(*node));
         table.forget_next = table.peers.values().filter_map(|peer| peer.forget_at).min();
     }
 
@@ -412,20 +444,31 @@ impl Peers {
         lock(&self.table).named(node).learn_own(addresses);
     }
 
+    /// Forgets addresses of a node with which this one has had nothing to do.
+    pub(crate) fn forget_addresses(&self, node: NodeId, addresses: &[Address]) {
+        if let Some(peer) = lock(&self.table).peers.get_mut(&node).filter(|peer| peer.is_unused()) {
+            peer.addresses.retain(|known| !addresses.contains(known));
+            peer.announced.retain(|known| !addresses.contains(known));
+        }
+    }
+
+    /// Forgets such a node if it has no address left.
+    pub(crate) fn forget_unless_reachable(&self, node: NodeId) {
+        lock(&self.table).retain(|id, peer| *id != node || !peer.is_unused() || !peer.addresses.is_empty());
+    }
+
     /// Records whether the node is a member of the cluster.
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);
-        if is_member {
-            table.named(node).is_member = true;
-        } else if let Some(peer) = table.peers.get_mut(&node) {
-            peer.is_member = false;
-        }
+        let peer = if is_member { Some(table.named(node)) } else { table.peers.get_mut(&node) };
+        let was_member = peer.is_some_and(|peer| std::mem::replace(&mut peer.is_member, is_member));
+        table.members = table.members + usize::from(is_member) - usize::from(was_member);
     }
 
     /// Returns `true` for a peer from outside the cluster, if there is one.
     pub(crate) fn is_outsider(&self, node: NodeId) -> bool {
         let table = lock(&self.table);
-        !table.peers.get(&node).is_some_and(|peer| peer.is_member) && table.peers.values().any(|peer| peer.is_member)
+        table.members > 0 && !table.peers.get(&node).is_some_and(|peer| peer.is_member)
     }
 
     /// Adds addresses of a node that a peer has named.
@@ -479,8 +522,9 @@ impl PeerTable {
     fn heard_of(&mut self, node: NodeId) -> &mut KnownNode {
         if !self.peers.contains_key(&node) {
             self.make_room();
-            if self.hearsay >= HEARSAY_MAX {
+            if self.hearsay >= HEARSAY_MAX.max(2 * self.hearsay_left) {
                 self.retain(|_, peer| peer.is_wanted);
+                self.hearsay_left = self.hearsay;
             }
             self.hearsay += 1;
         }
@@ -507,8 +551,9 @@ impl PeerTable {
     }
 
     fn make_room(&mut self) {
-        if self.peers.len() >= PEERS_MAX {
+        if self.peers.len() >= PEERS_MAX.max(2 * self.peers_left) {
             self.retain(|_, _| false);
+            self.peers_left = self.peers.len();
         }
     }
 
@@ -516,10 +561,15 @@ impl PeerTable {
     fn retain(&mut self, keep: impl Fn(&NodeId, &KnownNode) -> bool) {
         self.peers.retain(|node, peer| peer.link.is_some() || keep(node, peer));
         self.hearsay = self.peers.values().filter(|peer| !peer.is_wanted).count();
+        self.members = self.peers.values().filter(|peer| peer.is_member).count();
     }
 }
 
 impl KnownNode {
+    fn is_unused(&self) -> bool {
+        self.sessions == 0 && self.link.is_none() && !self.is_member
+    }
+
     fn began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;

@@ -4,11 +4,17 @@ use std::time::Duration;
 
 use actor_core::SystemError;
 
-use super::identity::PeerValues;
+use super::{
+    identity::PeerValues,
+    login::{LoginHook, PendingUser},
+};
 use crate::{Limits, node::Inner};
 
 /// More frequent pings would exceed what peers accept by default.
 const PING_INTERVAL_MIN: Duration = Duration::from_millis(101);
+
+/// How long a web page may be silent by default. Browsers pause a page, for example while it shows a dialog.
+const PAGE_SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// The maker of a connection.
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -32,14 +38,32 @@ pub(crate) enum Standing {
     Page,
 }
 
+/// This node's end of a connection.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(crate) enum Side {
+    #[default]
+    Dialer,
+    /// A dialer whose calls the peer runs as a user.
+    User,
+    /// A dialer whose peer does not say whether a connection has a login, because it is of version 0.1.4 or earlier.
+    Uninformed,
+    /// `has_login` is `true` if the program has given the connection a user, or values that may stand for one.
+    Acceptor { has_login: bool },
+}
+
 /// The terms of a connection. The default ones are those of a transport's connections.
 #[derive(Default)]
 pub(crate) struct Terms {
     pub(crate) made_by: MadeBy,
     pub(crate) standing: Standing,
+    /// Set at the end of the handshake.
+    pub(crate) side: Side,
     /// Replaces the node's limits on silence and stalls.
     pub(crate) silence_max: Option<Duration>,
     pub(crate) values: PeerValues,
+    pub(crate) user: Option<PendingUser>,
+    /// Finds the user during the handshake.
+    pub(crate) login: Option<LoginHook>,
 }
 
 impl Terms {
@@ -49,6 +73,16 @@ impl Terms {
 
     pub(super) fn of_closure(silence_max: Option<Duration>) -> Self {
         Self { made_by: MadeBy::Closure, silence_max, ..Self::default() }
+    }
+
+    /// Returns `true` if the connection has a user, or will have one.
+    pub(super) fn has_user(&self) -> bool {
+        self.user.is_some() || self.login.is_some()
+    }
+
+    /// Returns `true` if methods can tell this connection from another one of the same peer.
+    pub(super) fn has_login(&self) -> bool {
+        self.has_user() || !self.values.is_empty()
     }
 
     /// Checks that a peer has time to answer a ping.
@@ -66,10 +100,17 @@ impl Terms {
 
     /// Returns the limits of the connection, if they differ from those of its node.
     pub(crate) fn limits(&self, of_node: &Limits) -> Option<Limits> {
-        let (time, mut limits) = (self.silence_max?, of_node.clone());
+        let time = self.silence_max.or_else(|| self.silence_of_page(of_node))?;
+        let mut limits = of_node.clone();
         (limits.silence_max, limits.write_stall_max) = (time, time);
         limits.message_stall_max = limits.message_stall_max.max(time);
         limits.ping_interval = limits.ping_interval.min((time / 5).max(PING_INTERVAL_MIN));
         Some(limits)
+    }
+
+    /// Returns how long a page may be silent, unless the program has chosen a time for all peers.
+    fn silence_of_page(&self, of_node: &Limits) -> Option<Duration> {
+        let is_default = of_node.silence_max == Limits::default().silence_max;
+        (self.standing == Standing::Page && is_default).then_some(PAGE_SILENCE_MAX)
     }
 }

@@ -43,9 +43,12 @@ impl Link {
         self.close(&CloseReason::OwnGoodbye(goodbye));
     }
 
-    /// Ends the session, because the program no longer wants it.
-    pub(crate) fn dismiss(self: &Arc<Self>) {
-        self.guest.iter().for_each(|guest| guest.leave(&self.inner));
+    /// Tells the peer that the program has ended the session, and ends the link.
+    pub(crate) fn hang_up(self: &Arc<Self>) {
+        // To report the loss once more would disturb the peer's next session.
+        if self.is_closed() {
+            return self.inner.peers.lost(self);
+        }
         let goodbye = Goodbye::Protocol("its program has ended the session".into());
         self.say_goodbye(goodbye.clone());
         self.end(&CloseReason::OwnGoodbye(goodbye));
@@ -81,6 +84,9 @@ impl Link {
     }
 
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
+        if self.side().is_some() && !self.is_closed() {
+            self.inner.connector.own_users.note_loss(self.peer);
+        }
         let lost_casts = self.with(|session| {
             let lost_casts = session.lost_casts(why, self.peer);
             close(session);
@@ -98,7 +104,7 @@ impl Link {
         let lost = actor_core::NetworkError::new(self.peer, why.to_string());
         self.watches.lose(&Terminated::NodeLost(lost));
         self.inner.references_lost(self, why.has_peer_ended());
-        if self.guest.is_none() {
+        if self.is_trusted() {
             self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
         }
         self.changed.notify_waiters();
