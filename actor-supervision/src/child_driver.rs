@@ -94,6 +94,11 @@ pub(crate) trait ChildDriver<S>: Send {
         None
     }
 
+    /// Returns `false` if a child that is stopping is known to wait for something other than its stop hook.
+    fn may_be_in_hook(&self) -> bool {
+        true
+    }
+
     /// Returns the time limit for stopping the child if its specification sets none.
     fn shutdown(&self) -> Shutdown {
         Shutdown::default()
@@ -129,6 +134,10 @@ impl<A: DistributedActor<System: SpawnSystem>> ChildDriver<A::System> for Restar
 
     fn kill(&mut self) {
         Self::kill(self);
+    }
+
+    fn may_be_in_hook(&self) -> bool {
+        !self.is_in_method() && !RestartableActor::awaits_children(self)
     }
 
     fn awaits_children(&self) -> bool {

@@ -27,7 +27,7 @@ use crate::{
     report::{ChildInfo, ChildState},
     shared::{Command, Shared},
     siblings::Siblings,
-    time_limit::{after_kill, either},
+    time_limit::{after_kill, chosen_hook_time, either},
 };
 
 /// How the children start and stop. This is all that tells an actor group from a supervisor.
@@ -443,6 +443,17 @@ impl<S: SpawnSystem> Engine<S> {
             running.iter_mut().for_each(|entry| entry.driver.stop());
             if lifecycle.ends_in_time(system, limit, all_ended(&mut running)).await {
                 return;
+            }
+            if shutdown.is_none()
+                && let Some(hook_time) = chosen_hook_time(system)
+                && limit.is_some_and(|limit| limit < hook_time)
+            {
+                // A stuck method must not use up the time that a shutdown has for the hooks of the other children.
+                let mut in_hooks: Vec<_> = running.extract_if(.., |entry| entry.driver.may_be_in_hook()).collect();
+                running.iter_mut().for_each(|entry| entry.driver.kill());
+                if !lifecycle.ends_in_time(system, Some(hook_time), all_ended(&mut in_hooks)).await {
+                    running.append(&mut in_hooks);
+                }
             }
         }
         for entry in &mut running {

@@ -95,6 +95,10 @@ where
         self.restartable.iter().for_each(RestartableActor::kill);
     }
 
+    fn may_be_in_hook(&self) -> bool {
+        self.restartable.as_ref().is_some_and(ChildDriver::may_be_in_hook)
+    }
+
     fn awaits_children(&self) -> bool {
         self.restartable.as_ref().is_some_and(RestartableActor::awaits_children)
     }

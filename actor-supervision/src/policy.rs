@@ -84,6 +84,9 @@ pub enum Queued {
 #[non_exhaustive]
 pub enum Shutdown {
     /// The child has this much time. Then it is killed at its next await. The default for actors is 5 s.
+    ///
+    /// If you change `Limits::hook_time_max` and set no time for a child, its method under `#[on_stop]` has that time. The 5 s
+    /// then limit only the method that is running.
     Within(Duration),
     /// The child is killed at once, at its next await.
     Immediate,

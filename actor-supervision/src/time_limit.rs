@@ -2,7 +2,7 @@
 
 use std::{future::poll_fn, task::Poll, time::Duration};
 
-use actor_core::ActorSystem;
+use actor_core::{ActorSystem, Settings};
 use actor_wire::after;
 
 /// How long to wait for a killed child, which ends at its next await. A child that blocks its thread is abandoned after
@@ -19,6 +19,12 @@ pub(crate) async fn either<T, U>(first: impl Future<Output = T>, second: impl Fu
         second.as_mut().poll(cx).map(Err)
     })
     .await
+}
+
+/// Returns the time for hooks, if the program has chosen one. It then counts instead of a child's default time.
+pub(crate) fn chosen_hook_time(system: &impl ActorSystem) -> Option<Duration> {
+    let time = system.settings().hook_time_max;
+    (time != Settings::default_ref().hook_time_max).then_some(time)
 }
 
 /// Waits for something that was killed, but not for long.

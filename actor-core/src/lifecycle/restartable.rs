@@ -283,6 +283,13 @@ where
         self.cell.listeners.get().is_some_and(|listeners| listeners.awaits_children.load(Relaxed))
     }
 
+    /// Returns `true` if a method is running, and waits for something. The method under `#[on_stop]` does not count.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_in_method(&self) -> bool {
+        self.cell.mailbox.running_methods().pending > 0
+    }
+
     /// Returns `true` if the state has panicked or is stopping, or if there is none.
     #[doc(hidden)]
     #[must_use]

@@ -28,7 +28,7 @@ pub struct ActorGroupBuilder<S> {
     pub(super) resources: Vec<Arc<MakeResource>>,
     pub(super) listeners: Vec<Arc<Listener>>,
     pub(super) dispatcher: Option<Dispatcher>,
-    pub(super) shutdown: Shutdown,
+    pub(super) shutdown: Option<Shutdown>,
 }
 
 /// Makes a member without starting it.
@@ -44,7 +44,7 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
             resources: Vec::new(),
             listeners: Vec::new(),
             dispatcher: None,
-            shutdown: Shutdown::default(),
+            shutdown: None,
         }
     }
 
@@ -143,10 +143,10 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         self.dispatcher(dispatcher)
     }
 
-    /// Limits how long each member may take to stop. The default is 5 s.
+    /// Limits how long each member may take to stop. The default is 5 s: see [`Shutdown::Within`].
     #[must_use]
     pub fn shutdown(mut self, shutdown: impl Into<Shutdown>) -> Self {
-        self.shutdown = shutdown.into();
+        self.shutdown = Some(shutdown.into());
         self
     }
 }

@@ -131,7 +131,7 @@ impl<S: SpawnSystem> AllOrNothing<S> {
         self.members.resources = catch_panic(|| resources.iter().map(|make| make()).collect()).map_err(|_| {
             StartError::new(name, ExitReason::new(Exit::Panicked, "the function that makes a resource panicked"))
         })?;
-        let spec = Arc::new(Spec { shutdown: Some(*shutdown), ..Spec::default() });
+        let spec = Arc::new(Spec { shutdown: *shutdown, ..Spec::default() });
         for (name, make) in members {
             if engine.shared.actors().contains_key(name) {
                 return Err(StartError::new(name, ExitReason::new(Exit::StartFailed, "two members have this name")));

@@ -9,6 +9,7 @@ mod dynamic;
 mod escalation;
 mod families;
 mod functions;
+mod hook_time;
 mod hostile;
 mod links;
 mod processes;
