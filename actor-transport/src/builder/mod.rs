@@ -50,6 +50,9 @@ pub struct NodeBuilder {
     /// The environment variables that addresses come from, for errors.
     pub(crate) sources: Vec<(Address, String)>,
     pub(crate) transports: Vec<Arc<dyn Transport>>,
+    /// The times that were set apart from the other limits, and outlast a later [`limits`](Self::limits).
+    pub(crate) call_timeout: Option<Duration>,
+    pub(crate) drain_time: Option<Duration>,
     pub(crate) plaintext: bool,
     pub(crate) has_unbounded_mailboxes: bool,
     pub(crate) joining: Joining,
@@ -191,11 +194,27 @@ impl NodeBuilder {
         self
     }
 
-    /// Replaces all limits, also a [`call_timeout`](Self::call_timeout) that was set before.
+    /// Replaces all limits.
+    ///
+    /// A [`call_timeout`](Self::call_timeout) that was set before stays, and so do the times of [`from_env`](Self::from_env),
+    /// unless `limits` changes the same field. A `call_deadline_max` that you have lowered shortens that timeout.
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../examples/limits.md"))]
     #[must_use]
-    pub fn limits(mut self, limits: Limits) -> Self {
+    pub fn limits(mut self, mut limits: Limits) -> Self {
+        let default = Limits::default();
+        if let Some(timeout) = self.call_timeout
+            && !timeout.is_zero()
+            && limits.call_deadline == default.call_deadline
+        {
+            limits.call_deadline = timeout;
+            limits.call_deadline = timeout.min(limits.effective().call_deadline_max);
+        }
+        if let Some(time) = self.drain_time
+            && limits.drain_time_max == default.drain_time_max
+        {
+            limits.drain_time_max = time;
+        }
         self.node.limits = limits;
         self
     }
@@ -231,6 +250,7 @@ impl NodeBuilder {
     /// `call_deadline_max`, so set a timeout of more than an hour on both nodes.
     #[must_use]
     pub fn call_timeout(mut self, timeout: Duration) -> Self {
+        self.call_timeout = Some(timeout);
         self.node.limits.call_deadline = timeout;
         self
     }

@@ -133,10 +133,12 @@ impl NodeBuilder {
             self.node.connector.shared_secret = Some(secret);
         }
         if let Some(time) = variables.one(Variable::CallTimeout, values::duration)? {
+            self.call_timeout = Some(time);
             self.node.limits.call_deadline = time;
             self.node.limits.validate().map_err(|error| variables.error(Variable::CallTimeout, error))?;
         }
         if let Some(time) = variables.one(Variable::DrainTime, values::duration)? {
+            self.drain_time = Some(time);
             self.node.limits.drain_time_max = time;
             self.node.limits.validate().map_err(|error| variables.error(Variable::DrainTime, error))?;
         }
