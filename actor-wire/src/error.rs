@@ -9,7 +9,7 @@ use std::{
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::NodeId;
+use crate::{NodeId, deadline_hint::limits_of_deadline};
 
 /// The error of a call: the method's own error, or a failure of the system.
 ///
@@ -312,7 +312,7 @@ pub enum SystemError {
     /// The deadline of the call passed.
     #[error(
         "no reply within {} ms ({}){}",
-        .after.as_millis(), outcome_in_words(*.outcome), limits_of_deadline(*.after)
+        .after.as_millis(), outcome_in_words(*.outcome), limits_of_deadline(*.after, *.outcome)
     )]
     Deadline {
         /// The time that the call was given.
@@ -511,14 +511,6 @@ fn unless_explained(actor: &str) -> &'static str {
     }
     ": it has ended or never existed (an actor ends once the last reference to it was dropped, unless `retain` or \
      `register` keeps it)"
-}
-
-/// Returns the limits that may have set a deadline. The wire has no field for which one it was, and none is usually that short.
-fn limits_of_deadline(after: Duration) -> &'static str {
-    if after < Duration::from_secs(1) {
-        return "";
-    }
-    "; see `call_timeout`, and `Limits::call_deadline`, `call_deadline_max` and `stream_idle_max`"
 }
 
 fn bad_address(address: &str, why: &str) -> String {

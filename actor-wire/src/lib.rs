@@ -21,6 +21,7 @@ mod sort;
 
 // Ids and errors.
 mod dead_letter;
+mod deadline_hint;
 mod entity_names;
 mod error;
 mod exit;
