@@ -139,6 +139,10 @@ pub enum CloseReason {
         /// The reason for its end.
         why: &'static str,
     },
+    /// A greeting has arrived in place of a frame, on a line that outlasts its nodes.
+    #[doc(hidden)]
+    #[error("the peer has restarted, or has given up the session: it sent a greeting in place of a frame")]
+    PeerRestarted,
 }
 
 /// The party at fault for the end of a connection.
@@ -174,6 +178,7 @@ impl CloseReason {
             | Self::EndOfStream
             | Self::TransportError(_)
             | Self::Abandoned { .. }
+            | Self::PeerRestarted
             | Self::ChecksumMismatch => Fault::Network,
             _ => Fault::Peer,
         }

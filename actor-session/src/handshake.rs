@@ -476,6 +476,15 @@ pub fn survives(dialer: NodeId, acceptor: NodeId) -> bool {
     dialer < acceptor
 }
 
+/// Returns the length of the greeting at the front of `input`, if that is complete and intact.
+pub(crate) fn greeting_length(input: &[u8]) -> Option<usize> {
+    let mut reader = Reader::new(input.strip_prefix(&MAGIC)?);
+    let length = usize::from(reader.u16("length").ok()?);
+    let checksum = u32::from_le_bytes(reader.array("checksum").ok()?);
+    let body = reader.take(length, "body").ok()?;
+    (crate::checksum::hash(body) == checksum).then_some(PREFIX_LENGTH.saturating_add(length))
+}
+
 /// Takes the body of a handshake message once it is complete, and verifies its checksum.
 fn take_body(input: &mut BytesMut) -> Result<Option<Bytes>, HandshakeError> {
     let magic = input.get(..MAGIC.len()).unwrap_or(input);

@@ -33,6 +33,9 @@ const EXTENSION_CLUSTER: u64 = 1;
 const EXTENSION_EXPECTED: u64 = 2;
 const EXTENSION_SESSIONS: u64 = 3;
 const EXTENSION_NONCE: u64 = 4;
+const EXTENSION_PINGS: u64 = 8;
+/// The pings that a node accepts in a second, unless its hello has another number.
+const PINGS_PER_SECOND: u32 = 10;
 const TEXT_LENGTH_MAX: usize = 256;
 /// Longest addresses in total, in bytes. Sixteen addresses of maximum length would not leave room for the other fields.
 const ADDRESSES_LENGTH_MAX: usize = 2048;
@@ -103,8 +106,22 @@ pub mod feature {
     pub const PACKED: u64 = 1 << 8;
     /// The node accepts a reserve of credit beyond its inbound bytes, with which its peer fills a long path.
     pub(crate) const RESERVE: u64 = 1 << 9;
+    /// The node takes any number of probes, as long as they were sent seconds apart.
+    pub(crate) const PROBES: u64 = 1 << 10;
+    /// The node can be told that a stream has no end of its own.
+    pub(crate) const ENDLESS: u64 = 1 << 11;
     /// The features that a node with the default limits announces.
-    pub const ALL: u64 = NAMED | ENTITY_NAMES | REMINDERS | JSON | PAUSE | BYTE_LISTS | CREDENTIALS | PACKED | RESERVE;
+    pub const ALL: u64 = NAMED
+        | ENTITY_NAMES
+        | REMINDERS
+        | JSON
+        | PAUSE
+        | BYTE_LISTS
+        | CREDENTIALS
+        | PACKED
+        | RESERVE
+        | PROBES
+        | ENDLESS;
 
     /// Returns the features of a node with these limits. A limit on inbound bytes that was lowered has no reserve, and a page reads no JSON.
     #[doc(hidden)]
@@ -162,6 +179,8 @@ pub struct PeerHello {
     /// The token that a dialer has shown, when it was asked whether it has lost an earlier session.
     #[doc(hidden)]
     pub lost_token: Option<SessionToken>,
+    /// The peer's [`Limits::pings_per_second_max`].
+    pub(crate) pings_per_second_max: u32,
 }
 
 /// The limits that a node announces to its peer.
@@ -446,11 +465,13 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         announced: Announced::read(reader)?,
         connection: ConnectionFacts::default(),
         lost_token: None,
+        pings_per_second_max: PINGS_PER_SECOND,
     };
     if hello.addresses.iter().map(String::len).sum::<usize>() > ADDRESSES_LENGTH_MAX {
         return Err(Malformed("length of addresses"));
     }
     let mut sessions = None;
+    let mut pings = None;
     while reader.end().is_err() {
         let tag = reader.varint("extension")?;
         let mut value = Reader::new(reader.bytes(HELLO_LENGTH_MAX, "extension")?);
@@ -463,7 +484,8 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
             EXTENSION_EXPECTED if hello.expected.is_none() => hello.expected = Some(read_node(&mut value)?),
             EXTENSION_SESSIONS if sessions.is_none() => sessions = Some(value.u64("sessions")?),
             EXTENSION_NONCE if hello.nonce.is_none() => hello.nonce = Some(value.array("nonce")?),
-            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE => {
+            EXTENSION_PINGS if pings.is_none() => pings = Some(u32::from_le_bytes(value.array("pings")?)),
+            EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE | EXTENSION_PINGS => {
                 return Err(Malformed("repeated extension"));
             }
             _ => hello.connection.read(tag, &mut value)?,
@@ -471,6 +493,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
         value.end()?;
     }
     hello.sessions = sessions.unwrap_or_default();
+    hello.pings_per_second_max = pings.unwrap_or(PINGS_PER_SECOND);
     Ok(Greeting::Hello(Box::new(hello)))
 }
 
@@ -504,6 +527,10 @@ pub(crate) fn write_hello(config: &HelloConfig, connection: &ConnectionFacts) ->
     if let Some(secret) = &config.secret {
         body.put_varint(EXTENSION_NONCE);
         body.put_bytes(secret.nonce());
+    }
+    if config.limits.pings_per_second_max != PINGS_PER_SECOND {
+        body.put_varint(EXTENSION_PINGS);
+        body.put_bytes(&config.limits.pings_per_second_max.to_le_bytes());
     }
     connection.put(&mut body);
     enclose(&body)

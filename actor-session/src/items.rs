@@ -130,6 +130,8 @@ pub(crate) struct IncomingStream {
     pub(crate) has_reader: bool,
     pub(crate) has_end_arrived: bool,
     pub(crate) is_close_sent: bool,
+    /// `true` once the peer has said that the source has no end of its own.
+    pub(crate) is_endless: bool,
 }
 
 impl Streams {
@@ -209,6 +211,7 @@ impl IncomingStream {
             has_reader: true,
             has_end_arrived: false,
             is_close_sent: false,
+            is_endless: false,
         }
     }
 

@@ -7,6 +7,7 @@ use actor_wire::{Instant, NodeId, later};
 use crate::{
     close::{CloseReason, milliseconds},
     limits::Limits,
+    probes::Probes,
 };
 
 /// Number of reads in a row with nothing but pings and pongs, after which a connection may rest.
@@ -34,6 +35,7 @@ pub(crate) struct Keepalive {
     rest: Rest,
     /// Added to the pause of a rest. The two sides differ in it, so that one pings and the other only answers.
     stagger: Duration,
+    pub(crate) probes: Probes,
 }
 
 /// Whether pings are rare, because nothing depends on the connection. A silent peer is given up as soon as ever.
@@ -69,7 +71,7 @@ impl Rate {
 }
 
 impl Keepalive {
-    pub(crate) fn new(now: Instant) -> Self {
+    pub(crate) fn new(now: Instant, probes: Probes) -> Self {
         Self {
             heard: now,
             pinged: now,
@@ -81,6 +83,7 @@ impl Keepalive {
             quiet_reads: 0,
             rest: Rest::No,
             stagger: Duration::ZERO,
+            probes,
         }
     }
 
@@ -209,8 +212,18 @@ impl Keepalive {
         Ok(true)
     }
 
+    /// Returns `true` if a probe must be sent, because the pings have become rare.
+    pub(crate) fn take_probe(&mut self, now: Instant, limits: &Limits) -> bool {
+        let is_due = self.probes.due_at(self.heard, self.pinged, limits).is_some_and(|at| at <= now);
+        if is_due {
+            self.probes.note_sent(now, self.heard);
+        }
+        is_due
+    }
+
     pub(crate) fn next_timeout(&self, limits: &Limits) -> Instant {
-        self.ping_at(limits).min(later(self.heard, limits.silence_max))
+        let next = self.ping_at(limits).min(later(self.heard, limits.silence_max));
+        self.probes.due_at(self.heard, self.pinged, limits).map_or(next, |probe| probe.min(next))
     }
 
     fn ping_at(&self, limits: &Limits) -> Instant {

@@ -46,8 +46,10 @@ mod output;
 mod pacer;
 mod passing;
 mod paused;
+mod probes;
 mod reply_bytes;
 mod request;
+mod restart;
 mod secret;
 mod session;
 #[cfg(test)]

@@ -19,7 +19,8 @@ const MIB: u64 = 1024 * KIB;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Limits {
-    /// Maximum time for the transport connection and the handshake together. Default: 5 s.
+    /// Maximum time for the handshake of a connection that this node accepts, or that the program gives to it. A dial has
+    /// `dial_time_max`. Default: 5 s.
     pub handshake_time_max: Duration,
     /// Maximum number of accepted connections per listener that perform their handshake at the same time. Others wait
     /// for their turn. Default: 256.
@@ -28,6 +29,12 @@ pub struct Limits {
     /// Follows `handshake_time_max`.
     pub dial_time_max: Duration,
     /// Pause after the first failed attempt to reach a peer. It doubles with each further failure. Default: 50 ms.
+    ///
+    /// Unless you raise this limit or `backoff_max`, a service tries again sooner: after 10 ms, and at least every 500 ms.
+    ///
+    /// While nothing listens at a node's addresses, calls to its actors fail at once. So the pause does not grow there: it
+    /// is 500 ms, or this limit, but at most 5 s. The members of a cluster dial each other at least every 500 ms, and
+    /// `Node::connect` and `Node::lookup` dial whenever you call them.
     pub backoff_min: Duration,
     /// Longest pause between attempts to reach a peer. Default: 5 s. Follows `backoff_min`.
     pub backoff_max: Duration,
@@ -149,9 +156,15 @@ pub struct Limits {
     ///
     /// On a connection that has been idle for five pings, and on which nothing depends, the first ping waits about three
     /// times as long. Calls, streams, watches, owned actors and membership in a cluster all depend on their connection.
+    ///
+    /// A peer is never pinged more often than its `pings_per_second_max` allows, so set an interval below 113 ms on both
+    /// nodes. Otherwise the connection uses that interval, and its `silence_max` leaves time for the answer. A node of
+    /// version 0.1.4 or earlier counts as having the default.
     pub ping_interval: Duration,
     /// Time of silence after which a peer is considered lost. Any byte received is a sign of life. Default: 5 s.
-    /// Follows `ping_interval`, with one second for the answer.
+    /// Follows `ping_interval`: the default is four seconds longer, and a value that you have raised at least one second.
+    ///
+    /// A connection survives an outage that is shorter than the difference. QUIC gives up by itself after 10 s.
     pub silence_max: Duration,
     /// Maximum time without progress of a message. Default: 30 s. Follows `silence_max`.
     ///
@@ -173,6 +186,7 @@ pub struct Limits {
     /// Number of protocol anomalies that are tolerated from a peer. One more ends the connection. Default: 100.
     pub anomalies_max: u32,
     /// Maximum number of pings that a peer may send within one second. Each further one is an anomaly. Default: 10.
+    /// Follows twice the rate of `ping_interval`. The node tells its peers this limit, and they keep to it.
     pub pings_per_second_max: u32,
     /// Maximum number of introductions of other nodes and of membership messages, together, that a peer may send within
     /// one second. Each further one is dropped and counts as an anomaly. Default: 10,000.
@@ -244,11 +258,27 @@ impl Limits {
         follow!(backoff_max, self.backoff_min);
         follow!(call_deadline_max, self.call_deadline);
         limits.ping_interval = self.ping_interval.min(actor_wire::FOR_EVER);
-        follow!(silence_max, limits.ping_interval.saturating_add(Duration::from_secs(1)));
+        // An outage may begin just before a ping. With rarer pings, a connection survives the same outages as by default.
+        let outage = default.silence_max.saturating_sub(default.ping_interval);
+        let answer_time = if self.silence_max == default.silence_max { outage } else { Duration::from_secs(1) };
+        follow!(silence_max, limits.ping_interval.saturating_add(answer_time));
+        let pings = Duration::from_secs(2).as_nanos().checked_div(limits.ping_interval.as_nanos()).unwrap_or(0);
+        follow!(pings_per_second_max, u32::try_from(pings).unwrap_or(u32::MAX));
         // A peer that is frozen also stops reading, and stops in the middle of a message.
         follow!(write_stall_max, limits.silence_max);
         follow!(message_stall_max, limits.silence_max);
         limits
+    }
+
+    /// Slows the pings of a connection down to what its peer accepts, and leaves the peer time to answer them.
+    pub(crate) fn pace_pings(&mut self, per_second_max: u32) {
+        // An eighth longer, because the network may deliver pings closer together than they were sent.
+        let interval = Duration::from_millis(1125).checked_div(per_second_max.max(1)).unwrap_or_default();
+        if self.ping_interval < interval {
+            let answer_time = self.silence_max.saturating_sub(self.ping_interval).min(interval);
+            self.silence_max = self.silence_max.max(interval.saturating_add(answer_time));
+            self.ping_interval = interval;
+        }
     }
 
     /// Checks that the limits are valid and consistent with each other.

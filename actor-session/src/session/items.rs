@@ -10,6 +10,7 @@ use crate::{
     close::CloseReason,
     errors,
     frame::{Frame, FrameError, ITEMS_END},
+    hello::feature,
     items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost},
     lanes::{LaneKey, What},
     message_buffer,
@@ -241,7 +242,16 @@ impl Session {
         }
         let is_first = !std::mem::replace(&mut receiving.is_announced, true);
         if count == 0 {
-            return if is_first && length == 0 { Ok(()) } else { self.anomaly("an empty batch of items") };
+            let may_be_endless = !receiving.is_endless && self.lacking & feature::ENDLESS == 0;
+            if length > 0 || !(is_first || may_be_endless) {
+                return self.anomaly("an empty batch of items");
+            }
+            if !is_first {
+                receiving.is_endless = true;
+                // A reader that passes the stream on has to learn of it.
+                self.wakers.extend(receiving.waker.take());
+            }
+            return Ok(());
         }
         if !receiving.count.begin(count.into()) || !receiving.bytes.begin(cost) {
             return Err(CloseReason::CreditExceeded { of: "items of a stream" });

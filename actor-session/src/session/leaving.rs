@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use actor_wire::{ActorId, DeadLetter, NodeId, compat::RECEIPT_INSTANCE};
+use actor_wire::{ActorId, DeadLetter, EncodeBuffer, NodeId, compat::RECEIPT_INSTANCE};
 
 use super::{Session, closing::errors_of};
 use crate::{
     close::{CloseReason, Goodbye},
     frame::Frame,
+    hello::feature,
+    lanes::{LaneKey, What},
     methods::MethodKey,
 };
 
@@ -72,10 +74,21 @@ impl Session {
     /// Notes that a stream has no end of its own, like a subscription. `has_items` is `false` if its source waits.
     #[doc(hidden)]
     pub fn note_endless(&mut self, stream: u64, has_items: bool) {
-        if let Some(sending) = self.streams.sending.get_mut(&stream) {
-            sending.is_endless = true;
-            sending.is_behind &= has_items;
+        let Some(sending) = self.streams.sending.get_mut(&stream) else { return };
+        sending.is_behind &= has_items;
+        let was_known = std::mem::replace(&mut sending.is_endless, true);
+        // The peer may pass the stream on, and would then wait for its end in a shutdown.
+        if !was_known && sending.is_announced && !sending.is_over() && self.lacking & feature::ENDLESS == 0 {
+            let no_items = What::Items { stream, count: 0, needs_credit: false };
+            self.queue(LaneKey::Items(stream), no_items, EncodeBuffer::new());
         }
+    }
+
+    /// Returns `true` if the peer has said that its stream is [endless](Self::note_endless).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_endless(&self, stream: u64) -> bool {
+        self.streams.receiving.get(&stream).is_some_and(|receiving| receiving.is_endless)
     }
 
     /// Returns `true` if a stream to the peer has items that a shutdown waits for.

@@ -40,7 +40,9 @@ use crate::{
     methods::RemoteMethod,
     passing::Passing,
     paused::PausedActors,
+    probes::Probes,
     request::Calls,
+    restart::IncompleteFrame,
     unconfirmed::Unconfirmed,
     window::{WindowIn, WindowOut},
 };
@@ -87,6 +89,8 @@ pub struct Session {
     /// Set when the session is closed: the error with which new calls fail.
     closed: Option<Box<SystemError>>,
     framing: Framing,
+    /// Set if the latest read of the first stream has completed no frame.
+    incomplete_frame: Option<IncompleteFrame>,
     has_costly_writes: bool,
     wire: ByteStreams,
     lanes: Lanes,
@@ -275,7 +279,9 @@ impl Session {
         self.lanes = Lanes::with_streams(bulk_streams);
         self.window_out = WindowOut::new(limits.chunk_length_max, limits.inbound_bytes_max.saturating_add(reserve));
         self.window_in = WindowIn::new(limits.chunk_length_max);
-        self.keepalive = Some(Keepalive::new(now));
+        self.limits.pace_pings(agreed.peer().pings_per_second_max);
+        let probes = Probes::new(now, agreed.features() & feature::PROBES == 0);
+        self.keepalive = Some(Keepalive::new(now, probes));
         self.hearsay = Some(Rate::new(now));
         self.flights = Flights::new(limits.calls_in_flight_max);
         self.inbound = Inbound::new(limits.calls_in_flight_max);

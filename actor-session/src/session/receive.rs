@@ -15,6 +15,7 @@ use crate::{
     links::Verdict,
     methods::MethodKey,
     reply_bytes::ReplyBytes,
+    restart::{self, IncompleteFrame},
 };
 
 /// Largest number of frames without a call, cast or reply that are processed at once. A read may contain thousands of
@@ -75,10 +76,19 @@ impl Session {
         };
         if whole > 0 {
             let batch = input.split_to(whole).freeze();
-            self.receive_frames(now, &batch, bulk).or_else(|reason| self.fail(reason))?;
+            self.incomplete_frame = None;
+            if let Err(reason) = self.receive_frames(now, &batch, bulk) {
+                // A greeting may have begun in the last bytes of a frame.
+                return self.fail(restart::explain(reason, &[&batch[..], &input[..]].concat()));
+            }
             self.note_quiet(&batch);
             self.pump_answers();
             self.begin_waiting(now);
+        } else if bulk.is_none() {
+            let frame = self.incomplete_frame.get_or_insert_with(|| IncompleteFrame::new(now));
+            if frame.shows_restart(now, input, self.bytes_out) {
+                return self.fail(CloseReason::PeerRestarted);
+            }
         }
         if self.is_unread(now) {
             return self.fail(CloseReason::Unread);
@@ -88,7 +98,7 @@ impl Session {
             return self.fail(CloseReason::Unread);
         }
         match wrong {
-            Some(reason) => self.fail(reason),
+            Some(reason) => self.fail(restart::explain(reason, input)),
             None => Ok(has_more),
         }
     }
@@ -197,6 +207,7 @@ impl Session {
                     "introductions too often for `hearsay_per_second_max`",
                 )
             }
+            Frame::System([]) if self.keepalive.as_mut().is_some_and(|it| it.probes.receive(now)) => Ok(()),
             Frame::System(payload) if payload.len() > self.agreed.chunk_length_max as usize => {
                 Err(FrameError::Malformed { kind: 19, field: "length" }.into())
             }

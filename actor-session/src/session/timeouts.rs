@@ -5,7 +5,9 @@ use std::time::Duration;
 use actor_wire::{Instant, Outcome, SystemError, later};
 
 use super::Session;
-use crate::{assembly::Assembly, close::CloseReason, event::CallKey, keepalive::Keepalive, request::CallState};
+use crate::{
+    assembly::Assembly, close::CloseReason, event::CallKey, frame::Frame, keepalive::Keepalive, request::CallState,
+};
 
 /// If the owner is later than this, it has not been running.
 const LATE: Duration = Duration::from_millis(50);
@@ -99,6 +101,11 @@ impl Session {
             Some(Ok(true)) => self.ping(),
             Some(Err(reason)) => return self.fail(reason),
             Some(Ok(false)) | None => {}
+        }
+        let is_probe_due = self.keepalive.as_mut().is_some_and(|keepalive| keepalive.take_probe(now, &self.limits));
+        // Probes must not pile up before a transport that takes nothing.
+        if is_probe_due && self.wire.main.output.is_empty() {
+            self.wire.main.output.frame(&Frame::System(&[]));
         }
         Ok(())
     }

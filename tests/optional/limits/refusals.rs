@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeSet, fmt::Display, future::pending, io, time::Duration};
 
-use actor_testkit::Network;
-use distributed_actor::{ActorRef, Context, Dial, Limits, Node, Streaming, distributed_actor};
+use actor_testkit::{
+    Network, RawPeer,
+    protocol::{Frame, HelloConfig},
+};
+use distributed_actor::{ActorRef, Context, Dial, Limits, MemoryTransport, Node, NodeId, Streaming, distributed_actor};
 use futures::future::join_all;
 use tokio::{io::DuplexStream, time::sleep};
 
@@ -224,8 +227,12 @@ pub(super) async fn shut_down_while_busy(limits: Limits) -> String {
 }
 
 pub(super) async fn ping_often(limits: Limits) -> String {
-    let mut eager = Limits::default();
-    eager.ping_interval = 10 * MILLI;
-    let (_network, _nodes, [_kept, remote]) = on_network([limits, eager]).await;
-    error(remote.hang().await)
+    // A node keeps to its peer's limit, whatever its own interval is.
+    let memory = MemoryTransport::new();
+    let pings = limits.pings_per_second_max + limits.anomalies_max + 1;
+    let node = Node::builder().transport(memory.clone()).limits(limits).listen("mem://node").start().await.unwrap();
+    let mut peer = RawPeer::connect(&memory, node.address()).await.unwrap();
+    peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
+    peer.send_bytes(peer.encode(&Frame::Ping).repeat(pings as usize)).await.unwrap();
+    peer.goodbye().await.unwrap().unwrap_or_default()
 }
