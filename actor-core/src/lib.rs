@@ -86,6 +86,7 @@ pub use self::{
         erased_ref::ErasedRef,
         frame::in_method,
         header::{Header, Incoming},
+        inherited::Inherited,
         peer::PeerProcess,
     },
     cell::mailbox::KEPT_LENGTH_MAX,

@@ -66,6 +66,44 @@ async fn a_remote_actor_is_alive_again_after_a_reconnect_also_through_a_weak_ref
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_first_answer_uses_what_the_node_has_learned_of_an_end() {
+    let [server, client] = Network::seeded(1).nodes().await;
+    let (_kept, parent) = worker(&server, &client).await;
+    for is_from_id in [true, false] {
+        let mut actors = Vec::new();
+        for _ in 0..4 {
+            let (local, remote) = worker(&server, &client).await;
+            let remote = if is_from_id { remote } else { parent.same(remote).await.unwrap() };
+            actors.push((local, remote));
+        }
+        actors[0].1.stop().await;
+        ActorRef::kill(&actors[1].1).await.unwrap();
+        actors[2].0.stop().await;
+        actors[2].1.seen().await.unwrap_err();
+        let is_alive = |(_, remote): &(_, ActorRef<Worker>)| {
+            [remote, &client.resolve(remote.id()).unwrap()].map(ActorRef::is_alive)
+        };
+        assert_eq!(Vec::from_iter(actors.iter().map(is_alive)), [[false; 2], [false; 2], [false; 2], [true; 2]]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_answer_uses_what_the_node_has_learned_of_a_peer() {
+    for was_connected in [true, false] {
+        let network = Network::seeded(1);
+        let [server, client] = network.nodes().await;
+        let (_local, remote) = worker(&server, &client).await;
+        if was_connected {
+            remote.seen().await.unwrap();
+        }
+        network.crash(&server);
+        remote.seen().await.unwrap_err();
+        sleep(60 * SECOND).await;
+        assert!(!ActorRef::is_alive(&remote));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_actor_may_have_a_method_named_is_alive() {
     struct Cat;
 

@@ -26,6 +26,7 @@ mod guide_system;
 mod handshakes;
 mod limits;
 mod macro_errors;
+mod moving_entities;
 mod nats;
 mod owned;
 mod peer;

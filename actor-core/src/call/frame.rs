@@ -8,6 +8,8 @@ use std::{
     sync::Arc,
 };
 
+use actor_wire::OnDrop;
+
 use super::{header::Header, metadata::Metadata, scope::Named};
 use crate::{CallScope, MethodInfo, TraceParent, catch_panic};
 
@@ -127,10 +129,7 @@ impl Frame {
     #[inline(always)]
     fn enter<R>(&self, actor: Option<&dyn OpensScope>, run: impl FnOnce() -> R) -> R {
         let facts = match self.scope() {
-            Some(scope) => {
-                let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
-                HAS_FRAME | has_metadata | if scope.trace().is_some() { HAS_TRACE } else { 0 }
-            }
+            Some(scope) => facts_of(scope),
             // A `fn` awaits no calls, so without a scope it has nothing to pass on. Any `async fn` may ask for its scope.
             None if self.kind == MethodKind::Sync && !self.method.is_some_and(MethodInfo::is_async) => 0,
             None => HAS_FRAME,
@@ -138,6 +137,12 @@ impl Frame {
         let _restore = RestoreMode(MODE.replace(Mode(IN_METHOD | facts)));
         CURRENT.set(&Current { frame: self, actor }, run)
     }
+}
+
+#[inline(always)]
+fn facts_of(scope: &CallScope) -> u32 {
+    let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
+    HAS_FRAME | has_metadata | if scope.trace().is_some() { HAS_TRACE } else { 0 }
 }
 
 /// The message of a panic, if it has one.
@@ -160,6 +165,17 @@ impl From<Option<CallScope>> for Frame {
 /// Runs `run` as a part of the call with this frame. The frame is not `Sync`, so futures have to borrow it mutably.
 pub(crate) fn within<R>(frame: &mut Frame, run: impl FnOnce() -> R) -> R {
     frame.enter(None, run)
+}
+
+/// Runs `run` with this scope for its calls. Unlike in [`within`], the code does not become a method by that.
+pub(crate) fn with_scope(scope: CallScope, run: &mut dyn FnMut()) {
+    const OF_SCOPE: u32 = HAS_FRAME | HAS_METADATA | HAS_TRACE;
+    // The other bits may change meanwhile: they count the calls of the running method.
+    let set_facts = |facts: u32| MODE.set(Mode(MODE.get().0 & !OF_SCOPE | facts));
+    let outer = MODE.get().0 & OF_SCOPE;
+    let _restore = OnDrop(|| set_facts(outer));
+    set_facts(facts_of(&scope));
+    CURRENT.set(&Current { frame: &Frame::from(Some(scope)), actor: None }, run);
 }
 
 impl CallScope {

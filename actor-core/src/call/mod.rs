@@ -13,6 +13,7 @@ pub(crate) mod forward;
 pub(crate) mod frame;
 pub(crate) mod group;
 pub(crate) mod header;
+pub(crate) mod inherited;
 pub(crate) mod local_only;
 pub(crate) mod metadata;
 pub(crate) mod once;

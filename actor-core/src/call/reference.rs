@@ -182,8 +182,9 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     ///
     /// - **An actor of this node** is alive until it panics or is asked to stop. One that its supervisor restarts stays alive.
     /// - **An actor of another node** is alive until this node learns of its end, or loses the connection to its node. After a
-    ///   reconnect it is alive again. The first call of this function begins a [watch](Self::terminated), so the result is `true`
-    ///   until the answer has arrived. The watch lasts as long as this reference and its clones, also weak ones, and counts
+    ///   reconnect it is alive again. What the node has learned by calls, watches and `stop` counts at once. The first call
+    ///   of this function also begins a [watch](Self::terminated), whose answer takes a round trip.
+    ///   The watch lasts as long as this reference and its clones, also weak ones, and counts
     ///   towards `Limits::watches_max`. With an actor system other than `Node`, it is alive until a watch reports its end.
     /// - **A service or an entity** is always alive, because the next call finds it again.
     ///
@@ -207,7 +208,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         if is_back {
             *watch = Some(this.terminated());
         }
-        is_back || end.is_none()
+        let is_gone = remote.system.internals().is_some_and(|node| node.knows_as_gone(&remote.id));
+        !is_gone && (is_back || end.is_none())
     }
 
     /// Returns the actor's local handle, if it lives on this system. For implementers of actor systems.

@@ -133,6 +133,17 @@ impl CallScope {
         }
     }
 
+    /// Returns `other`, or else a scope outside of any actor, with the metadata and the trace of this one.
+    pub(crate) fn lend_to(&self, other: Option<Self>) -> Self {
+        let other = other.unwrap_or_else(|| Self::outside(None, None));
+        let metadata = self.0.metadata.as_ref().or(other.0.metadata.as_ref());
+        let mut scope = other.changed(other.0.call, metadata.cloned());
+        if let Some(trace) = self.trace() {
+            Arc::make_mut(&mut scope.0).header.with_rare(|rare| rare.trace = Some(trace));
+        }
+        scope
+    }
+
     /// Returns this scope of another node's call with more values for [`Context::get`](crate::Context::get).
     #[doc(hidden)]
     #[must_use]

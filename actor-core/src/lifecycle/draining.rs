@@ -22,7 +22,7 @@ const QUICK_PASSES_MAX: u32 = 4096;
 const QUICK_TIME: Duration = Duration::from_secs(1);
 /// The passes of each later wait, if the first one has given up.
 const LATER_PASSES_MAX: u32 = 3;
-/// Pause between checks whether a reentrant actor has begun all that it has accepted.
+/// Pause between checks whether an actor has begun all that it has accepted.
 const TURN_POLL: Duration = Duration::from_millis(5);
 /// Pause between checks whether a system still has ready work.
 const IDLE_POLL: Duration = Duration::from_millis(1);
@@ -82,6 +82,14 @@ impl<S: ActorSystem> AnyLocal<S> {
             && let Some(passed) = self.passed()
         {
             passed.wait().await;
+        }
+    }
+
+    /// Waits until the last call that the actor has accepted is running. Never completes if that call ends at once.
+    #[doc(hidden)]
+    pub async fn last_call_begun(self) {
+        while !self.0.mailbox.has_begun_all() {
+            self.0.system.sleep_until(after(TURN_POLL)).await;
         }
     }
 

@@ -37,6 +37,9 @@ pub trait Internals<S: ActorSystem> {
     /// Returns whether the node of a remote actor is connected now. `None` if a watch cannot tell whether the actor is alive.
     fn is_connected_to(&self, id: &S::ActorId) -> Option<bool>;
 
+    /// Returns `true` if the node has learned that a remote actor has ended, or has lost that actor's node.
+    fn knows_as_gone(&self, id: &S::ActorId) -> bool;
+
     /// Keeps an id known that stands for a name, while a weak reference has it.
     fn hold_name(&self, id: &S::ActorId) -> Option<Hold>;
 }

@@ -104,7 +104,9 @@ impl ActorSystem for Node {
         waker: &Waker,
     ) -> Awaited<'a, Self> {
         let (target, types) = (*target, Some(types));
-        self.begin_call(Request { target, method, types, header, arguments, is_one_way: false, is_new: true }, waker)
+        let request =
+            Request { target, method, types, header, arguments, is_one_way: false, is_new: true, is_attempt: false };
+        self.begin_call(request, waker)
     }
 
     fn remote_call_void(
@@ -248,6 +250,16 @@ impl Internals<Self> for Node {
             Some(guest) => guest.link(&self.inner).is_some(),
             None => self.inner.peers.attached(id.node()).is_some(),
         })
+    }
+
+    fn knows_as_gone(&self, id: &ActorId) -> bool {
+        match self.guest_at(id.node()) {
+            Some(guest) => guest.link(&self.inner).is_none_or(|link| link.knows_as_ended(id)),
+            None => match self.inner.peers.attached(id.node()) {
+                Some(link) => link.knows_as_ended(id),
+                None => self.inner.peers.is_lost(id.node()),
+            },
+        }
     }
 
     fn hold_name(&self, id: &ActorId) -> Option<Hold> {

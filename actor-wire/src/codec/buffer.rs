@@ -74,8 +74,7 @@ impl EncodeBuffer {
     #[inline]
     pub fn adapt_to(&mut self, reads: Reads) {
         if reads < Reads::All && !self.substitutes.is_empty() {
-            let is_too_long = false;
-            Substitutes::apply(self, reads, is_too_long);
+            Substitutes::apply(self, reads, None);
         }
     }
 
@@ -85,8 +84,17 @@ impl EncodeBuffer {
     pub fn fit(&mut self, reads: Reads, limit: u64) {
         self.adapt_to(reads);
         if !self.substitutes.is_empty() && self.len() as u64 > limit {
-            let is_too_long = true;
-            Substitutes::apply(self, reads, is_too_long);
+            Substitutes::apply(self, reads, Some(0));
+        }
+    }
+
+    /// Gives the values from the position `start` on their shortest form. For the last item of a batch, if that is too long.
+    #[doc(hidden)]
+    pub fn shorten_from(&mut self, start: usize) {
+        let reads = self.reads;
+        if !self.substitutes.is_empty() {
+            Substitutes::apply(self, reads, Some(start));
+            self.reads = reads;
         }
     }
 

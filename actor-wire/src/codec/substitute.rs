@@ -89,14 +89,16 @@ impl Substitutes {
         }
     }
 
-    /// Rewrites the values of `message` as [`Encodings::put`] does.
+    /// Rewrites the values of `message` as [`Encodings::put`] does. Those from the position `shortest_from` on get their
+    /// shortest form.
     #[cold]
-    pub(super) fn apply(message: &mut EncodeBuffer, reads: Reads, is_too_long: bool) {
+    pub(super) fn apply(message: &mut EncodeBuffer, reads: Reads, shortest_from: Option<usize>) {
         let all = message.substitutes.0.take().map(Arc::unwrap_or_clone).unwrap_or_default();
         let before = std::mem::take(message).into_bytes();
         let mut copied = 0;
         for (range, encodings) in all {
             message.put_bytes(before.slice(copied..range.start));
+            let is_too_long = shortest_from.is_some_and(|start| range.start >= start);
             encodings.put(reads, is_too_long, message);
             copied = range.end;
         }

@@ -33,7 +33,7 @@ fn dial(switch: &Switch, address: &'static str) -> Dial {
 }
 
 /// Starts a node that does not listen, with a worker.
-async fn agent() -> Node {
+pub(super) async fn agent() -> Node {
     let node = Node::builder().start().await.unwrap();
     node.register("worker", &node.spawn(Worker::default())).unwrap();
     node
@@ -216,10 +216,10 @@ async fn a_connection_outlasts_services_that_are_made_for_each_message_until_tha
 
 /// One end of a line that is used for each connection, and never reports an end. Its clones count its users.
 #[derive(Clone)]
-struct Port(Arc<Mutex<DuplexStream>>);
+pub(super) struct Port(pub(super) Arc<Mutex<DuplexStream>>);
 
 impl Port {
-    fn new(end: DuplexStream) -> Self {
+    pub(super) fn new(end: DuplexStream) -> Self {
         Self(Arc::new(Mutex::new(end)))
     }
 }

@@ -71,6 +71,13 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
+    /// Returns `true` if a method waits for something, and no call or message waits to begin.
+    pub(crate) fn has_begun_all(&self) -> bool {
+        let inner = self.lock();
+        let Some(backlog) = &inner.backlog else { return false };
+        !backlog.runs.is_empty() && !backlog.queue.iter().any(|queued| queued.job.is_call())
+    }
+
     /// Returns `true` if the present or last state was asked to stop at its next await.
     pub(crate) fn was_killed(&self) -> bool {
         self.lock().stop == Stop::Now

@@ -89,10 +89,17 @@ fn pass_on(
         Box::pin(async move {
             let (deadline, is_plain) = (header.end(), node.inner.extensions.route(&target).is_none());
             let types = Some(types);
-            match node
-                .send_owned(Request { target, method, types, header, arguments, is_one_way: false, is_new: true })
-                .await
-            {
+            let request = Request {
+                target,
+                method,
+                types,
+                header,
+                arguments,
+                is_one_way: false,
+                is_new: true,
+                is_attempt: false,
+            };
+            match node.send_owned(request).await {
                 Ok(Reply::OfPeer { link, body, elapsed, .. }) => {
                     let result = match body {
                         ReplyBody::Value(body) => read_value(&link, body).map(Ok),

@@ -28,6 +28,8 @@ use crate::{
 
 /// Maximum length of a packet, in bytes.
 const PACKET_LENGTH: usize = 32 * 1024;
+/// More than the route and the other fields of a packet take, in bytes.
+const PACKET_OVERHEAD: u64 = 256;
 
 struct TunnelReceiver {
     link: Arc<Link>,
@@ -86,6 +88,12 @@ impl Drop for TunnelReceiver {
 }
 
 impl TunnelSender {
+    /// Returns how many bytes fit into a message for the first relay.
+    fn packet_length(&self) -> usize {
+        let limit = self.link.session.peek(|session| session.agreed().message_length_max);
+        usize::try_from(limit.saturating_sub(PACKET_OVERHEAD)).unwrap_or(PACKET_LENGTH).clamp(1, PACKET_LENGTH)
+    }
+
     fn send(&mut self, bytes: Bytes) {
         let packet = Packet::Data { route: self.route.clone(), tunnel: self.end.number };
         let (inner, end) = (self.link.inner.clone(), self.end.clone());
@@ -108,7 +116,7 @@ impl Sender for TunnelSender {
                 return Poll::Ready(Ok(()));
             }
             if self.in_flight.len() < PACKETS_MAX {
-                if let Some(packet) = next_packet(batch) {
+                if let Some(packet) = next_packet(batch, self.packet_length()) {
                     self.send(packet);
                 }
                 continue;
@@ -129,13 +137,13 @@ impl Sender for TunnelSender {
 }
 
 /// Takes as much from the front of `batch` as fits into a packet.
-fn next_packet(batch: &mut VecDeque<Bytes>) -> Option<Bytes> {
-    let first = next_message(batch, PACKET_LENGTH)?;
-    if first.len() == PACKET_LENGTH || batch.is_empty() {
+fn next_packet(batch: &mut VecDeque<Bytes>, length: usize) -> Option<Bytes> {
+    let first = next_message(batch, length)?;
+    if first.len() == length || batch.is_empty() {
         return Some(first);
     }
     // The next piece does not fit, so its beginning fills the packet.
     let mut packet = BytesMut::from(first);
-    packet.extend_from_slice(&next_message(batch, PACKET_LENGTH - packet.len()).unwrap_or_default());
+    packet.extend_from_slice(&next_message(batch, length - packet.len()).unwrap_or_default());
     Some(packet.freeze())
 }

@@ -26,7 +26,8 @@ impl Node {
     ///   client. The rest become dead letters there.
     /// - **Order** holds among the references with the same addresses and name, while one of them exists. It does not hold
     ///   with other references to the same actor. If a server of version 0.1.4 or later shuts down, later requests wait
-    ///   until its actor could have begun them, and may time out meanwhile. A server that loses the name or its connection
+    ///   until its actor has begun the earlier calls, and could begin a call after the earlier messages. They may time out
+    ///   meanwhile. A server that loses the name or its connection
     ///   may still run earlier requests while the next one runs later ones.
     /// - **Monitors, links, `stop` and `kill`** concern the actor that has the name at that time. A monitor reports when that
     ///   actor ends, when its connection is lost, or when none is found in the time of a call. The reference stays valid.

@@ -1,6 +1,6 @@
 //! The server's side: tells clients where to call a service, and when they can leave it.
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use actor_core::{ActorId, ResultHandler, SystemError};
 
@@ -11,7 +11,9 @@ use crate::node::{
         operation::{Handler, NODE_INSTANCE, Needs, Operation, Permission, Responder},
         reply::NodeReply,
     },
+    runtimes::before,
 };
+
 /// A name, the hashes of methods of which its actor has to have one, and `true` if the client sends one-way messages.
 type SoughtService = (String, Vec<u64>, bool);
 
@@ -20,7 +22,7 @@ pub(super) static LOOK_UP_SERVICE: Operation<SoughtService, u64> =
     Operation::new(Permission::new("distributed_actor::Node::service"), Needs::Other(&LOOK_UP.permission));
 
 /// Tells a client when it can go on with another server. A node that shuts down answers once the actor with this number
-/// could begin another call.
+/// has begun all calls, and has run the client's messages.
 pub(super) static LEAVE_SERVICE: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::leave_service"), Needs::Other(&LOOK_UP.permission));
 
@@ -44,13 +46,17 @@ pub(super) fn find(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId
 
 fn leave(link: &Arc<Link>, number: u64, reply: Responder<()>) {
     let actor = link.inner.kept.by_name_number(number).filter(|_| link.inner.stage() != NodeStage::Running);
-    match actor {
-        Some(actor) => reply.later(async move {
+    let Some(actor) = actor else { return reply.send(Ok(())) };
+    // A caller that needs the effect of a call awaits it. It cannot await that of a message.
+    let has_messages = link.serves_casts();
+    reply.later(async move {
+        if has_messages {
             actor.next_turn().await;
-            Ok(())
-        }),
-        None => reply.send(Ok(())),
-    }
+        } else {
+            before(pin!(actor.clone().last_call_begun()), actor.next_turn()).await;
+        }
+        Ok(())
+    });
 }
 
 /// Returns `true` for a request that is served although the node is shutting down.

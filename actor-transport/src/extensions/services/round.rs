@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{Outcome, Pauses, SystemError};
+use actor_core::{Outcome, SystemError};
 use actor_wire::{
     later, lock, now,
     runtime::{sleep, timeout},
@@ -22,7 +22,7 @@ use crate::{
     Address,
     node::{
         Link,
-        connect::{known_addresses::Endpoint, peers::Ownership},
+        connect::{backoff, known_addresses::Endpoint, peers::Ownership},
         runtimes::before,
     },
     transport::sockets::{HEAD_START, first_success},
@@ -75,7 +75,8 @@ impl<'a> Round<'a> {
         let mut failures = self.failed.subscribe();
         before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() }).await;
         self.note(position, unanswered(address));
-        let (mut pauses, mut is_tried) = (Pauses::OF_CALLS, false);
+        let mut pauses = backoff::of_search(&self.role.inner.limits);
+        let mut is_tried = false;
         let dials_end = later(now(), self.role.inner.limits.dial_time_max);
         loop {
             if self.role.awaits_successor() {
@@ -150,8 +151,17 @@ impl<'a> Round<'a> {
         };
         let (inner, address) = (&self.role.inner, &endpoint.address);
         let node = link.map_or(inner.id, |link| link.peer());
+        if link.is_some_and(|link| link.is_closed()) {
+            inner.note_failed_dial(endpoint, &not_reached(address, &error.to_string()));
+        }
         if inner.is_programs(address) {
-            // Such a line has one connection at a time.
+            // Such a line has one connection at a time, unless its server makes way for another one.
+            let may_overlap = inner.connector.closures.get(address).is_some_and(|closure| closure.may_overlap());
+            if may_overlap && error == SystemError::ShuttingDown {
+                // Messages can wait for the end of the shutdown, and each dial may be a login.
+                let is_urgent = self.role.forwarder.queue().has_waiting_calls();
+                inner.connector.known_at.look_past(endpoint, node, is_urgent);
+            }
         } else if error == SystemError::ShuttingDown {
             inner.connector.known_at.forget(endpoint, node);
         } else {

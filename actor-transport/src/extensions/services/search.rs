@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, BoxFuture, Header, Pauses, SystemError};
+use actor_core::{ActorId, BoxFuture, Header, SystemError};
 use actor_wire::{
     Instant,
     compat::is_unknown_operation,
@@ -24,7 +24,7 @@ use super::{
 use crate::node::{
     Inner, Link, Node,
     actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
-    connect::known_addresses::Endpoint,
+    connect::{backoff, known_addresses::Endpoint},
     forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
 };
 
@@ -169,13 +169,13 @@ impl Role {
             if let Some(own) = own.filter(|_| endpoints.len() > 1) {
                 inner.link_at_shared_pace(own).await.ok()?;
             }
-            let mut pauses = Pauses::OF_CALLS;
+            let mut pauses = backoff::of_search(&inner.limits);
             loop {
                 // By its id, because the address may lead to other servers, too.
                 let link = inner.link_by_id(lost.peer()).ok()?;
                 link.settled().await;
                 match self.ask(Some(&link), former.address).await {
-                    Err(SystemError::Network(_)) => sleep(pauses.take()).await,
+                    Err(SystemError::Network(_)) => sleep(pauses.take().max(backoff::least(&inner.limits))).await,
                     asked => return asked.ok(),
                 }
             }

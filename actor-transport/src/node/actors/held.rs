@@ -27,6 +27,8 @@ pub(crate) struct HeldActor {
     received: Mutex<HashMap<NodeId, u64>>,
     /// `true` if the actor is that of a guest.
     pub(crate) is_of_guest: AtomicBool,
+    /// `true` if the actor's node has said that it has ended.
+    pub(crate) has_ended: AtomicBool,
 }
 
 #[derive(Default)]
@@ -58,8 +60,13 @@ impl HeldActors {
         if let Some(held) = table.actors.get(id).and_then(Weak::upgrade) {
             return (held, false);
         }
-        let held =
-            Arc::new(HeldActor { id: *id, table: self.clone(), received: Mutex::default(), is_of_guest: false.into() });
+        let held = Arc::new(HeldActor {
+            id: *id,
+            table: self.clone(),
+            received: Mutex::default(),
+            is_of_guest: false.into(),
+            has_ended: false.into(),
+        });
         table.actors.insert(*id, Arc::downgrade(&held));
         (held, !mem::replace(&mut table.is_reporting, true))
     }
@@ -109,6 +116,8 @@ impl HeldActor {
 
     pub(crate) fn arrived_from(&self, peer: NodeId) {
         *lock(&self.received).entry(peer).or_default() += 1;
+        // A guest is told that an actor is unknown for as long as it has no right to it.
+        self.has_ended.store(false, Ordering::Relaxed);
     }
 }
 

@@ -1,5 +1,6 @@
 //! The table of actors, and the names, references and watches that refer to them.
 
+mod ended;
 pub(crate) mod ended_names;
 pub(crate) mod held;
 pub(crate) mod kept;

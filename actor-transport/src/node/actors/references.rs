@@ -32,7 +32,9 @@ use crate::{
 };
 
 /// Maximum number of actors in one message about references.
-pub(crate) const BATCH_MAX: usize = 1024;
+const BATCH_MAX: usize = 1024;
+/// More than an actor's id and a number take in such a message, in bytes.
+const ENTRY_LENGTH: u64 = 48;
 /// Pause between attempts to reconnect to a lost peer. Dials have longer pauses of their own.
 const RETURN_PAUSE: Duration = Duration::from_millis(100);
 /// How long one such attempt waits for the connection.
@@ -170,7 +172,7 @@ impl Inner {
                     return;
                 }
                 let Some(link) = inner.peers.attached(node) else { return };
-                for batch in held.chunks(BATCH_MAX) {
+                for batch in held.chunks(link.batch_length()) {
                     let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
                     if HOLD.ask(&link, &ids).await.is_ok() {
                         batch.iter().for_each(|held| held.arrived_from(node));
@@ -261,6 +263,12 @@ impl Link {
         }
         names.to_table().inspect(|table| body.put_slice(table.bytes()));
         self.lend(references)
+    }
+
+    /// Returns how many actors fit into one message about references.
+    pub(crate) fn batch_length(&self) -> usize {
+        let limit = self.session.peek(|session| session.agreed().message_length_max);
+        usize::try_from(limit / ENTRY_LENGTH).unwrap_or(BATCH_MAX).clamp(1, BATCH_MAX)
     }
 
     /// Keeps actors of this node alive for the peer, which is sent their plain ids.
@@ -418,7 +426,7 @@ async fn check(inner: Arc<Inner>) {
         let Some(due) = inner.lent.due() else { return };
         for (peer, loans) in due {
             let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
-            for asked in loans.chunks(BATCH_MAX) {
+            for asked in loans.chunks(link.batch_length()) {
                 let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
                 match HOLDS.ask(&link, &ids).await {
                     Ok(holds) => inner.lent.checked(peer, asked, &holds),
@@ -438,7 +446,7 @@ async fn release(inner: Arc<Inner>) {
         for (peer, released) in inner.held.take_released() {
             // A peer that is not connected asks about its references when it is back.
             let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
-            for batch in released.chunks(BATCH_MAX) {
+            for batch in released.chunks(link.batch_length()) {
                 RELEASE.tell(&link, &batch.to_vec());
             }
         }

@@ -6,7 +6,7 @@ use actor_core::{ActorId, BoxFuture, Header, LinkSignal, NetworkError, Outcome, 
 use actor_wire::{compat::is_unknown_operation, now_or_never};
 use tokio::sync::oneshot;
 
-use super::watch::{LinkingActors, WATCH};
+use super::watch::{LinkingActors, WATCH, begin_watch};
 use crate::node::{
     Inner, Link, Node,
     calls::operation::{NODE_INSTANCE, Needs, Operation, Permission, Responder},
@@ -155,9 +155,14 @@ fn begin_kill(node: &Node, target: &ActorId) -> Result<Killing, SystemError> {
     } else if target.node() == inner.id {
         return Ok(Box::pin(inner.local(target)?.kill()));
     }
-    let asking = KILL.ask(&node.link_to(target.node())?, &target.instance());
-    Ok(Box::pin(async {
-        asking.await.map_err(|error| if is_unknown_operation(&error) { cannot_kill() } else { error })
+    let link = node.link_to(target.node())?;
+    // The answer does not say whether the actor has ended, or is restarted. The watch does, for `is_alive`.
+    let watch = begin_watch(node, *target);
+    let asking = KILL.ask(&link, &target.instance());
+    Ok(Box::pin(async move {
+        let killed = asking.await;
+        drop(watch);
+        killed.map_err(|error| if is_unknown_operation(&error) { cannot_kill() } else { error })
     }))
 }
 

@@ -170,7 +170,16 @@ impl<A: Payload, R: Payload> Operation<A, R> {
             return Err(SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() });
         }
         let (target, arguments) = (ActorId::new(link.peer(), NODE_INSTANCE), NodeEncoder::of(body));
-        Ok(Request { target, method, types: None, header, arguments, is_one_way: false, is_new: false })
+        Ok(Request {
+            target,
+            method,
+            types: None,
+            header,
+            arguments,
+            is_one_way: false,
+            is_new: false,
+            is_attempt: false,
+        })
     }
 }
 

@@ -142,8 +142,13 @@ impl ItemBatch {
     }
 
     #[cold]
-    fn check(&mut self, encoded: Result<(), SystemError>, end: usize) {
-        let (length, limit) = ((end - self.length) as u64, self.room.item_bytes_max);
+    fn check(&mut self, encoded: Result<(), SystemError>, mut end: usize) {
+        let limit = self.room.item_bytes_max;
+        if encoded.is_ok() && (end - self.length) as u64 > limit {
+            self.items.body.shorten_from(self.length);
+            end = self.items.body.len();
+        }
+        let length = (end - self.length) as u64;
         if encoded.is_ok() && length <= limit {
             self.items.count += 1;
             self.length = end;

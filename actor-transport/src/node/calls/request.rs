@@ -19,13 +19,15 @@ pub(crate) struct Request<A = NodeEncoder> {
     pub(crate) is_one_way: bool,
     /// `true` if the header was made just now. The request then has its whole timeout left, which saves reading the clock.
     pub(crate) is_new: bool,
+    /// `true` if a forwarder may send the request again. It then counts the call's failure, once that is final.
+    pub(crate) is_attempt: bool,
 }
 
 impl Request {
     /// Creates a call with the header that an actor system or its user has filled in.
     pub(crate) fn of(target: ActorId, method: &'static MethodInfo, arguments: NodeEncoder, call: RemoteCall) -> Self {
         let (types, header) = (call.types, call.into_header());
-        Self { target, method, types, header, arguments, is_one_way: false, is_new: false }
+        Self { target, method, types, header, arguments, is_one_way: false, is_new: false, is_attempt: false }
     }
 
     /// Returns a request that can be sent several times.
@@ -39,7 +41,7 @@ impl Request {
             }
         }
         let arguments = KeptArguments { body: arguments.body.keep(), actors, streams: Mutex::new(streams) };
-        Request { target, method, types, header, arguments, is_one_way, is_new: false }
+        Request { target, method, types, header, arguments, is_one_way, is_new: false, is_attempt: true }
     }
 }
 
@@ -53,14 +55,14 @@ pub(crate) struct KeptArguments {
 impl Request<KeptArguments> {
     /// Returns a copy for one attempt. The first one takes the streams, so a request with streams cannot be repeated.
     pub(crate) fn copy_for(&self, target: ActorId) -> Request {
-        let Self { method, types, is_one_way, is_new, .. } = *self;
+        let Self { method, types, is_one_way, is_new, is_attempt, .. } = *self;
         let KeptArguments { body, actors, streams } = &self.arguments;
         let mut references: Vec<_> =
             actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
         references.append(&mut lock(streams));
         let references = (!references.is_empty()).then_some(references);
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
-        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new }
+        Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt }
     }
 
     pub(crate) fn has_streams(&self) -> bool {

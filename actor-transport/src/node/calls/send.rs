@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     node::{
-        Inner, Node,
+        Inner, Link, Node,
         runtimes::before,
         streams::remote::{end_with_call, is_list},
     },
@@ -55,9 +55,7 @@ impl Node {
     /// Sends a request like [`send`](Self::send), for a caller that does not keep this handle.
     pub(crate) fn send_owned(&self, request: Request) -> Sending<'static> {
         let owned = match self.send(request, Waker::noop()) {
-            Sending::Call { pending, method, header } => {
-                pending.into_owned().map(|pending| Sending::Call { pending, method, header })
-            }
+            Sending::Call { pending, call } => pending.into_owned().map(|pending| Sending::Call { pending, call }),
             Sending::Cast(pending) => pending.into_owned().map(Sending::Cast),
             Sending::Later(replying) => Some(Sending::Later(replying)),
         };
@@ -78,7 +76,7 @@ impl Node {
         let sending = Box::pin(async move {
             if request.header.is_json() {
                 let checked = self.check_json(request.target.node(), request.method, &request.header).await;
-                checked.map_err(|error| call_failed(&self.inner, request.method, &request.header, error))?;
+                checked.map_err(|error| SentCall::of(&request).failed(&self.inner, error))?;
             }
             self.send_to_peer(&mut request, Waker::noop()).await?.into_owned()
         });
@@ -108,8 +106,8 @@ impl Node {
         } else {
             request.arguments.references.as_deref().inspect(|references| end_with_call(references));
             match self.link_for(request).and_then(|link| PendingReply::begin(link, request, None, waker)) {
-                Ok(pending) => return Sending::Call { pending, method, header: request.header.times() },
-                Err(error) => Err(call_failed(&self.inner, method, &request.header, error)),
+                Ok(pending) => return Sending::Call { pending, call: SentCall::of(request) },
+                Err(error) => Err(SentCall::of(request).failed(&self.inner, error)),
             }
         };
         sent.unwrap_or_else(|error| Sending::Later(failed(error)))
@@ -148,12 +146,44 @@ impl Node {
 pub(crate) enum Sending<'a> {
     Call {
         pending: PendingReply<'a>,
-        method: &'static MethodInfo,
-        header: Header,
+        call: SentCall,
     },
     Cast(PendingCast<'a>),
     /// The request does not go straight into a link.
     Later(Replying),
+}
+
+/// What is needed of a call when it has ended.
+pub(crate) struct SentCall {
+    method: &'static MethodInfo,
+    header: Header,
+    instance: u64,
+    is_attempt: bool,
+}
+
+impl SentCall {
+    #[inline(always)]
+    fn of(request: &Request) -> Self {
+        let Request { method, is_attempt, .. } = *request;
+        Self { method, header: request.header.times(), instance: request.target.instance(), is_attempt }
+    }
+
+    /// Notes the failure of a call that was given to a link. Returns its error.
+    #[cold]
+    fn failed_at(&self, link: &Link, error: SystemError) -> SystemError {
+        if matches!(error, SystemError::UnknownActor { .. }) {
+            link.note_ended(self.instance);
+        }
+        self.failed(&link.inner, error)
+    }
+
+    #[cold]
+    fn failed(&self, inner: &Inner, error: SystemError) -> SystemError {
+        if !self.is_attempt {
+            count_failed_call(inner, self.method, &self.header, &error);
+        }
+        name_method(error, self.method)
+    }
 }
 
 /// The future of a request. The request is sent at its first poll, at the latest.
@@ -181,12 +211,12 @@ impl<'a> Future for Sending<'a> {
     #[inline(always)]
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut *self {
-            Self::Call { pending, method, header } => {
+            Self::Call { pending, call } => {
                 let (replied, link) = (ready!(Pin::new(&mut *pending).poll(cx)), pending.link.clone());
-                let body = replied.map_err(|error| call_failed(&link.inner, method, header, error))?;
+                let body = replied.map_err(|error| call.failed_at(&link, error))?;
                 // Computed, because reading the clock takes longer.
-                let elapsed = link.time_since_start(header);
-                link.inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
+                let elapsed = link.time_since_start(&call.header);
+                link.inner.statistics.count_and_time(call.method, CallSide::Caller, elapsed);
                 Poll::Ready(Ok(Reply::OfPeer { link, body, structure: pending.structure, elapsed }))
             }
             Self::Cast(pending) => Pin::new(pending).poll(cx).map_ok(|()| Reply::None),
@@ -294,17 +324,16 @@ fn not_here(inner: &Inner, Request { target, method, arguments, .. }: &Request) 
     }
 }
 
-/// Counts a call that has failed without a reply. Returns its error.
+/// Counts a call that has failed without a reply.
 #[cold]
-fn call_failed(inner: &Inner, method: &'static MethodInfo, header: &Header, error: SystemError) -> SystemError {
+pub(crate) fn count_failed_call(inner: &Inner, method: &'static MethodInfo, header: &Header, error: &SystemError) {
     // The call is about to be sent again, and is counted then.
-    if Refusal::of(&error) == Some(Refusal::NeedsTypes) {
-        return error;
+    if Refusal::of(error) == Some(Refusal::NeedsTypes) {
+        return;
     }
     let elapsed = now().saturating_duration_since(header.end().checked_sub(header.timeout).unwrap_or_else(now));
     inner.statistics.count_and_time(method, CallSide::Caller, elapsed);
-    inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of(&error), elapsed);
-    name_method(error, method)
+    inner.statistics.failed_after(method, CallSide::Caller, ErrorType::of(error), elapsed);
 }
 
 /// Adds the method's name to an error. The protocol does not always know it.

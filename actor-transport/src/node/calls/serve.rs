@@ -7,7 +7,7 @@ use actor_core::{
     TraceParent,
 };
 use actor_wire::{
-    IN_PAGE, Instant,
+    IN_PAGE, Instant, Terminated,
     compat::{Refusal, unknown_operation},
     now, sort_by,
 };
@@ -112,7 +112,12 @@ impl ReaderTurn<'_> {
                 Event::LateReply => self.inner.statistics.late_reply(),
                 Event::Watch { instance } => serve_watch(self.link, instance),
                 Event::Unwatch { instance } => self.link.watches.stop_serving(instance),
-                Event::Terminated { instance, how } => self.link.watches.ended(instance, &how),
+                Event::Terminated { instance, how } => {
+                    if !matches!(how, Terminated::NodeLost(_)) {
+                        self.link.note_ended(instance);
+                    }
+                    self.link.watches.ended(instance, &how);
+                }
                 Event::System(payload) => {
                     self.inner.extensions.iter().for_each(|extension| extension.system_message(self.link, &payload))
                 }

@@ -9,6 +9,7 @@ use actor_wire::{IN_PAGE, Instant, now};
 use tokio::sync::oneshot;
 
 use super::{
+    backoff,
     closure::Closure,
     dial::{Connected, Failure, NO_NODE, connect, not_connected},
     known_addresses::{Endpoint, FailedDial},
@@ -36,6 +37,10 @@ impl Inner {
 
     /// Returns the link to the node that answers at `address`, once it has a connection.
     pub(crate) fn link_at(self: &Arc<Self>, address: &Address) -> BoxFuture<'_, Linked> {
+        // The references and the services of a closure would each have their own pauses.
+        if self.connector.closures.get(address).is_some() && backoff::is_raised(&self.limits) {
+            return self.link_at_shared_pace(&Endpoint::any(address));
+        }
         // The server may have started since an earlier dial began.
         Box::pin(self.share_dial(Endpoint::any(address), |failed, asked_at| failed.begun > asked_at))
     }
@@ -43,6 +48,15 @@ impl Inner {
     /// Acts like [`link_at`](Self::link_at), for a caller that tries again. It gets the error of a dial that has just failed.
     pub(crate) fn link_at_shared_pace(self: &Arc<Self>, endpoint: &Endpoint) -> BoxFuture<'_, Linked> {
         Box::pin(self.share_dial(endpoint.clone(), |failed, asked_at| asked_at < failed.retry_at))
+    }
+
+    /// Counts a connection that has ended before its first answer as a failed dial, if the program wants long pauses.
+    pub(crate) fn note_failed_dial(&self, endpoint: &Endpoint, error: &SystemError) {
+        if backoff::is_raised(&self.limits)
+            && let Ok(mut failed) = self.connector.known_at.attempts(endpoint).dial.try_lock()
+        {
+            *failed = Some(FailedDial::new(error.clone(), now(), failed.take(), &self.limits));
+        }
     }
 
     /// Returns an endpoint for each IP address of a host name.
@@ -103,7 +117,8 @@ impl Inner {
             let begun = now();
             let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
-            *failed = linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take()));
+            *failed =
+                linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take(), &inner.limits));
             drop(failed);
             inner.connector.known_at.release_attempts(&endpoint);
             drop(sender.send(linked));

@@ -27,8 +27,12 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, String>>;
 /// calls [`accept`](crate::Node::accept), or listens there.
 ///
 /// The node calls the closure when a request finds no connection. If that fails, it tries again with its usual pauses,
-/// while requests wait. It never calls the closure while an earlier connection from it is in use. The closure and the
-/// handshake together have 5 s, or `Limits::dial_time_max`.
+/// while requests wait. `Limits::backoff_min` makes them longer. The closure and the handshake together have 5 s, or
+/// `Limits::dial_time_max`.
+///
+/// The node does not call the closure while an earlier connection from it is in use, unless that server shuts down. New calls
+/// can then reach its successor, while earlier ones finish. A `Dial` with a [`silence_max`](Self::silence_max) always waits
+/// for the end of its connection, so set one if the closure returns the same line each time.
 ///
 /// Services that are given clones of one `Dial` share its connection. The node closes that a second or two after the last of
 /// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
@@ -128,6 +132,12 @@ impl Closure {
         }));
         let _abort = OnDrop(|| task.abort());
         made.await.unwrap_or_else(|_| Err("the closure has panicked".into()))
+    }
+
+    /// Returns `true` if the closure may be called while it has a connection. With a silence of its own, it may stand for
+    /// one line, on which a hello would end the session.
+    pub(crate) fn may_overlap(&self) -> bool {
+        self.dial.silence_max.is_none()
     }
 
     pub(super) fn terms(&self) -> Terms {

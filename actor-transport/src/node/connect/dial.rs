@@ -138,9 +138,9 @@ async fn try_addresses(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried.join(", "), refused, last);
-    inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
-        backoff(inner, failures)
-    });
+    let time = now().saturating_duration_since(begun);
+    let least = super::backoff::least(&inner.limits);
+    inner.peers.failed(node, is_gone.then(|| error.clone()), time, least, |failures| backoff(inner, failures));
     link.fail(error);
 }
 
@@ -383,12 +383,14 @@ pub(super) async fn greet_over(
     let (remote, time) = (connection.remote(), terms.handshake_time(&inner.limits));
     let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
-    let connected = connected.unwrap_or_else(|_| Err(silent_for(time))).map_err(|failure| failure.at(&remote))?;
+    let connected = connected
+        .unwrap_or_else(|_| Err(silent_for(time, "handshake_time_max")))
+        .map_err(|failure| failure.at(&remote))?;
     inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
 }
 
-fn silent_for(time: Duration) -> Failure {
-    Failure::Other(format!("no reply within {} ms (see `Limits::dial_time_max`)", time.as_millis()))
+fn silent_for(time: Duration, limit: &str) -> Failure {
+    Failure::Other(format!("no reply within {} ms (see `Limits::{limit}`)", time.as_millis()))
 }
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
@@ -415,7 +417,7 @@ async fn try_sockets(
 ) -> Result<Connected, Failure> {
     let time = inner.limits.dial_time_max;
     let until = later(now(), time).into();
-    let silent = |_| silent_for(time);
+    let silent = |_| silent_for(time, "dial_time_max");
     let node = expected.unwrap_or(NO_NODE);
     if let Some(closure) = inner.connector.closures.get(address) {
         let attempt: Connecting<'_> = Box::pin(async move {

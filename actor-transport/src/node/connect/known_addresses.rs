@@ -10,13 +10,11 @@ use std::{
 use actor_core::{NodeId, Pauses, SystemError, later};
 use actor_wire::{Instant, lock, now};
 
-use crate::Address;
+use super::backoff;
+use crate::{Address, Limits};
 
 /// Maximum number of addresses for which a node remembers who answered.
 const KNOWN_MAX: usize = 4096;
-/// For how long a failed dial answers for those that would follow. They are half of the pauses of a search, so they delay
-/// a search only if others use the same address.
-const FAILURE_PAUSES: Pauses = Pauses::new(Duration::from_millis(5), Duration::from_millis(250));
 /// A failure that is older than this does not make the next pause longer.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(2);
 /// How long a node keeps an answer that it doubts, by how often it has got the same one. The last time repeats.
@@ -109,6 +107,18 @@ impl KnownAddresses {
         }
     }
 
+    /// Has the next request at this endpoint dial, because `node` shuts down. Unless the request `is_urgent`, that happens once.
+    pub(crate) fn look_past(&self, endpoint: &Endpoint, node: NodeId, is_urgent: bool) {
+        let answers = &mut lock(&self.0).answers;
+        if let Some(answer) = answers.get_mut(endpoint)
+            && answer.node == node
+            && (is_urgent || answer.doubts == 0)
+        {
+            answer.doubts = answer.doubts.saturating_add(1);
+            answer.is_doubted = true;
+        }
+    }
+
     /// Goes back to the node that has answered before, because no other one has.
     pub(super) fn end_doubt(&self, endpoint: &Endpoint) {
         if let Some(answer) = lock(&self.0).answers.get_mut(endpoint) {
@@ -158,8 +168,9 @@ impl Attempts {
 }
 
 impl FailedDial {
-    pub(super) fn new(error: SystemError, begun: Instant, former: Option<Self>) -> Self {
-        let mut pauses = former.filter(Self::is_recent).map_or(FAILURE_PAUSES, |former| former.pauses);
+    pub(super) fn new(error: SystemError, begun: Instant, former: Option<Self>, limits: &Limits) -> Self {
+        let mut pauses =
+            former.filter(Self::is_recent).map_or_else(|| backoff::of_address(limits), |former| former.pauses);
         Self { error, begun, retry_at: later(now(), pauses.take()), pauses }
     }
 

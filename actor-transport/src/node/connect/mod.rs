@@ -2,6 +2,7 @@
 
 pub(crate) mod accept;
 pub(crate) mod announced;
+pub(crate) mod backoff;
 pub(crate) mod by_address;
 pub(crate) mod catching_up;
 pub(crate) mod closure;

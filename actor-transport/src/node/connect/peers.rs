@@ -31,6 +31,8 @@ const HEARSAY_MAX: usize = 8192;
 /// The longest pause between attempts to reach a member of the cluster, so that calls succeed soon after a partition
 /// ends. Also applies to addresses without a listener, because such an attempt is short.
 const SHORT_PAUSE_MAX: Duration = Duration::from_millis(500);
+/// How far `backoff_min` can raise that pause for addresses without a listener. Calls fail at once until it has passed.
+const GONE_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Calls do not wait for a refusal that has taken this long before.
 const SLOW_REFUSAL_MIN: Duration = Duration::from_secs(1);
 /// Maximum number of addresses remembered for one node.
@@ -334,19 +336,26 @@ impl Peers {
     }
 
     /// Records a dial that has failed after `time`. The next one has to wait. If the addresses had no listener, calls fail
-    /// with `gone` until then.
+    /// with `gone` until then. `least` is the shortest pause that the program wants.
     pub(crate) fn failed(
         &self,
         node: NodeId,
         gone: Option<SystemError>,
         time: Duration,
+        least: Duration,
         pause: impl FnOnce(u32) -> Duration,
     ) {
         if let Some(peer) = lock(&self.table).peers.get_mut(&node) {
             peer.refusal = if time < SLOW_REFUSAL_MIN { RefusalSpeed::Fast } else { RefusalSpeed::Slow };
             peer.gone = gone;
             let pause = pause(peer.failures);
-            let pause = if peer.is_member || peer.gone.is_some() { pause.min(SHORT_PAUSE_MAX) } else { pause };
+            let pause = if peer.is_member {
+                pause.min(SHORT_PAUSE_MAX)
+            } else if peer.gone.is_some() {
+                pause.min(SHORT_PAUSE_MAX).max(least.min(GONE_PAUSE_MAX))
+            } else {
+                pause.max(least)
+            };
             peer.retry_at = Some(later(now(), pause));
             peer.failures = peer.failures.saturating_add(1);
         }
@@ -373,6 +382,13 @@ impl Peers {
     pub(crate) fn may_have_link_at(&self, address: &Address) -> bool {
         let is_there = |peer: &KnownNode| (peer.link.is_some() || peer.is_member) && peer.addresses.contains(address);
         lock(&self.table).peers.values().any(is_there)
+    }
+
+    /// Returns `true` if the node had a connection or was dialed in vain, and has no connection now.
+    pub(crate) fn is_lost(&self, node: NodeId) -> bool {
+        let has_history = |peer: &KnownNode| peer.sessions > 0 || peer.failures > 0 || peer.replaced_by.is_some();
+        let was_tried = lock(&self.table).peers.get(&node).is_some_and(has_history);
+        was_tried && self.attached(node).is_none()
     }
 
     pub(crate) fn retry_at(&self, node: NodeId) -> Option<Instant> {

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use actor_core::{ActorId, BoxFuture, Header, SystemError};
+use actor_core::{ActorId, BoxFuture, CallSide, Header, Outcome, SystemError};
 use actor_wire::lock;
 use tokio::sync::Notify;
 
@@ -22,7 +22,7 @@ use super::{
     Inner, Node,
     calls::{
         request::Request,
-        send::{Reply, Sending},
+        send::{Reply, Sending, count_failed_call},
     },
 };
 
@@ -125,10 +125,31 @@ impl Forwarder {
     }
 }
 
-/// Forwards a call or a message. `send` gets a copy of it for each attempt.
+/// Forwards a call or a message. `send` gets a copy of it for each attempt. The statistics count a call once.
 pub(crate) async fn forward_request(
     inner: Arc<Inner>,
     locator: Arc<dyn Locator>,
+    request: Request,
+    send: impl Fn(Node, Request) -> Sending<'static> + Send + Sync + 'static,
+) -> Result<Reply<'static>, SystemError> {
+    let Request { method, is_one_way, .. } = request;
+    let header = request.header.times();
+    let result = make_attempts(&inner, &locator, request, send).await;
+    let forwarder = locator.forwarder();
+    match &result {
+        // The call goes on as a local one.
+        Err(error) if error.outcome() == Outcome::NotExecuted && forwarder.actor() == Some(forwarder.id) => {}
+        Err(error) if !is_one_way => count_failed_call(&inner, method, &header, error),
+        // The reply of a peer was counted when it arrived.
+        Ok(Reply::OfThisNode { elapsed, .. }) => inner.statistics.count_and_time(method, CallSide::Caller, *elapsed),
+        _ => {}
+    }
+    result
+}
+
+async fn make_attempts(
+    inner: &Arc<Inner>,
+    locator: &Arc<dyn Locator>,
     request: Request,
     send: impl Fn(Node, Request) -> Sending<'static> + Send + Sync + 'static,
 ) -> Result<Reply<'static>, SystemError> {
@@ -142,7 +163,7 @@ pub(crate) async fn forward_request(
     };
     let bytes = request.arguments.body.length() as u64;
     let send = Box::new(move |to: Destination| send(to.node, request.copy_for(to.actor)));
-    forward(&inner, &locator, Queued { kind, header, bytes, has_streams, send }).await
+    forward(inner, locator, Queued { kind, header, bytes, has_streams, send }).await
 }
 
 /// Has `ask` make a call of its own to the actor, in order with the other requests. Repeats that if the actor has moved.

@@ -301,6 +301,10 @@ impl Queue {
         !self.waiting.is_empty()
     }
 
+    pub(crate) fn has_waiting_calls(&self) -> bool {
+        self.waiting.values().any(|entry| entry.request.kind != RequestKind::Message)
+    }
+
     pub(crate) fn has_waiting_messages(&self) -> bool {
         self.waiting.values().any(|entry| entry.request.kind == RequestKind::Message)
     }

@@ -10,7 +10,7 @@ use actor_wire::{
 
 use super::{Destination, Locator, RENEWAL_TIME, RequestKind, queue::Stage};
 use crate::{
-    node::{Inner, runtimes::before},
+    node::{Inner, connect::backoff, runtimes::before},
     waiting::wait_for,
 };
 
@@ -35,7 +35,8 @@ impl Search {
         while self.has_work().await {
             let pause = {
                 let queue = &mut *self.locator.forwarder().queue();
-                queue.pauses = (queue.misses > 1).then(|| queue.pauses.take().unwrap_or(Pauses::OF_CALLS));
+                let first = || backoff::of_search(&self.inner.limits);
+                queue.pauses = (queue.misses > 1).then(|| queue.pauses.take().unwrap_or_else(first));
                 queue.pauses.as_mut().filter(|_| queue.is_lost).map(Pauses::take)
             };
             if let Some(pause) = pause {

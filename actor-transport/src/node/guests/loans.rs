@@ -13,10 +13,7 @@ use super::Guest;
 use crate::{
     node::{
         Inner, Link,
-        actors::{
-            lent::LoanVersions,
-            references::{BATCH_MAX, HOLDS},
-        },
+        actors::{lent::LoanVersions, references::HOLDS},
     },
     protocol::Session,
 };
@@ -75,11 +72,12 @@ async fn confirm(link: Arc<Link>, released: Arc<Released>) {
             sleep(UNREAD_PAUSE).await;
             continue;
         }
+        let length = link.batch_length();
         let asked: LoanVersions = {
             let mut waiting = lock(&released.0);
             waiting.take_if(|waiting| waiting.is_empty());
             let Some(waiting) = &mut *waiting else { return };
-            std::iter::from_fn(|| waiting.pop_first()).take(BATCH_MAX).collect()
+            std::iter::from_fn(|| waiting.pop_first()).take(length).collect()
         };
         if let Ok(holds) = HOLDS.ask(&link, &asked.iter().map(|(id, _)| *id).collect()).await {
             link.inner.lent.checked(link.peer(), &asked, &holds);

@@ -196,7 +196,12 @@ impl Link {
 
     /// Returns `true` if calls or casts of the peer are running, or their answers are not sent yet.
     pub(crate) fn serves_calls(&self) -> bool {
-        self.casts.load(Ordering::Acquire) > 0 || self.session.peek(Session::stats).calls_in > 0
+        self.serves_casts() || self.session.peek(Session::stats).calls_in > 0
+    }
+
+    /// Returns `true` if casts of the peer are queued or running.
+    pub(crate) fn serves_casts(&self) -> bool {
+        self.casts.load(Ordering::Acquire) > 0
     }
 
     /// Returns `true` if requests, streams or watches are under way.

@@ -232,7 +232,9 @@ impl ItemSender {
     }
 
     /// Takes items that are ready, as many as there is room for.
-    fn fill(&mut self, cx: &mut Context<'_>, room: ItemsRoom, now: Instant) -> Poll<()> {
+    fn fill(&mut self, cx: &mut Context<'_>, mut room: ItemsRoom, now: Instant) -> Poll<()> {
+        // The names of entities follow the items, and have to fit into a message with them.
+        room.bytes = room.bytes.min(room.item_bytes_max.div_ceil(8));
         let Self { source, items, link, .. } = self;
         let mut references = link.first_notes();
         let filled = noting_into(&mut references, || ItemBatch::fill(items, &mut **source, cx, room, now));
@@ -331,8 +333,13 @@ impl Reading {
         if self.items.as_ref().is_none_or(|items| items.count == 0) {
             // A reader that always finds items must let other tasks run.
             ready!(runtime::coop::poll_proceed(cx)).made_progress();
-            match ready!(link.session.update(SentBy::ThisTask, |session| session.poll_items(now(), number, cx.waker())))
-            {
+            let polled = link.session.update(SentBy::ThisTask, |session| {
+                if session.is_endless(number) {
+                    note_endless();
+                }
+                session.poll_items(now(), number, cx.waker())
+            });
+            match ready!(polled) {
                 Some(Ok(items)) => self.items = Some(items),
                 end => {
                     self.is_over = true;

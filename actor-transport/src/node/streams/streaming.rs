@@ -13,7 +13,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use actor_core::{CodecError, Follows, Postcard, SystemError, Trial};
+use actor_core::{CodecError, Follows, Inherited, Postcard, SystemError, Trial};
 use actor_wire::{
     lock,
     runtime::{IN_PAGE, coop},
@@ -47,10 +47,15 @@ use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest
 ///
 /// Dropping the reading end drops the source. A stream neither occupies its actor nor keeps it alive.
 ///
+/// # Metadata
+/// The calls and messages that a stream makes carry the [metadata](actor_core::Call::metadata) and the trace of the method
+/// that has created it. They do not have its deadline.
+///
 /// # Shutdown
 /// If the source's node [shuts down](crate::Node::shutdown), a stream to another node has the drain time to finish.
 /// Otherwise it ends with [`SystemError::Network`]. The shutdown does not wait for the end of a
-/// [`Publisher`](crate::Publisher)'s subscription, but delivers what was published. The reader's node waits for a stream
+/// [`Publisher`](crate::Publisher)'s subscription, but delivers what was published. Neither does a node that passes a
+/// subscription on, unless that comes from a node of version 0.1.4 or earlier. The reader's node waits for a stream
 /// only while one of its methods reads it.
 ///
 /// The actors keep running while the shutdown waits for streams. A subscription ends with `Network`, or with `None` if
@@ -131,14 +136,14 @@ struct Sent {
 impl<T> Streaming<T> {
     /// Creates a stream of the items of `stream`.
     pub fn new(stream: impl Stream<Item = T> + Send + 'static) -> Self {
-        Self::of(Items::Plain(Box::pin(stream)))
+        Self::of(Items::Plain(inheriting(stream)))
     }
 
     /// Creates a stream that ends with the first error of `stream`.
     ///
     /// The reader gets the error as [`SystemError::Opaque`], with its text. A [`SystemError`] is passed on as it is.
     pub fn from_results<E: Display + 'static>(stream: impl Stream<Item = Result<T, E>> + Send + 'static) -> Self {
-        Self::of(Items::Results(Box::pin(Results { stream: Box::pin(stream), is_endless: false })))
+        Self::of(Items::Results(inheriting(Results { stream: Box::pin(stream), is_endless: false })))
     }
 
     /// Creates a stream that lasts as long as its actor or its reader. A shutdown does not wait for its end.
@@ -211,7 +216,7 @@ impl<T: Send + 'static> FromIterator<T> for Streaming<T> {
     /// Creates a stream of items that are all there.
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         let items: Vec<T> = items.into_iter().collect();
-        Self::new(Ready(items.into_iter()))
+        Self::of(Items::Plain(Box::pin(Ready(items.into_iter()))))
     }
 }
 
@@ -351,6 +356,29 @@ impl<T> Stream for Ready<T> {
 
     fn poll_next(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<T>> {
         Poll::Ready(self.0.next())
+    }
+}
+
+/// A stream that is polled with the metadata and the trace of the method that has created it.
+struct Inheriting<S>(Pin<Box<S>>, Inherited);
+
+/// Boxes a stream, together with what the running method passes on.
+fn inheriting<S: Stream + Send + 'static>(stream: S) -> Boxed<S::Item> {
+    let stream = Box::pin(stream);
+    match Inherited::current() {
+        Some(inherited) => Box::pin(Inheriting(stream, inherited)),
+        None => stream,
+    }
+}
+
+impl<S: Stream> Stream for Inheriting<S> {
+    type Item = S::Item;
+
+    fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<S::Item>> {
+        let Self(stream, inherited) = self.get_mut();
+        let mut next = Poll::Pending;
+        inherited.enter(&mut || next = stream.as_mut().poll_next(cx));
+        next
     }
 }
 
