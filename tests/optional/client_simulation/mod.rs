@@ -1,11 +1,15 @@
 //! A seeded simulation of one client, whose references, connections, traffic and troubles are all drawn at random.
 //!
-//! `plan.rs` draws a run, `world.rs` has its servers, `traffic.rs` its client, and `rules.rs` what must hold.
+//! `plan.rs` draws a run and `settings.rs` its limits. `world.rs` has its servers, `traffic.rs` its client, and `rules.rs` what
+//! must hold.
 
 mod plan;
 mod rules;
+mod settings;
 mod traffic;
 mod world;
+
+use distributed_actor::Limits;
 
 pub(crate) use self::plan::one_of;
 use self::{plan::Plan, world::World};
@@ -13,6 +17,11 @@ use self::{plan::Plan, world::World};
 #[test]
 fn messages_run_once_and_in_order_and_calls_succeed_again() {
     check(actor_testkit::seeds(1500));
+}
+
+#[test]
+fn the_same_holds_with_other_settings() {
+    check_with(actor_testkit::seeds(1500), settings::draw);
 }
 
 #[test]
@@ -31,11 +40,18 @@ fn two_dials_of_one_search_keep_connections_bounded() {
 }
 
 fn check(seeds: impl IntoIterator<Item = u64>) {
+    check_with(seeds, |_| Default::default());
+}
+
+/// `limits` returns those of the client, and those of the servers.
+fn check_with(seeds: impl IntoIterator<Item = u64>, limits: fn(&Plan) -> [Limits; 2]) {
     let broken = seeds.into_iter().filter_map(|seed| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let plan = Plan::draw(seed);
-        let history = runtime.block_on(async { traffic::run(&World::start(&plan).await).await });
-        rules::check(&plan, &history).err().map(|rule| format!("seed {seed}: {rule}\n  {plan:?}"))
+        let limits = limits(&plan);
+        let changes = limits.each_ref().map(settings::changes);
+        let history = runtime.block_on(async { traffic::run(&World::start(&plan, limits).await).await });
+        rules::check(&plan, &history).err().map(|rule| format!("seed {seed}: {rule}\n  {plan:?}\n  {changes:?}"))
     });
     let broken: Vec<_> = broken.collect();
     assert!(broken.is_empty(), "{} runs broke a rule:\n{}", broken.len(), broken.join("\n"));

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, mem, ops::Range, time::Duration};
 
-use distributed_actor::{ActorRef, Bytes, CallError, Dial, Limits, Node, Streaming, SystemError};
+use distributed_actor::{ActorRef, Bytes, CallError, Dial, Node, Streaming, SystemError};
 use futures::{FutureExt, StreamExt, TryStreamExt, future::join_all};
 use tokio::time::{Instant, sleep};
 
@@ -61,7 +61,7 @@ pub(super) struct History {
 
 pub(super) async fn run(world: &World) -> History {
     let (plan, begun) = (&world.plan, Instant::now());
-    let mut limits = Limits::default();
+    let mut limits = world.limits_of_client.clone();
     if plan.has_few_slots {
         limits.calls_in_flight_max = 64;
     }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use distributed_actor::{
-    ActorId, ActorRef, Bytes, Context, MemoryStore, Node, NodeBuilder, Streaming, distributed_actor,
+    ActorId, ActorRef, Bytes, Context, Limits, MemoryStore, Node, NodeBuilder, Streaming, distributed_actor,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
@@ -69,6 +69,8 @@ fn record(number: usize, ctx: &Context<Clerk>) {
 
 pub(super) struct World {
     pub(super) plan: Plan,
+    pub(super) limits_of_client: Limits,
+    limits_of_servers: Limits,
     pub(super) switch: Switch,
     pub(super) records: Arc<Mutex<Records>>,
     store: MemoryStore,
@@ -76,13 +78,21 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) async fn start(plan: &Plan) -> Self {
+    pub(super) async fn start(plan: &Plan, [limits_of_client, limits_of_servers]: [Limits; 2]) -> Self {
         let switch = Switch::default();
         switch.wiring().latencies = SERVERS.map(String::from).into_iter().zip(plan.latencies).collect();
         switch.wiring().bandwidth = plan.is_slow_line.then_some(4_000_000);
         switch.wiring().host = SERVERS.into_iter().chain((plan.way == Way::HostWithSilent).then_some(SILENT)).collect();
         let (plan, store) = (plan.clone(), MemoryStore::new());
-        let world = Self { plan, switch, records: Arc::default(), store, servers: Mutex::default() };
+        let world = Self {
+            plan,
+            limits_of_client,
+            limits_of_servers,
+            switch,
+            records: Arc::default(),
+            store,
+            servers: Mutex::default(),
+        };
         let servers = vec![world.server(0).await, world.server(1).await];
         *world.servers.lock().unwrap() = servers;
         world
@@ -96,6 +106,7 @@ impl World {
 
     async fn server(&self, place: usize) -> Node {
         let mut builder = self.builder().listen(SERVERS[place]).provide(Desk(place, self.records.clone()));
+        builder = builder.limits(self.limits_of_servers.clone());
         if self.plan.has_credential {
             builder = builder.admit(|call| if call.credential() == Some(CREDENTIAL) { Ok(call) } else { Err("no") });
         }
