@@ -64,7 +64,9 @@ async fn the_services_and_references_of_a_closure_share_its_pauses() {
     let times = Times::default();
     let is_open = Arc::new(AtomicBool::new(true));
     let line = Dial::with({
-        let (switch, times, is_open) = (switch.clone(), times.clone(), is_open.clone());
+        let switch = switch.clone();
+        let times = times.clone();
+        let is_open = is_open.clone();
         move || {
             times.lock().unwrap().push(Instant::now());
             switch.clone().open(if is_open.load(Ordering::Relaxed) { "switch://a" } else { "switch://dead" })
@@ -95,7 +97,8 @@ async fn a_connection_that_ends_before_its_first_answer_counts_as_a_failed_attem
     let server = switch.client().await;
     let times = Times::default();
     let line = Dial::with({
-        let (switch, times) = (switch.clone(), times.clone());
+        let switch = switch.clone();
+        let times = times.clone();
         move || {
             times.lock().unwrap().push(Instant::now());
             let [near, far] = switch.line("server");
