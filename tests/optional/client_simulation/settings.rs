@@ -1,7 +1,7 @@
 //! The limits of a run's nodes: up to a hundred times above and below their defaults.
 //!
 //! Some values ask for what the rules forbid: a message that is too long has to fail, and a silence that is shorter than a
-//! round trip has to end its connection. So each limit stays at or above what the plan needs of it.
+//! round trip has to end its connection. So each limit stays within what the plan needs of it.
 
 use std::time::Duration;
 
@@ -76,11 +76,14 @@ fn draw_any(plan: &Plan, random: &mut Random, rarity: usize) -> Limits {
     // What a round trip has to carry, so that the backlog takes no longer than with the defaults.
     let per_round_trip = |all: u64| all * plan.latencies[0].max(plan.latencies[1]).as_millis() as u64 * 2 / 10_000;
     let slots = per_round_trip(requests as u64).max(1) as u32;
+    // A server that restarts again stays for only 1.5 s, and has to be found in that time.
+    let restarts = plan.events.iter().filter(|(_, event)| event.ends_node()).count();
+    let pause = if restarts > 1 { 500 * MS } else { Duration::MAX };
     draw! {
         handshake_time_max >= 2 * round_trip;
         handshakes_pending_max >= 1;
         dial_time_max >= 3 * round_trip;
-        backoff_min >= Duration::ZERO;
+        backoff_min >= Duration::ZERO, <= pause;
         backoff_max >= Duration::ZERO;
         connections_per_listener_max >= 1;
         connections_per_address_max >= 6;
