@@ -1,4 +1,6 @@
 //! The shape of a type that borrows, such as `Option<&str>`, and the owned type that travels in its place.
+//!
+//! The macro sees only how a type is written, so it recognizes `Vec`, `Cow` and the others by their names.
 
 use proc_macro2::Span;
 use quote::{ToTokens, quote, quote_spanned};
@@ -13,39 +15,39 @@ use crate::tokens::{arguments_of, ends, last_segment, mentions, peeled};
 /// The collections whose items may borrow, each with the number of its type arguments.
 const COLLECTIONS: [(&str, usize); 6] =
     [("Vec", 1), ("VecDeque", 1), ("BTreeSet", 1), ("HashSet", 1), ("BTreeMap", 2), ("HashMap", 2)];
-/// The types without a size that have an owned form, beside slices.
+/// The types without a size that have an owned form, beside slices, each with the name of that form.
 const TEXTS: [(&str, &str); 4] = [("str", "String"), ("Path", "PathBuf"), ("OsStr", "OsString"), ("CStr", "CString")];
 
 /// A type, taken apart as far as it borrows.
-pub(crate) enum Shape {
+pub(crate) enum BorrowShape {
     /// A type that travels as it is. The checks report it if it borrows in a way that has no shape.
     Owned(Type),
     /// `&T`, for a `T` with a size.
-    Reference(Box<Shape>),
+    Reference(Box<BorrowShape>),
     /// `&str` or another of [`TEXTS`]: the type behind the `&`, and the name of its owned form.
     Text(Type, &'static str),
     /// `&[T]`
-    Slice(Box<Shape>),
+    Slice(Box<BorrowShape>),
     /// `Cow<'_, T>`, with the shape of `&T`.
-    Cow(Box<Shape>),
+    Cow(Box<BorrowShape>),
     /// `impl Into<T>`
     Into(Type),
     /// `impl AsRef<T>`, with `T` and the shape of `&T`.
-    AsRef(Type, Box<Shape>),
+    AsRef(Type, Box<BorrowShape>),
     /// `impl IntoIterator<Item = T>`
-    Items(Box<Shape>),
-    Option(Path, Box<Shape>),
+    Items(Box<BorrowShape>),
+    Option(Path, Box<BorrowShape>),
     /// A `Result` or an alias of that name, with its value and perhaps its error.
-    Result(Path, Vec<Shape>),
+    Result(Path, Vec<BorrowShape>),
     /// One of [`COLLECTIONS`], with its items, or its keys and values.
-    Collection(Path, Vec<Shape>),
-    Tuple(Vec<Shape>),
-    Array(Box<Shape>, Expr),
+    Collection(Path, Vec<BorrowShape>),
+    Tuple(Vec<BorrowShape>),
+    Array(Box<BorrowShape>, Expr),
 }
 
-/// Where a type stands.
+/// Where in a signature a type stands, which decides how long it may borrow.
 #[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Role {
+pub(crate) enum UsedAs {
     /// It may borrow for the time of the call.
     Parameter,
     /// It may borrow for `'static`.
@@ -61,9 +63,9 @@ pub(crate) enum Spelling {
     Qualified,
 }
 
-impl Shape {
-    pub(crate) fn of(ty: &Type, role: Role) -> Self {
-        Self::borrowing(ty, role).unwrap_or_else(|| Self::Owned(ty.clone()))
+impl BorrowShape {
+    pub(crate) fn of(ty: &Type, used_as: UsedAs) -> Self {
+        Self::borrowing(ty, used_as).unwrap_or_else(|| Self::Owned(ty.clone()))
     }
 
     pub(crate) fn is_owned(&self) -> bool {
@@ -72,7 +74,8 @@ impl Shape {
 
     /// Returns the type that travels. Its new tokens have the position `at`.
     pub(crate) fn owned(&self, spelling: Spelling, at: Span) -> Type {
-        let (owned, is_plain) = (|shape: &Self| shape.owned(spelling, at), spelling == Spelling::Plain);
+        let owned = |shape: &Self| shape.owned(spelling, at);
+        let is_plain = spelling == Spelling::Plain;
         let at = Span::call_site().located_at(at);
         let generic = |path: &Path, arguments: &[&Self]| {
             let arguments = arguments.iter().map(|argument| owned(argument));
@@ -86,8 +89,8 @@ impl Shape {
             // A type of the user may have the same name, and be its own owned form.
             Self::Text(ty, _) => quote_spanned!(at=> <#ty as ::std::borrow::ToOwned>::Owned),
             Self::Slice(item) | Self::Items(item) => {
-                let (item, module) = (owned(item), (!is_plain).then(|| quote_spanned!(at=> ::std::vec::)));
-                quote_spanned!(at=> #module Vec<#item>)
+                let item = owned(item);
+                if is_plain { quote_spanned!(at=> Vec<#item>) } else { quote_spanned!(at=> ::std::vec::Vec<#item>) }
             }
             Self::Option(path, inner) => generic(path, &[inner]),
             Self::Result(path, parts) | Self::Collection(path, parts) => generic(path, &Vec::from_iter(parts)),
@@ -104,24 +107,30 @@ impl Shape {
     }
 
     /// Returns `None` for a type that travels as it is.
-    fn borrowing(ty: &Type, role: Role) -> Option<Self> {
+    fn borrowing(ty: &Type, used_as: UsedAs) -> Option<Self> {
         let may_borrow = |lifetime: Option<&Lifetime>| {
-            lifetime.is_some_and(|lifetime| lifetime.ident == "static") == (role == Role::Result)
+            let is_static = lifetime.is_some_and(|lifetime| lifetime.ident == "static");
+            match used_as {
+                UsedAs::Parameter => !is_static,
+                UsedAs::Result => is_static,
+            }
         };
+        // The shapes of these types, if at least one of them borrows.
         let all = |types: Vec<&Type>| {
-            let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, role)).collect();
-            (!shapes.iter().all(Self::is_owned)).then_some(shapes)
+            let shapes: Vec<_> = types.into_iter().map(|ty| Self::of(ty, used_as)).collect();
+            if shapes.iter().all(Self::is_owned) { None } else { Some(shapes) }
         };
         let path = match peeled(ty) {
             Type::Reference(it) if it.mutability.is_none() && may_borrow(it.lifetime.as_ref()) => {
-                return Self::behind_reference(&it.elem, role);
+                return Self::behind_reference(&it.elem, used_as);
             }
-            Type::ImplTrait(it) if role == Role::Parameter => return Self::of_bounds(it),
+            Type::ImplTrait(it) if used_as == UsedAs::Parameter => return Self::of_bounds(it),
             Type::Tuple(it) => return all(it.elems.iter().collect()).map(Self::Tuple),
-            Type::Array(it) => return Some(Self::Array(Self::borrowing(&it.elem, role)?.into(), it.len.clone())),
+            Type::Array(it) => return Some(Self::Array(Self::borrowing(&it.elem, used_as)?.into(), it.len.clone())),
             Type::Path(it) if it.qself.is_none() => &it.path,
             _ => return None,
         };
+        // The shape keeps the path without its arguments, and `owned` adds the owned ones.
         let mut bare = path.clone();
         let last = bare.segments.last_mut()?;
         let PathArguments::AngleBracketed(written) = std::mem::take(&mut last.arguments) else { return None };
@@ -129,30 +138,35 @@ impl Shape {
         let arguments = arguments_of(ty, &name);
         match (name.as_str(), &arguments[..], written.args.first()?) {
             ("Cow", [inner], GenericArgument::Lifetime(lifetime)) if lifetime.ident != "static" => {
-                let inner = Self::behind_reference(inner, role).filter(|_| role == Role::Parameter);
-                inner.map(|inner| Self::Cow(inner.into()))
+                if used_as != UsedAs::Parameter {
+                    return None;
+                }
+                Self::behind_reference(inner, used_as).map(|inner| Self::Cow(inner.into()))
             }
+            // Some argument is not a type, but for example a lifetime.
             _ if arguments.len() != written.args.len() => None,
-            ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, role)?.into())),
-            ("Result", [_] | [_, _], _) if role == Role::Result => Some(Self::Result(bare, all(arguments)?)),
+            ("Option", [inner], _) => Some(Self::Option(bare, Self::borrowing(inner, used_as)?.into())),
+            ("Result", [_] | [_, _], _) if used_as == UsedAs::Result => Some(Self::Result(bare, all(arguments)?)),
             _ if COLLECTIONS.contains(&(&name, arguments.len())) => Some(Self::Collection(bare, all(arguments)?)),
             _ => None,
         }
     }
 
     /// Returns the shape of a reference to `ty`.
-    fn behind_reference(ty: &Type, role: Role) -> Option<Self> {
+    fn behind_reference(ty: &Type, used_as: UsedAs) -> Option<Self> {
         let last = last_segment(ty);
-        let plain = last.filter(|last| last.arguments.is_none());
-        if let Some((_, owned)) = TEXTS.iter().find(|(name, _)| plain.is_some_and(|last| last.ident == name)) {
+        if let Some(last) = last
+            && last.arguments.is_none()
+            && let Some((_, owned)) = TEXTS.iter().find(|(name, _)| last.ident == name)
+        {
             return Some(Self::Text(peeled(ty).clone(), owned));
         }
         match peeled(ty) {
-            Type::Slice(slice) => Some(Self::Slice(Self::of(&slice.elem, role).into())),
+            Type::Slice(slice) => Some(Self::Slice(Self::of(&slice.elem, used_as).into())),
             Type::TraitObject(_) => None,
             // The checks ask whether `#[ctx]` is missing.
             _ if last.is_some_and(|last| last.ident == "Context" && !last.arguments.is_none()) => None,
-            ty => Some(Self::Reference(Self::of(ty, role).into())),
+            ty => Some(Self::Reference(Self::of(ty, used_as).into())),
         }
     }
 
@@ -164,21 +178,23 @@ impl Shape {
             let PathArguments::AngleBracketed(list) = &last.arguments else { return None };
             match (last.ident.to_string().as_str(), list.args.first()?) {
                 ("Into", GenericArgument::Type(ty)) => Some(Self::Into(ty.clone())),
-                ("AsRef", GenericArgument::Type(ty)) => match Self::behind_reference(ty, Role::Parameter)? {
+                ("AsRef", GenericArgument::Type(ty)) => match Self::behind_reference(ty, UsedAs::Parameter)? {
                     // A type with a size is not `AsRef` of itself.
                     Self::Reference(_) => None,
                     inner => Some(Self::AsRef(ty.clone(), inner.into())),
                 },
                 ("IntoIterator", GenericArgument::AssocType(item)) if item.ident == "Item" => {
-                    let item = Self::of(&item.ty, Role::Parameter);
-                    (item.depth() == 0).then(|| Self::Items(item.into()))
+                    let item = Self::of(&item.ty, UsedAs::Parameter);
+                    // The method consumes the owned items, so nothing would remain for a reference to point to.
+                    if item.depth() == 0 { Some(Self::Items(item.into())) } else { None }
                 }
                 _ => None,
             }
         })
     }
 
-    /// Returns how many references lie within each other in the value that the method gets.
+    /// Returns how many references lie within each other in the value that the method gets: 1 for `Option<&str>`, and 2
+    /// for `&[&str]`. An `impl Trait` has none, because the method gets the owned value.
     pub(crate) fn depth(&self) -> usize {
         match self {
             Self::Owned(_) | Self::Into(_) | Self::AsRef(..) | Self::Items(_) => 0,
@@ -202,27 +218,31 @@ pub(crate) fn position(ty: &Type) -> Span {
 pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     let mut signature = signature.clone();
     for parameter in signature.generics.clone().type_params() {
-        let is_about = |predicate: &WherePredicate| match (predicate, &parameter.ident) {
-            (WherePredicate::Type(it), name) => {
-                matches!(peeled(&it.bounded_ty), Type::Path(ty) if ty.path.is_ident(name))
+        let is_about = |predicate: &WherePredicate| match predicate {
+            WherePredicate::Type(it) => {
+                matches!(peeled(&it.bounded_ty), Type::Path(ty) if ty.path.is_ident(&parameter.ident))
             }
             _ => false,
         };
         let mut bounds: Vec<_> = parameter.bounds.iter().cloned().collect();
         for predicate in signature.generics.where_clause.iter().flat_map(|clause| &clause.predicates) {
-            if let (WherePredicate::Type(it), true) = (predicate, is_about(predicate)) {
+            if is_about(predicate)
+                && let WherePredicate::Type(it) = predicate
+            {
                 bounds.extend(it.bounds.iter().cloned());
             }
         }
         let name = std::slice::from_ref(&parameter.ident);
+        // The parentheses keep the bounds together behind a `&`.
         let Ok(replacement) = syn::parse2::<Type>(quote!((impl #(#bounds)+*))) else { continue };
         let is_only_in_inputs = mentions(&signature.inputs, name) && !mentions(&signature.output, name);
-        if !is_only_in_inputs || Shape::of(&replacement, Role::Parameter).is_owned() {
+        if !is_only_in_inputs || BorrowShape::of(&replacement, UsedAs::Parameter).is_owned() {
             continue;
         }
         for input in &mut signature.inputs {
             if let FnArg::Typed(input) = input {
-                Replace(&parameter.ident, &replacement).visit_type_mut(&mut input.ty);
+                ReplaceParameter { parameter: &parameter.ident, replacement: &replacement }
+                    .visit_type_mut(&mut input.ty);
             }
         }
         let generics = &mut signature.generics;
@@ -235,12 +255,18 @@ pub(crate) fn with_impl_traits(signature: &Signature) -> Signature {
     signature
 }
 
-struct Replace<'a>(&'a Ident, &'a Type);
+/// Replaces each use of a generic parameter in a type.
+struct ReplaceParameter<'a> {
+    parameter: &'a Ident,
+    replacement: &'a Type,
+}
 
-impl VisitMut for Replace<'_> {
+impl VisitMut for ReplaceParameter<'_> {
     fn visit_type_mut(&mut self, ty: &mut Type) {
         match ty {
-            Type::Path(path) if path.qself.is_none() && path.path.is_ident(self.0) => *ty = self.1.clone(),
+            Type::Path(path) if path.qself.is_none() && path.path.is_ident(self.parameter) => {
+                *ty = self.replacement.clone()
+            }
             _ => visit_mut::visit_type_mut(self, ty),
         }
     }

@@ -110,6 +110,9 @@ pub mod feature {
     pub(crate) const PROBES: u64 = 1 << 10;
     /// The node can be told that a stream has no end of its own.
     pub(crate) const ENDLESS: u64 = 1 << 11;
+    /// Concerns one connection: its dialer must not use the login of another one.
+    #[doc(hidden)]
+    pub const LOGIN: u64 = 1 << 12;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED
         | ENTITY_NAMES

@@ -15,6 +15,8 @@ mod other_process;
 mod support;
 #[path = "../support/switch.rs"]
 mod switch;
+#[path = "../support/tab.rs"]
+mod tab;
 
 mod client_simulation;
 mod contract_protobuf;
@@ -22,6 +24,7 @@ mod end_simulation;
 mod ending_entities;
 mod frozen_owner;
 mod guest_entities;
+mod guest_references;
 mod guide_system;
 mod handshakes;
 mod limits;
@@ -40,6 +43,7 @@ mod together;
 mod types;
 #[cfg(unix)]
 mod unix;
+mod user_entities;
 mod ways;
 mod websocket;
 mod zoo;

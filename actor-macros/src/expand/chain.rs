@@ -1,4 +1,9 @@
-//! Expands the links of the chain of proxies: see `chain.rs` of `actor-core`.
+//! Expands the chain through which a reference has the methods of further impls, of protocols and of supertraits.
+//!
+//! The macro sees one impl at a time, and cannot add methods to a proxy that another impl has declared. So each further
+//! impl and each impl of a protocol is a numbered *part* of its actor, and has a *view*: a trait object with its
+//! methods. The proxy dereferences to the first view, and each view to the next. The traits are in `system/chain.rs` of
+//! `actor-core`.
 
 use proc_macro2::TokenStream;
 use quote::quote;
@@ -6,18 +11,20 @@ use syn::{Generics, WherePredicate, parse_quote};
 
 use super::common::Common;
 
-/// Generates the impl by which `ty` dereferences to the chain `rest` of `actor`. `target` is the target in `self`.
+/// Generates the impl by which `ty` dereferences to the chain `rest` of `actor`. `target` is the expression that gets
+/// the reference's `Target` from `self`.
 pub(crate) fn deref(
     common: &Common<'_>,
     generics: &Generics,
     ty: &TokenStream,
-    (actor, rest): (&TokenStream, &TokenStream),
+    actor: &TokenStream,
+    rest: &TokenStream,
     target: &TokenStream,
 ) -> TokenStream {
     let support = &common.support;
     let mut generics = generics.clone();
     generics.params.push(parse_quote!(__Next: ?::core::marker::Sized));
-    // With the lifetime, a bound that does not hold is no error: the chain ends here.
+    // Where the chain ends, this bound does not hold. rustc would reject such a bound, unless it has a `for<..>`.
     let bound: WherePredicate = parse_quote!(for<'__any> #rest: #support::Chain<#actor, Methods = __Next>);
     generics.make_where_clause().predicates.push(bound);
     let (declared, _, bounds) = generics.split_for_impl();
@@ -35,7 +42,7 @@ pub(crate) fn deref(
 }
 
 /// A view that is being generated. It is generic over the actor `__Called`, and over the rest of its chain `__Rest`.
-pub(crate) struct View {
+pub(crate) struct GeneratedView {
     /// The trait object that has the methods.
     pub(crate) ty: TokenStream,
     pub(crate) generics: Generics,
@@ -44,25 +51,21 @@ pub(crate) struct View {
 }
 
 /// Generates the view of `viewed`, a protocol or the marker of a further impl. The view dereferences to `rest`.
-pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> View {
+pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream) -> GeneratedView {
     let support = &common.support;
-    let [mut generics, mut of_viewed] = [(); 2].map(|()| common.of_codec.clone());
-    if common.instance.is_some() {
-        generics = Generics::default();
-    }
+    let mut generics = if common.instance.is_some() { Generics::default() } else { common.codec_generics.clone() };
+    let mut of_viewed = common.codec_generics.clone();
     for generics in [&mut generics, &mut of_viewed] {
         generics.params.push(parse_quote!(__Called: ?::core::marker::Sized + #support::Callable + 'static));
         generics.params.push(parse_quote!(__Rest));
     }
-    let ((declared, arguments, bounds), (of_viewed, _, viewed_bounds)) =
-        (generics.split_for_impl(), of_viewed.split_for_impl());
+    let (declared, arguments, bounds) = generics.split_for_impl();
+    let (of_viewed, _, viewed_bounds) = of_viewed.split_for_impl();
     let ty = quote!(dyn __View #arguments);
     // All instances of a generic protocol have one view, so their supertraits become a part of its `__Rest`.
-    let (methods, rest) = match common.instance {
-        Some(_) => (quote!(dyn __View<__Called, #rest>), &quote!(__Rest)),
-        None => (ty.clone(), rest),
-    };
-    let deref = deref(common, &generics, &ty, (&quote!(__Called), rest), &quote!(#support::Viewed::__target(self)));
+    let methods = if common.instance.is_some() { quote!(dyn __View<__Called, #rest>) } else { ty.clone() };
+    let rest = if common.instance.is_some() { &quote!(__Rest) } else { rest };
+    let deref = deref(common, &generics, &ty, &quote!(__Called), rest, &quote!(#support::Viewed::__target(self)));
     let items = quote! {
         pub trait __View #declared: #support::Viewed<__Called> #bounds {}
 
@@ -80,19 +83,21 @@ pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream
 
         #deref
     };
-    View { ty, generics, items }
+    GeneratedView { ty, generics, items }
 }
 
 /// Generates the impl that puts `view` at `index` in the chain of `ty`. `actor` is the type that `ty` stands for.
 pub(crate) fn part(
     support: &TokenStream,
     generics: &Generics,
-    (ty, actor): (&TokenStream, &TokenStream),
+    ty: &TokenStream,
+    actor: &TokenStream,
     view: &TokenStream,
     is_reentrant: bool,
 ) -> TokenStream {
     let mut generics = generics.clone();
     generics.params.push(parse_quote!(__Viewed: ?::core::marker::Sized));
+    // The view may be a private trait, which a `where` clause can mention, but `type View = ..` cannot.
     let named = parse_quote!(::core::marker::PhantomData<#view>: #support::Names<Type = __Viewed>);
     generics.make_where_clause().predicates.push(named);
     let (declared, _, bounds) = generics.split_for_impl();
@@ -112,7 +117,7 @@ pub(crate) fn is_reentrant_from(support: &TokenStream, actor: &TokenStream, inde
     quote!({ use #support::NoParts as _; <#support::Parts<#actor, #index>>::IS_REENTRANT })
 }
 
-/// Generates a block with the `OwnImplInfo` of `ty`.
+/// Generates a block with the `OwnImplInfo` of `ty`, which is empty if `ty` has no own impl in this crate.
 pub(crate) fn own_impl(support: &TokenStream, ty: &TokenStream) -> TokenStream {
     quote!({ use #support::NoOwnImpl as _; <#ty>::__OWN_IMPL })
 }

@@ -1,16 +1,19 @@
-//! What the expansions of all parts of one actor share.
+//! What all code that is generated for one impl or protocol shares.
 
 use proc_macro2::{Span, TokenStream};
 use quote::{ToTokens, quote, quote_spanned};
 use syn::{GenericParam, Generics, Ident, Type, WherePredicate, spanned::Spanned};
 
-use super::numbers::{self, Series};
+use super::numbers::{self, ImplSeries};
 use crate::{
-    model::{Actor, ActorOptions, Condition, Method},
+    model::{Actor, ActorOptions, CfgCondition, Method},
     tokens,
 };
 
-/// The parts that all expansions of one actor share.
+/// The types, names and generics that the generated code of one impl or protocol repeats.
+///
+/// For a protocol there are three of these: one for its trait object, one for any actor that implements it, and one for
+/// the trait object of any protocol that extends it.
 #[derive(Clone)]
 pub(crate) struct Common<'a> {
     pub(crate) actor: &'a Actor,
@@ -18,13 +21,16 @@ pub(crate) struct Common<'a> {
     pub(crate) support: TokenStream,
     /// The actor's type.
     pub(crate) ty: TokenStream,
-    /// The same type, or an error that rustc has reported if the checks of the actor have failed.
+    /// The same type, as an alias that depends on the actor's checks. If they fail, rustc reports no further errors
+    /// about code that uses the alias: see `assertions.rs`.
     pub(crate) checked: TokenStream,
-    /// The type that the actor's traits are implemented for: see `own_impl.rs`.
+    /// The type that the actor's traits are implemented for. It is the actor, except in a second own impl: see
+    /// `own_impl.rs`.
     pub(crate) implementor: TokenStream,
-    /// The number of an own impl without generic parameters.
+    /// The number of this impl among the own impls for types of its name: see `numbers.rs`. `None` for a generic impl,
+    /// a further impl and a protocol.
     pub(crate) number: Option<usize>,
-    /// The chain of further proxies that the proxy dereferences to.
+    /// The chain of views that the proxy dereferences to: see `chain.rs`.
     pub(crate) chain: TokenStream,
     /// The index at which that chain begins, for an actor.
     pub(crate) first_part: usize,
@@ -33,15 +39,16 @@ pub(crate) struct Common<'a> {
     /// The type of the context that its methods get.
     pub(crate) context: TokenStream,
     pub(crate) system: TokenStream,
-    /// The name of the proxy and, if the actor is generic, of the codec trait.
+    /// The name of the proxy.
     pub(crate) proxy: Ident,
+    /// The name of the codec trait, which only a generic impl or protocol has: see `generic.rs`.
     pub(crate) codec: Option<Ident>,
     /// The generics of the impl, without `Self`.
     pub(crate) generics: Generics,
     /// These generics, with the codec trait as an additional bound.
     pub(crate) bounded: Generics,
     /// The generics of the codec trait: those of the impl, without the lifetime of a protocol's object.
-    pub(crate) of_codec: Generics,
+    pub(crate) codec_generics: Generics,
     /// The type that stands for the instance of a generic protocol: see `instance.rs`.
     pub(crate) instance: Option<TokenStream>,
     /// The names of the generic parameters.
@@ -49,21 +56,24 @@ pub(crate) struct Common<'a> {
 }
 
 impl<'a> Common<'a> {
-    /// Creates the parts of an actor's own impl, and gives it its number.
+    /// Creates the value for an actor's own impl, and gives the impl its number.
     pub(crate) fn of_own_impl(actor: &'a Actor) -> Self {
         let mut common = Self::new(actor);
-        let (support, label) = (&common.support, tokens::text(&actor.ty));
+        let support = &common.support;
+        let label = tokens::text(&actor.ty);
         if tokens::has_arguments(&actor.ty) {
-            numbers::number(&actor.ident, Series::OwnImplsOfInstances, &label);
-            common.first_part = numbers::count(&actor.ident, Series::PartsOfInstances);
+            // Only the count matters: it shows later impls of protocols that the type has an own impl. All types of
+            // this name share those impls' numbers, so this chain begins after the ones that are used.
+            numbers::number(&actor.ident, ImplSeries::OwnImplsOfInstances, &label);
+            common.first_part = numbers::count(&actor.ident, ImplSeries::PartsOfInstances);
         }
         let first_part = common.first_part;
         common.chain = quote!(#support::Slot<#first_part>);
         if common.codec.is_none() {
-            common.number = Some(numbers::number(&actor.ident, Series::OwnImpls, &label));
+            common.number = Some(numbers::number(&actor.ident, ImplSeries::OwnImpls, &label));
             common.checked = quote!(__Checked);
         }
-        if let Some(1..) = common.number {
+        if common.may_be_second_impl() {
             common.implementor = numbers::chosen(support, &quote!(__IS_ONLY));
         }
         common
@@ -73,18 +83,22 @@ impl<'a> Common<'a> {
         let options = &actor.options;
         let support = support(options);
         let ty = actor.ty.to_token_stream();
-        let (system, checked) = match options.extend {
-            Some(_) => (quote!(<__Checked as #support::Callable>::System), quote!(__Checked)),
-            None => (tokens::without_self(system(options, &support), &ty), ty.clone()),
+        // A further impl has the system of the own impl, which only the compiler knows.
+        let is_extension = options.extend.is_some();
+        let system = if is_extension {
+            quote!(<__Checked as #support::Callable>::System)
+        } else {
+            tokens::without_self(system(options, &support), &ty)
         };
+        let checked = if is_extension { quote!(__Checked) } else { ty.clone() };
         let name = tokens::plain_name(&actor.ident);
         let generics = without_self(&actor.generics, &ty);
         let context =
             if actor.is_protocol { quote!(#support::ProtocolContext) } else { quote!(#support::Context<#ty>) };
-        let mut of_codec = generics.clone();
+        let mut codec_generics = generics.clone();
         let is_lifetime = |parameter: &GenericParam| matches!(parameter, GenericParam::Lifetime(_));
-        of_codec.params = of_codec.params.into_iter().filter(|parameter| !is_lifetime(parameter)).collect();
-        let is_generic = !of_codec.params.is_empty();
+        codec_generics.params = codec_generics.params.into_iter().filter(|parameter| !is_lifetime(parameter)).collect();
+        let is_generic = !codec_generics.params.is_empty();
         let of_instance = tokens::parameter_names(&actor.instance_generics());
         let mut common = Self {
             instance: (!of_instance.is_empty()).then(|| quote!(__Instance<#(#of_instance),*>)),
@@ -102,7 +116,7 @@ impl<'a> Common<'a> {
             bounded: generics.clone(),
             parameters: tokens::parameter_names(&generics),
             generics,
-            of_codec,
+            codec_generics,
             support,
             ty,
         };
@@ -112,10 +126,17 @@ impl<'a> Common<'a> {
         common
     }
 
-    /// Returns the generics with the bound that the state is `Send`. If it is not, an impl with this bound is no error of
-    /// its own.
+    /// Returns `true` if an earlier own impl was for a type of the same name. Only the compiler can tell whether that
+    /// is the same type, which is an error.
+    pub(crate) fn may_be_second_impl(&self) -> bool {
+        self.number.is_some_and(|number| number > 0)
+    }
+
+    /// Returns the generics with the bound that the state is `Send`. If it is not, rustc reports that once for the
+    /// actor, and not for each impl with this bound.
     pub(crate) fn with_state(&self, generics: &Generics) -> Generics {
-        let (mut generics, Self { support, ty, .. }) = (generics.clone(), self);
+        let mut generics = generics.clone();
+        let Self { support, ty, .. } = self;
         if self.number.is_some() {
             generics.make_where_clause().predicates.push(syn::parse_quote!(#ty: #support::AssumedSend));
         }
@@ -127,7 +148,8 @@ impl<'a> Common<'a> {
         tokens::located(self.checked.clone(), at)
     }
 
-    /// Returns the marker of the variant of `method` that runs on `ty`.
+    /// Returns the marker type of `method`. A protocol's method has two variants, one for actors and one for trait
+    /// objects, and this is the one that runs on `ty`.
     pub(crate) fn marker(&self, method: &Method) -> TokenStream {
         let support = &self.support;
         if self.actor.is_protocol && !self.is_object {
@@ -135,19 +157,22 @@ impl<'a> Common<'a> {
         } else if self.instance.is_some() {
             self.marker_of(method, &quote!(#support::OnObject))
         } else {
-            Names::of(method).marker.into_token_stream()
+            MethodNames::of(method).marker.into_token_stream()
         }
     }
 
-    /// Returns the marker of one variant of a protocol's method.
+    /// Returns the marker of one variant of a protocol's method. `kind` is `OnActor` or `OnObject`, or an alias of one.
     pub(crate) fn marker_of(&self, method: &Method, kind: &TokenStream) -> TokenStream {
-        let (Names { marker, .. }, instance) = (Names::of(method), self.instance.iter());
-        quote!(#marker<#kind #(, #instance)*>)
+        let marker = MethodNames::of(method).marker;
+        match &self.instance {
+            Some(instance) => quote!(#marker<#kind, #instance>),
+            None => quote!(#marker<#kind>),
+        }
     }
 
     /// Returns the owned types of a method's parameters, as a tuple that depends on the method's checks.
     pub(crate) fn arguments(&self, method: &Method) -> TokenStream {
-        let checked = Names::of(method).checked;
+        let checked = MethodNames::of(method).checked;
         let types = method.parameters().map(|parameter| self.spelled_out(&parameter.ty));
         let arguments = self.arguments_type(method, quote!((#(#types,)*)));
         quote!(#checked<#arguments>)
@@ -177,8 +202,10 @@ impl<'a> Common<'a> {
 
     /// Returns the argument for a `#[ctx]` parameter whose type is a reference to `context`.
     pub(crate) fn context_argument(&self, context: &Type) -> TokenStream {
-        let (at, ty) = (context.span(), &self.ty);
-        let (context, support) = (self.spelled_out(context), tokens::located(self.support.clone(), at));
+        let at = context.span();
+        let ty = &self.ty;
+        let context = self.spelled_out(context);
+        let support = tokens::located(self.support.clone(), at);
         // With the user's span, the variable would have the hygiene of a `macro_rules!` around the impl.
         let variable = tokens::ident("__context", at);
         quote_spanned!(at=> <#context as #support::ContextParameter<#ty>>::of(#variable))
@@ -186,7 +213,8 @@ impl<'a> Common<'a> {
 
     /// Returns a protocol's trait, with its generic arguments.
     pub(crate) fn protocol(&self) -> TokenStream {
-        let (ident, (_, arguments, _)) = (&self.actor.ident, self.of_codec.split_for_impl());
+        let ident = &self.actor.ident;
+        let (_, arguments, _) = self.codec_generics.split_for_impl();
         quote!(#ident #arguments)
     }
 
@@ -197,13 +225,16 @@ impl<'a> Common<'a> {
 
     /// Returns that supertrait, with its generic arguments.
     pub(crate) fn object_trait(&self) -> TokenStream {
-        let (ident, (_, arguments, _)) = (self.object_name(), self.of_codec.split_for_impl());
+        let ident = self.object_name();
+        let (_, arguments, _) = self.codec_generics.split_for_impl();
         quote!(#ident #arguments)
     }
 
+    /// Returns the bound that the system of `actor` can encode the types of all methods. `None` if nothing is generic.
     pub(crate) fn bound(&self, actor: &TokenStream) -> Option<WherePredicate> {
-        let (support, codec) = (&self.support, self.codec.as_ref()?);
-        let (_, arguments, _) = self.of_codec.split_for_impl();
+        let support = &self.support;
+        let codec = self.codec.as_ref()?;
+        let (_, arguments, _) = self.codec_generics.split_for_impl();
         let system = &self.system;
         let requirement =
             if self.actor.is_protocol { quote!(RequirementIn<#system>) } else { quote!(RequirementOf<#actor>) };
@@ -212,20 +243,23 @@ impl<'a> Common<'a> {
 }
 
 /// The names of the items generated for one method.
-pub(crate) struct Names {
+pub(crate) struct MethodNames {
     /// The marker type of the method. A protocol's trait object has a method with this name.
     pub(crate) marker: Ident,
+    /// The static with the method's `MethodInfo`.
     pub(crate) info: Ident,
+    /// The constant that is `true` if the method returns a `Result`. Its body has the method's checks.
     pub(crate) is_result: Ident,
-    /// The alias for its type argument, or for an error that rustc has reported if the method's checks have failed.
+    /// The alias `Name<T>`, which is `T` if the method's checks pass, and otherwise an error that rustc has reported.
     pub(crate) checked: Ident,
     /// The constant with the form in which the error travels.
     pub(crate) form: Ident,
 }
 
-impl Names {
+impl MethodNames {
     pub(crate) fn of(method: &Method) -> Self {
-        let (name, span) = (method.name(), method.ident.span());
+        let name = method.name();
+        let span = method.ident.span();
         Self {
             marker: tokens::ident(&format!("__{name}"), span),
             info: tokens::ident(&format!("__{name}_info"), span),
@@ -236,14 +270,18 @@ impl Names {
     }
 }
 
-/// Declares the marker of a method. It is no unit struct: its name would be a pattern that matches it.
+/// Declares the marker of a method, as an enum that is never created. The name of a unit struct would also be a
+/// pattern, so no variable could have that name.
 pub(crate) fn declare_marker(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (Method { visibility, condition, .. }, Names { marker, .. }) = (method, Names::of(method));
+    let Method { visibility, condition, .. } = method;
+    let MethodNames { marker, .. } = MethodNames::of(method);
     let support = &common.support;
-    let body = match common.actor.is_protocol {
-        true if common.instance.is_some() => quote!(<__Kind, __Of> { __Impossible(__Kind, __Of) }),
-        true => quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) }),
-        false => quote!({}),
+    let body = if !common.actor.is_protocol {
+        quote!({})
+    } else if common.instance.is_some() {
+        quote!(<__Kind, __Of> { __Impossible(__Kind, __Of) })
+    } else {
+        quote!(<__Kind = #support::OnObject> { __Impossible(__Kind) })
     };
     quote!(#[doc(hidden)] #condition #visibility enum #marker #body)
 }
@@ -277,7 +315,7 @@ pub(crate) fn system(options: &ActorOptions, support: &TokenStream) -> TokenStre
     options.system.as_ref().map_or_else(|| quote!(#support::DefaultSystem), ToTokens::to_token_stream)
 }
 
-impl ToTokens for Condition {
+impl ToTokens for CfgCondition {
     fn to_tokens(&self, tokens: &mut TokenStream) {
         let predicate = &self.0;
         quote!(#[cfg(#predicate)]).to_tokens(tokens);

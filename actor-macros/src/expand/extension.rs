@@ -1,4 +1,9 @@
-//! Expands a further impl of an actor, under `extend`: see `extension.rs` of `actor-core`.
+//! Expands a further impl of an actor, under `extend`.
+//!
+//! Such an impl has two indexes: `__INDEX` among the parts of the actor's chain, and `__EXTENSION` among its further
+//! impls. Its tables end with those of the next further impl, and the own impl appends those of the first. That happens
+//! at compile time, so the runtime sees one table: see `system/extension.rs` of `actor-core`. `__START` is the position
+//! of this impl's first method in that table.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
@@ -7,7 +12,7 @@ use super::{
     chain,
     common::{Common, allow},
     constructor, info, method,
-    numbers::{self, Series},
+    numbers::{self, ImplSeries},
     proxy, table,
 };
 use crate::{model::Actor, tokens};
@@ -15,17 +20,26 @@ use crate::{model::Actor, tokens};
 pub(crate) fn expand(actor: &Actor) -> TokenStream {
     let common = Common::new(actor);
     let Common { support, ty, .. } = &common;
-    let (condition, allow, name) = (&actor.condition, allow(), tokens::plain_name(&actor.ident));
-    let [part, extension] = [Series::Parts, Series::Extensions].map(|series| numbers::number(&actor.ident, series, ""));
+    let condition = &actor.condition;
+    let allow = allow();
+    let name = tokens::plain_name(&actor.ident);
+    let part = numbers::number(&actor.ident, ImplSeries::Parts, "");
+    let extension = numbers::number(&actor.ident, ImplSeries::Extensions, "");
     let parts_before = numbers::earlier(support, ty, &quote!(IS_PART), part);
     let extensions_before = numbers::earlier(support, ty, &quote!(IS_EXTENSION), extension);
-    let (own_impl, has_own_impl) = (chain::own_impl(support, ty), has_own_impl(&common));
+    let own_impl = chain::own_impl(support, ty);
+    let has_own_impl = has_own_impl(&common);
     let length = info::count(&actor.methods);
     let methods = actor.methods.iter().enumerate().map(|(index, method)| method::expand(&common, index, method));
     let constructors = actor.constructors.iter().map(|each| constructor::expand(&common, each));
     let later = table::later(&common, &quote!({ __EXTENSION + 1 }));
-    let [entries, forwards, called] = [table::entries, table::forwards, table::called].map(|table| table(&common));
-    let (view, link) = (view(&common), chain::part(support, &actor.generics, (ty, ty), &quote!(__Extension), false));
+    let entries = table::entries(&common);
+    let forwards = table::forwards(&common);
+    let called = table::called(&common);
+    let view = view(&common);
+    // The chain records this only for impls of protocols. The entries of a further impl say it themselves.
+    let is_reentrant = false;
+    let part_impl = chain::part(support, &actor.generics, ty, ty, &quote!(__Extension), is_reentrant);
     quote! {
         #condition
         #allow
@@ -69,16 +83,18 @@ pub(crate) fn expand(actor: &Actor) -> TokenStream {
             );
 
             #view
-            #link
+            #part_impl
             #(#methods)*
             #(#constructors)*
         };
     }
 }
 
+/// Generates the check that the actor has an own impl. rustc reports a failure at the actor's name.
 fn has_own_impl(common: &Common<'_>) -> TokenStream {
     let at = common.actor.ident.span();
-    let (support, ty) = (tokens::located(common.support.clone(), at), tokens::located(common.ty.clone(), at));
+    let support = tokens::located(common.support.clone(), at);
+    let ty = tokens::located(common.ty.clone(), at);
     let flag = tokens::ident("__HAS_OWN_IMPL", at);
     quote_spanned!(at=> #support::assert_own_impl::<#ty, #support::Flag<#flag>>())
 }
@@ -87,7 +103,8 @@ fn has_own_impl(common: &Common<'_>) -> TokenStream {
 fn view(common: &Common<'_>) -> TokenStream {
     let Common { support, ty, actor, .. } = common;
     let items = chain::view(common, &quote!(__Extension), &quote!(__Rest)).items;
-    let (view, target) = (quote!(dyn __View<#ty, __Rest>), quote!(#support::Viewed::__target(self)));
+    let view = quote!(dyn __View<#ty, __Rest>);
+    let target = quote!(#support::Viewed::__target(self));
     let methods = actor.methods.iter().map(|method| proxy::method(common, method, &target, None));
     let stand_ins = proxy::stand_ins(common, &syn::parse_quote!(<__Rest>), &view);
     quote! {

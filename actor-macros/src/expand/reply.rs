@@ -1,14 +1,17 @@
 //! The return type of a method: a value, or a `Result` with a value and the method's own error.
+//!
+//! The error travels in a *form*: as it is if it can be encoded, and otherwise for example as its text. The compiler
+//! chooses the form, and names it by a number: see `system/error_form.rs` of `actor-core`.
 
 use proc_macro2::TokenStream;
 use quote::{ToTokens, quote};
 use syn::{GenericArgument, PathArguments, Type, TypeParamBound, WherePredicate, parse_quote};
 
-use super::common::{Common, Names};
+use super::common::{Common, MethodNames};
 use crate::{model::Method, tokens};
 
 /// How the macro finds out whether a method returns a `Result`.
-pub(crate) enum Kind<'a> {
+pub(crate) enum ReturnKind<'a> {
     /// rustc decides, and sees through aliases. This works only if the type mentions no generic parameter.
     Probed,
     Value,
@@ -16,18 +19,18 @@ pub(crate) enum Kind<'a> {
     Result(Option<(&'a Type, &'a Type)>),
 }
 
-pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> Kind<'a> {
+pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> ReturnKind<'a> {
     let written = method.result.as_ref().and_then(written_result);
     if method.options.result {
-        Kind::Result(written)
+        ReturnKind::Result(written)
     } else if method.result.is_none() {
-        Kind::Value
+        ReturnKind::Value
     } else if !is_generic(common, declared(common, method)) {
-        Kind::Probed
+        ReturnKind::Probed
     } else if method.result.as_ref().is_some_and(|ty| tokens::is_named(ty, "Result")) {
-        Kind::Result(written)
+        ReturnKind::Result(written)
     } else {
-        Kind::Value
+        ReturnKind::Value
     }
 }
 
@@ -38,7 +41,8 @@ pub(crate) fn declared(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Returns the type that implements `Reply`.
 pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
+    let support = &common.support;
+    let MethodNames { is_result, form, .. } = MethodNames::of(method);
     let declared = declared(common, method);
     if method.options.local {
         return quote!(#support::LocalReply<#declared, { #is_result }>);
@@ -48,7 +52,8 @@ pub(crate) fn reply(common: &Common<'_>, method: &Method) -> TokenStream {
 
 /// Returns the impl whose functions convert the error of what the method has returned.
 pub(crate) fn conversion(common: &Common<'_>, method: &Method) -> TokenStream {
-    let (support, Names { is_result, form, .. }) = (&common.support, Names::of(method));
+    let support = &common.support;
+    let MethodNames { is_result, form, .. } = MethodNames::of(method);
     let declared = declared(common, method);
     quote!(<#support::As<#declared, { #is_result }> as #support::InForm<{ #form }>>)
 }
@@ -59,7 +64,7 @@ pub(crate) fn probe(common: &Common<'_>, ty: impl ToTokens) -> TokenStream {
     quote!({ use #support::NotResult as _; <#support::Probe<#ty>>::IS_RESULT })
 }
 
-/// Generates the number of the form in which the method's error travels: see `error_form.rs` of `actor-core`.
+/// Generates the number of the form in which the method's error travels. With 0, it travels as it is, or there is none.
 pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, system, actor, .. } = common;
     let Some(result) = method.result.as_ref().and_then(|result| with_same_error(common, result)) else {
@@ -71,7 +76,8 @@ pub(crate) fn form(common: &Common<'_>, method: &Method) -> TokenStream {
     if !is_generic(common, system) {
         return quote!(#support::error_form!(#support::RequirementIn<#system>, #result, true));
     }
-    // An actor for any system keeps the type of its error, which the system's requirement may be able to encode.
+    // The requirement of a generic system is not known, so postcard stands in for it. An actor keeps the type of its
+    // error, which the real requirement may be able to encode.
     let may_replace = actor.is_protocol;
     quote!(#support::error_form!(#support::Postcard, #result, #may_replace))
 }
@@ -84,9 +90,12 @@ pub(crate) fn may_convert(common: &Common<'_>, method: &Method) -> bool {
 /// Returns a type without generic parameters whose error has the same form. A constant can ask only about such a type.
 fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
     let support = &common.support;
-    let concrete = |ty: &Type| Some(common.spelled_out(ty)).filter(|ty| !is_generic(common, ty));
+    let concrete = |ty: &Type| {
+        let ty = common.spelled_out(ty);
+        if is_generic(common, &ty) { None } else { Some(ty) }
+    };
     // Replaces the arguments that are generic.
-    let instance = |ty: &Type, stand_ins: &[Type]| {
+    let with_stand_ins = |ty: &Type, stand_ins: &[Type]| {
         let Type::Path(mut ty) = tokens::peeled(ty).clone() else { return None };
         let PathArguments::AngleBracketed(list) = &mut ty.path.segments.last_mut()?.arguments else { return None };
         for (argument, stand_in) in list.args.iter_mut().zip(stand_ins) {
@@ -96,23 +105,34 @@ fn with_same_error(common: &Common<'_>, result: &Type) -> Option<TokenStream> {
         }
         concrete(&Type::Path(ty))
     };
-    concrete(result).or_else(|| match written_result(result) {
-        Some((_, error)) => {
-            let of_call = Some(error).filter(|error| tokens::is_named(error, "CallError"));
-            let stand_ins = [parse_quote!(::core::primitive::u8), parse_quote!(#support::SystemError)];
-            let error = concrete(error).or_else(|| instance(of_call?, &stand_ins))?;
-            Some(quote!(::core::result::Result<(), #error>))
-        }
-        None if tokens::is_named(result, "Result") && !may_project(common, result) => {
-            let any: Type = parse_quote!(#support::AnyValue<'__any>);
-            let result = instance(result, std::slice::from_ref(&any))?;
-            Some(quote!(for<'__any> fn(#any) -> #result))
-        }
-        None => None,
-    })
+    if let Some(result) = concrete(result) {
+        return Some(result);
+    }
+    // In `Result<T, E>`, only the error matters.
+    if let Some((_, error)) = written_result(result) {
+        let error = match concrete(error) {
+            Some(error) => error,
+            None if tokens::is_named(error, "CallError") => {
+                let stand_ins = [parse_quote!(::core::primitive::u8), parse_quote!(#support::SystemError)];
+                with_stand_ins(error, &stand_ins)?
+            }
+            None => return None,
+        };
+        return Some(quote!(::core::result::Result<(), #error>));
+    }
+    // What remains is an alias such as `io::Result<T>`, whose error only the compiler knows.
+    if !tokens::is_named(result, "Result") || may_project(common, result) {
+        return None;
+    }
+    // With the lifetime, rustc does not check the alias's bounds on the stand-in.
+    let any: Type = parse_quote!(#support::AnyValue<'__any>);
+    let result = with_stand_ins(result, std::slice::from_ref(&any))?;
+    Some(quote!(for<'__any> fn(#any) -> #result))
 }
 
-/// Returns `true` if an alias of `Result` may name an associated type of its argument, which a stand-in does not have.
+/// Returns `true` if an alias of `Result` may name an associated type of its argument, such as `T::Error`, which a
+/// stand-in does not have. That is assumed if the alias is not from a well-known module, and the argument has a bound
+/// that is not well known.
 fn may_project(common: &Common<'_>, alias: &Type) -> bool {
     const PLAIN_MODULES: [&str; 4] = ["anyhow", "color_eyre", "eyre", "io"];
     const PLAIN_TRAITS: [&str; 19] = [
@@ -136,9 +156,8 @@ fn may_project(common: &Common<'_>, alias: &Type) -> bool {
         "Sync",
         "Unpin",
     ];
-    let (Type::Path(path), [argument]) = (tokens::peeled(alias), &tokens::arguments_of(alias, "Result")[..]) else {
-        return false;
-    };
+    let Type::Path(path) = tokens::peeled(alias) else { return false };
+    let [argument] = tokens::arguments_of(alias, "Result")[..] else { return false };
     let Type::Path(argument) = tokens::peeled(argument) else { return false };
     if path.path.segments.iter().any(|segment| PLAIN_MODULES.iter().any(|name| segment.ident == name)) {
         return false;
@@ -149,7 +168,8 @@ fn may_project(common: &Common<'_>, alias: &Type) -> bool {
         WherePredicate::Type(it) if tokens::text(&it.bounded_ty) == tokens::text(argument) => Some(&it.bounds),
         _ => None,
     });
-    declared.map(|parameter| &parameter.bounds).chain(in_where_clause).flatten().any(|bound| match bound {
+    let mut bounds = declared.map(|parameter| &parameter.bounds).chain(in_where_clause).flatten();
+    bounds.any(|bound| match bound {
         TypeParamBound::Trait(bound) => {
             bound.path.segments.last().is_some_and(|last| !PLAIN_TRAITS.iter().any(|name| last.ident == name))
         }

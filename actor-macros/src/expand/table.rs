@@ -1,11 +1,15 @@
-//! Expands the dispatch table.
+//! Expands the impl of `DistributedActor`, and the actor's three tables, which list its methods in the same order:
+//!
+//! - `METHODS` is the dispatch table, which runs a call on the actor.
+//! - `FORWARDS` passes a call on to an actor on another node.
+//! - `CALLED` has the descriptions of the methods.
 
 use proc_macro2::TokenStream;
 use quote::{quote, quote_spanned};
 
 use super::{
     chain,
-    common::{Common, Names},
+    common::{Common, MethodNames},
     hooks, info, on_reply,
 };
 use crate::{model::Method, tokens};
@@ -17,11 +21,15 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
     // Without the codec bounds: to check them, rustc would have to know whether a protocol makes the type an actor, which
     // depends on this mark.
     let (marked, _, own_bounds) = generics.split_for_impl();
-    let (entries, later) = (entries(common), later(common, &quote!(1)));
+    let entries = entries(common);
+    let later = later(common, &quote!(1));
     let is_reentrant = chain::is_reentrant_from(support, &quote!(Self), &quote!(#first_part));
-    let (names, list) = (names_are_new(common), list(common));
-    let (hooks, marks, about) = (hooks::items(common), hooks::marks(common), about(common));
-    let replies = on_reply::table(common);
+    let names = names_are_new(common);
+    let method_list = method_list(common);
+    let hooks = hooks::items(common);
+    let handler_impls = hooks::handler_impls(common);
+    let actor_constants = actor_constants(common);
+    let reply_methods = on_reply::table(common);
     quote! {
         #later
 
@@ -29,25 +37,30 @@ pub(crate) fn expand(common: &Common<'_>) -> TokenStream {
         impl #declared #support::DistributedActor for #implementor #bounds {
             const METHODS: &'static [#support::Entry<Self>] = #entries;
             const HAS_REENTRANT_PROTOCOL: ::core::primitive::bool = #is_reentrant;
-            #about
+            #actor_constants
             #hooks
-            #replies
+            #reply_methods
         }
         #[automatically_derived]
         impl #marked #support::Mark<#support::OwnImpl> for #implementor #own_bounds {}
-        #list
-        #marks
+        #method_list
+        #handler_impls
         #names
     }
 }
 
 /// Generates the actor's name, its choice for cancellation and, if its type has generic arguments, the search for its generic impls of protocols.
-fn about(common: &Common<'_>) -> TokenStream {
+fn actor_constants(common: &Common<'_>) -> TokenStream {
     let Common { support, actor, .. } = common;
     let name = actor.options.name.as_ref().map_or_else(|| tokens::plain_name(&actor.ident), syn::LitStr::value);
-    let completes = actor.options.cancellation.iter().map(|choice| choice.completes);
+    let completes = actor.options.cancellation.as_ref().map(|choice| {
+let completes = choice.completes;
+quote! {
+            const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);
+        }
+});
     let name = quote! {
-        #(const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);)*
+        #completes
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(#name);
     };
     if !tokens::has_arguments(&actor.ty) {
@@ -76,11 +89,12 @@ pub(crate) fn later(common: &Common<'_>, next: &TokenStream) -> TokenStream {
     }
 }
 
-fn is_extensible(Common { actor, .. }: &Common<'_>) -> bool {
-    !actor.is_protocol && !tokens::has_arguments(&actor.ty)
+/// Returns `true` if the actor can have further impls.
+fn is_extensible(common: &Common<'_>) -> bool {
+    !common.actor.is_protocol && !tokens::has_arguments(&common.actor.ty)
 }
 
-/// Generates the entries of all methods, followed by those of the [`later`] impls.
+/// Generates the table `METHODS`.
 pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
     joined(common, &quote!(METHODS), |method| {
@@ -89,7 +103,7 @@ pub(crate) fn entries(common: &Common<'_>) -> TokenStream {
     })
 }
 
-/// Generates the same methods for `MethodList`.
+/// Generates the table `FORWARDS`.
 pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
     let Common { support, checked, .. } = common;
     let actor = if common.is_object { &quote!(Self) } else { checked };
@@ -99,18 +113,19 @@ pub(crate) fn forwards(common: &Common<'_>) -> TokenStream {
     })
 }
 
-/// Generates the descriptions of the same methods.
+/// Generates the table `CALLED`.
 pub(crate) fn called(common: &Common<'_>) -> TokenStream {
     joined(common, &quote!(CALLED), |method| {
-        let info = Names::of(method).info;
+        let info = MethodNames::of(method).info;
         quote!(&#info)
     })
 }
 
-/// Generates a table with one item for each method. `table` is its name.
+/// Generates a table with one `item` for each method, followed by the `table` of that name of the [`later`] impls.
 fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> TokenStream) -> TokenStream {
     let items = common.actor.methods.iter().map(|method| {
-        let (condition, item) = (&method.condition, item(method));
+        let condition = &method.condition;
+        let item = item(method);
         quote!(#condition #item)
     });
     let own = quote!(&[#(#items),*]);
@@ -118,14 +133,15 @@ fn joined(common: &Common<'_>, table: &TokenStream, item: impl Fn(&Method) -> To
 }
 
 /// Generates the list by which calls are passed on to an actor on another node, without its type.
-pub(crate) fn list(common: &Common<'_>) -> TokenStream {
+pub(crate) fn method_list(common: &Common<'_>) -> TokenStream {
     let Common { support, implementor, bounded, .. } = common;
     let bounded = common.with_state(bounded);
     let (declared, _, bounds) = bounded.split_for_impl();
     let mut header = quote!(impl #declared #support::MethodList for #implementor #bounds);
     if common.is_object {
-        // References outlive all lifetimes that a protocol's object could have.
-        let (protocol, (declared, ..)) = (common.protocol(), common.of_codec.split_for_impl());
+        // References are to `dyn Protocol + 'static`, so the impl needs no parameter for the object's lifetime.
+        let protocol = common.protocol();
+        let (declared, ..) = common.codec_generics.split_for_impl();
         header = quote!(impl #declared #support::MethodList for dyn #protocol #bounds);
     }
     let forwards = forwards(common);
@@ -145,15 +161,17 @@ pub(crate) fn names_are_new(common: &Common<'_>) -> TokenStream {
         return TokenStream::new();
     }
     let hashes = actor.methods.iter().map(|method| {
-        let (condition, Names { info, .. }) = (&method.condition, Names::of(method));
+        let condition = &method.condition;
+        let MethodNames { info, .. } = MethodNames::of(method);
         quote!(#condition #info.hash())
     });
     let assertions = actor.methods.iter().skip(1).map(|method| {
-        let (condition, Names { mut info, .. }) = (&method.condition, Names::of(method));
-        let user = method.options.name.as_ref().map_or_else(|| method.ident.span(), syn::LitStr::span);
-        info.set_span(user);
-        let support = tokens::located(support.clone(), user);
-        let assertion = quote_spanned!(user=> #support::assert_new_name(__hashes, #info.position()));
+        let condition = &method.condition;
+        let MethodNames { mut info, .. } = MethodNames::of(method);
+        let user_span = method.options.name.as_ref().map_or_else(|| method.ident.span(), syn::LitStr::span);
+        info.set_span(user_span);
+        let support = tokens::located(support.clone(), user_span);
+        let assertion = quote_spanned!(user_span=> #support::assert_new_name(__hashes, #info.position()));
         quote!(#condition const _: () = #assertion;)
     });
     quote! {

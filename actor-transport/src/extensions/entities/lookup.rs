@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, NodeId, SystemError};
 use actor_entity::EntityId;
-use actor_wire::compat::{ASK_THERE, StoreNews, is_about_entities};
+use actor_wire::compat::{ASK_THERE, ASK_THERE_IF_KNOWN, StoreNews, is_about_entities};
 
 use super::{
     names::{entity_named, not_hosted},
@@ -31,7 +31,7 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
     let entities = Entities::of(&link.inner);
     if id.actor_id().node() == node && entities.check_access(link, id.kind()).is_ok() {
         let route = entities.route(id);
-        if link.guest.is_none() {
+        if link.is_trusted() {
             route.heard_from(link.peer());
         }
         link.state::<Introduced>().add(route);
@@ -85,7 +85,8 @@ async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyL
                 };
                 tokio::time::timeout(LET_GO_WAIT_MAX, left).await.map_err(|_| SystemError::ShuttingDown)?;
             }
-            Ok((ActorId::new(owner, ASK_THERE), None))
+            let instance = if link.guest.is_some() { ASK_THERE_IF_KNOWN } else { ASK_THERE };
+            Ok((ActorId::new(owner, instance), None))
         }
     }
 }

@@ -35,8 +35,7 @@ impl Node {
     pub fn watch_node(&self, node: NodeId) -> impl Future<Output = NetworkError> + Send + use<> {
         let inner = self.inner.clone();
         // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
-        // The program means a node that this one can dial, rather than a guest with the same id.
-        let handle = Self::towards(&inner, inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty()));
+        let handle = Self::towards_node(&inner, node);
         let lost = (node != inner.id).then(|| handle.link_to(node)).map(|link| {
             link.map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
@@ -128,7 +127,7 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
-/// The actors of this node that have linked to those of a guest. It may watch them, but not call them.
+/// The actors of this node that have linked to those of a peer that is not trusted. It may watch them, but not call them.
 #[derive(Default)]
 pub(super) struct LinkingActors(Mutex<HashSet<u64>>);
 
@@ -165,14 +164,18 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
         _ => Some(Terminated::NoSuchActor),
     };
     if let Some(how) = how {
-        link.with(|session| session.terminated(instance, how));
+        tell_end(link, instance, how);
     }
 }
 
 /// Tells the peer which of the actors that it watches have ended.
 pub(crate) fn tell_ends(link: &Arc<Link>) {
-    let tell = |instance, how| link.with(|session| session.terminated(instance, how));
-    link.watches.tell_ended(|instance| end_waker(link, instance), tell);
+    link.watches.tell_ended(|instance| end_waker(link, instance), |instance, how| tell_end(link, instance, how));
+}
+
+fn tell_end(link: &Link, instance: u64, how: Terminated) {
+    let how = link.as_shown(how);
+    link.with(|session| session.terminated(instance, how));
 }
 
 fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {

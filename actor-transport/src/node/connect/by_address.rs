@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use actor_core::{BoxFuture, NodeId, SystemError, later};
-use actor_wire::{IN_PAGE, Instant, now};
+use actor_wire::{IN_PAGE, Instant, now, runtime::timeout};
 use tokio::sync::oneshot;
 
 use super::{
@@ -13,6 +13,7 @@ use super::{
     closure::Closure,
     dial::{Connected, Failure, NO_NODE, connect, not_connected},
     known_addresses::{Endpoint, FailedDial},
+    terms::Side,
 };
 use crate::{
     Address,
@@ -97,9 +98,7 @@ impl Inner {
         let fails = |why: &str| not_connected(address.as_str(), false, why.into());
         self.caught_up().await;
         if let Some(node) = self.peer_at(&address) {
-            let link =
-                self.guests.by_alias.get(&node).map_or_else(|| self.peers.attached(node), |guest| guest.link(self));
-            return link.ok_or_else(|| fails("the connection that the node was given has ended"));
+            return self.given_link(node).ok_or_else(|| fails("the connection that the node was given has ended"));
         }
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
@@ -119,6 +118,12 @@ impl Inner {
             inner.connector.known_at.end_doubt(&endpoint);
             *failed =
                 linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take(), &inner.limits));
+            // A refused login answers only the requests that are older than the dial. The user may have logged in since.
+            if let Some(failed) = &mut *failed
+                && inner.connector.known_at.is_denied(&endpoint.address)
+            {
+                failed.retry_at = begun;
+            }
             drop(failed);
             inner.connector.known_at.release_attempts(&endpoint);
             drop(sender.send(linked));
@@ -130,16 +135,35 @@ impl Inner {
     }
 
     fn attached_at(&self, endpoint: &Endpoint) -> Option<Arc<Link>> {
-        self.peers.attached(self.connector.known_at.get(endpoint)?)
+        self.peers.attached(self.connector.known_at.get(endpoint)?).filter(|link| self.may_use(link, &endpoint.address))
+    }
+
+    /// Returns `false` if the requests for an address must not use this link, because it may have another login.
+    pub(crate) fn may_use(&self, link: &Arc<Link>, address: &Address) -> bool {
+        match (link.side(), self.connector.closures.get(address)) {
+            // Only a dialer logs in.
+            (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer | Side::Uninformed), None) => true,
+            (_, Some(closure)) => closure.may_use(link),
+            (Some(Side::User), None) => self.peers.addresses(link.peer()).contains(address),
+        }
+    }
+
+    /// Returns the error for an address whose node is connected with another login.
+    fn other_login(&self, address: &Address) -> SystemError {
+        self.connector.known_at.set_denied(address, true);
+        let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
+             connection, drop the services and references of the former `Dial`, or start a node for each user";
+        not_connected(address.as_str(), true, why.into())
     }
 
     /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
     /// dialed like any other, so that both nodes have a common rule to choose one connection.
     async fn dial_endpoint(self: &Arc<Self>, endpoint: &Endpoint) -> Linked {
         let address = &endpoint.address;
-        // A closure's peer would take the question for a connection that has failed, so it is asked only after a refusal.
-        let closure = self.connector.closures.get(address);
-        let expected = (closure.is_none() && self.peers.may_have_link_at(address)).then_some(NO_NODE);
+        if let Some(closure) = self.connector.closures.get(address) {
+            return self.dial_closure(endpoint, &closure).await;
+        }
+        let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
         let mut answer = connect(self, endpoint, expected, 0).await;
         if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
             answer = connect(self, endpoint, Some(NO_NODE), 0).await;
@@ -147,7 +171,7 @@ impl Inner {
         let node = match answer {
             Ok(connection) => {
                 let node = connection.agreed.peer().node;
-                match self.adopt_at(endpoint, connection, closure.as_deref()) {
+                match self.adopt_at(endpoint, connection, None) {
                     Some(link) => return Ok(link),
                     None => node,
                 }
@@ -158,13 +182,15 @@ impl Inner {
         self.connector.known_at.set(endpoint, node);
         if node == self.id {
             return Err(not_connected(address.as_str(), false, "it is this node itself".into()));
-        } else if closure.is_some() {
-            return self.peers.attached(node).ok_or_else(|| Failure::Duplicate.at(address.as_str()));
+        } else if self.peers.attached(node).is_some_and(|link| !self.may_use(&link, address)) {
+            return Err(self.other_login(address));
         }
         self.peers.answered(node, address);
         let link = self.link_by_id(node)?;
         link.settled().await;
-        let Some(error) = link.failure() else { return Ok(link) };
+        let Some(error) = link.failure() else {
+            return if self.may_use(&link, address) { Ok(link) } else { Err(self.other_login(address)) };
+        };
         // A load balancer may not lead to the same node again.
         if (matches!(error, SystemError::NodeReplaced { .. }) || self.connector.known_at.is_shared(address))
             && let Ok(connection) = connect(self, endpoint, None, 0).await
@@ -173,6 +199,58 @@ impl Inner {
             return Ok(link);
         }
         Err(error)
+    }
+
+    /// Has a closure make a connection. If its node is connected already, the two share that connection unless one has a login.
+    /// A connection with a login makes way if its own closure no longer needs it.
+    async fn dial_closure(self: &Arc<Self>, endpoint: &Endpoint, closure: &Closure) -> Linked {
+        let address = endpoint.address.as_str();
+        let try_again = || Failure::Duplicate.at(address);
+        loop {
+            // The peer's answer says nothing of a connection that is made later.
+            let mut earlier = self.peers.links();
+            earlier.retain(|link| link.is_attached());
+            let mut answer = connect(self, endpoint, None, 0).await;
+            let may_share = matches!(answer, Err(Failure::Replaced(_)));
+            // The peer would take the question for a connection that has failed, so it is asked only after a refusal.
+            if matches!(answer, Err(Failure::Duplicate)) {
+                answer = connect(self, endpoint, Some(NO_NODE), 0).await;
+            }
+            let node = match answer {
+                Ok(connection) => return self.adopt_at(endpoint, connection, Some(closure)).ok_or_else(try_again),
+                Err(Failure::Replaced(node)) => node,
+                Err(failure) => return Err(failure.at(address)),
+            };
+            self.connector.known_at.set(endpoint, node);
+            if node == self.id {
+                return Err(not_connected(address, false, "it is this node itself".into()));
+            }
+            let link = self.peers.attached(node).ok_or_else(try_again)?;
+            if self.may_use(&link, &endpoint.address) {
+                return Ok(link);
+            } else if !earlier.iter().any(|known| Arc::ptr_eq(known, &link)) {
+                return Err(try_again());
+            }
+            let closures = self.connector.closures.values();
+            let owner = closures.iter().find(|other| other.has_made(&link));
+            // Programs without logins rely on sharing, and an earlier release does not say whether there is a login.
+            let must_share = link.side() == Some(Side::Uninformed)
+                && (owner.is_none() || closures.iter().any(|other| other.needs(&link)));
+            if may_share || must_share {
+                closure.shares(&link);
+                return Ok(link);
+            }
+            let owner = owner.ok_or_else(|| self.other_login(&endpoint.address))?;
+            // The last messages of the former user have to arrive first.
+            timeout(self.limits.dial_time_max, link.round_trip()).await.map_err(|_| try_again())?;
+            if !owner.give_up(&link) {
+                return Err(self.other_login(&endpoint.address));
+            }
+            // The node may dial by itself as soon as the link has ended.
+            self.peers.answered(node, &endpoint.address);
+            self.peers.retain_addresses(node, |known| *known == endpoint.address || !known.is_of_closure());
+            link.dismiss();
+        }
     }
 
     /// Begins a session with whichever node has answered at an endpoint.
@@ -185,6 +263,7 @@ impl Inner {
         let node = connection.agreed.peer().node;
         self.connector.known_at.set(endpoint, node);
         self.peers.answered(node, &endpoint.address);
+        connection.forget_other_logins(self, &endpoint.address);
         let link = self.adopt(connection).ok()?;
         closure.inspect(|closure| closure.has_connected(&link));
         Some(link)

@@ -42,6 +42,8 @@ struct Known {
     answers: HashMap<Endpoint, Answer>,
     /// Addresses at which several nodes answer in turn, as behind a load balancer.
     shared: HashSet<Address>,
+    /// Addresses whose latest dial was refused for its login.
+    denied: HashSet<Address>,
     attempts: HashMap<Endpoint, Arc<Attempts>>,
 }
 
@@ -136,6 +138,23 @@ impl KnownAddresses {
             shared.clear();
         }
         shared.insert(address.clone());
+    }
+
+    /// Returns `true` if the latest dial was refused for its login. The next request dials without a pause.
+    pub(crate) fn is_denied(&self, address: &Address) -> bool {
+        lock(&self.0).denied.contains(address)
+    }
+
+    pub(super) fn set_denied(&self, address: &Address, is_denied: bool) {
+        let denied = &mut lock(&self.0).denied;
+        if !is_denied {
+            denied.remove(address);
+            return;
+        }
+        if denied.len() >= KNOWN_MAX {
+            denied.clear();
+        }
+        denied.insert(address.clone());
     }
 
     pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<Attempts> {

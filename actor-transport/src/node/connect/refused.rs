@@ -27,8 +27,8 @@ pub enum RefusedReason {
     /// The peer's handshake is not acceptable: another protocol or version, another cluster, or no proof of the shared
     /// secret.
     Handshake(HandshakeError),
-    /// The peer may not have a session: its name is not in its certificate, there is no room, or the node is shutting
-    /// down.
+    /// The peer may not have a session: its name is not in its certificate, it has no valid login, there is no room, or the
+    /// node is shutting down.
     Rejected(Reject),
     /// The peer ended the handshake, for this reason.
     RejectedByPeer(Reject),
@@ -69,8 +69,8 @@ impl RefusedReason {
         )
     }
 
-    /// Returns `true` if the nodes disagree on a certificate, the secret or the cluster's name. That lasts until a
-    /// configuration is changed.
+    /// Returns `true` if the nodes disagree on a certificate, the secret, the cluster's name or a login. That lasts until a
+    /// configuration is changed, or a user logs in.
     pub(crate) fn is_about_identity(&self) -> bool {
         use HandshakeError::{NoSecret, OtherCluster, SecretDiffers, SecretRequired};
         match self {
@@ -78,7 +78,8 @@ impl RefusedReason {
             Self::Handshake(error) => matches!(error, SecretRequired | SecretDiffers | NoSecret | OtherCluster { .. }),
             Self::Rejected(reject) | Self::RejectedByPeer(reject) => matches!(
                 reject,
-                Reject::SecretRequired
+                Reject::Unauthorized(_)
+                    | Reject::SecretRequired
                     | Reject::SecretDiffers
                     | Reject::NoSecret
                     | Reject::NotItsName
@@ -101,8 +102,8 @@ impl From<TransportError> for RefusedReason {
 
 impl fmt::Display for RefusedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const CURE: &str =
-            "see `connections_per_address_max` and `connections_per_listener_max` in the server's `Limits`";
+        const CURE: &str = "see `connections_per_address_max` and `connections_per_listener_max` in the server's `Limits`; \
+             if its clients come through a proxy, name that with `NodeBuilder::trusted_proxy`";
         match self {
             Self::Certificate(refusal) => write!(f, "refused the peer: {refusal}"),
             Self::CertificateByPeer(refusal) => write!(f, "refused by the peer: {refusal}"),

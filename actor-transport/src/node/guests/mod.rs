@@ -2,6 +2,7 @@
 //!
 //! A guest can claim any node id. So the node finds a guest's link only through its [`Guest`], and never by an id alone.
 
+mod claims;
 pub(crate) mod loans;
 mod references;
 
@@ -10,11 +11,16 @@ use std::sync::{
     atomic::{AtomicBool, Ordering},
 };
 
-use actor_core::{ActorId, NodeId};
+use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
 use actor_wire::{lock, split_mix};
 
-use super::{Inner, Link, Node};
+use super::{
+    Inner, Link, Node,
+    calls::{operation::Payload, passing::noting_into},
+    connect::login::Logouts,
+};
 use crate::{
+    Address,
     protocol::{PeerHello, Reject, SessionToken},
     weak_table::WeakTable,
 };
@@ -25,11 +31,24 @@ pub(crate) struct Guests {
     /// The latest guest with each id.
     by_id: WeakTable<NodeId, Guest>,
     pub(crate) by_alias: WeakTable<NodeId, Guest>,
+    /// Set once the program has made a service at a guest's connection. Until then, no call has to look for one.
+    has_services: AtomicBool,
+    /// Set once a connection has had a user. Programs without users may rely on guests getting all metadata.
+    hides_users: AtomicBool,
+}
+
+impl Guests {
+    /// Keeps the metadata `user` from all guests but those of that user.
+    pub(crate) fn hide_users(&self) {
+        self.hides_users.store(true, Ordering::Relaxed);
+    }
 }
 
 /// A guest, over all its connections. Its links, the wait for its return and the references to its actors keep this alive.
 pub(crate) struct Guest {
     node: NodeId,
+    /// The user of all its connections. With another one, the peer is a new guest.
+    user: Option<Arc<str>>,
     /// An id that this node has chosen, and that no other node or guest has.
     pub(crate) alias: NodeId,
     /// Set once the alias was written, perhaps to a store.
@@ -39,7 +58,7 @@ pub(crate) struct Guest {
     /// Set when the guest cannot come back. A later peer with its id is another guest.
     has_left: AtomicBool,
     /// The actors that the guest may call without holding a reference, for as long as an extension keeps their entries.
-    pub(crate) passes: WeakTable<u64, ()>,
+    passes: WeakTable<u64, ()>,
 }
 
 impl Guest {
@@ -58,10 +77,20 @@ impl Guest {
         }
     }
 
+    /// Ends the guest's references and its connection. Returns `false` if it had no connection.
+    fn dismiss(self: &Arc<Self>, inner: &Inner) -> bool {
+        self.leave(inner);
+        self.latest_link(inner).inspect(|link| link.hang_up()).is_some()
+    }
+
     /// Returns the guest's link, if it is connected.
     pub(crate) fn link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
+        self.latest_link(inner).filter(|_| !self.has_left())
+    }
+
+    fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
         let is_its = |link: &Arc<Link>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
-        inner.peers.any_link(self.node).filter(|link| is_its(link) && !self.has_left())
+        inner.peers.any_link(self.node).filter(is_its)
     }
 
     /// Returns `true` if the guest may call and watch this actor of the node.
@@ -71,8 +100,77 @@ impl Guest {
     }
 }
 
+impl Link {
+    /// Returns `false` for a guest. It reaches only what it was given, and the node believes neither its id nor its addresses.
+    #[inline]
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.guest.is_none()
+    }
+
+    /// Returns an actor of this node that the peer [may reach](Self::may_reach). Any other one counts as unknown.
+    pub(crate) fn given_actor(&self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
+        let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.may_reach(instance));
+        actor.ok_or_else(|| SystemError::UnknownActor {
+            actor: ActorId::new(self.inner.id, instance).to_string().into(),
+        })
+    }
+
+    /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
+    #[cfg(feature = "entities")]
+    pub(crate) fn pass_for(&self, instance: u64) -> Option<Arc<()>> {
+        Some(self.guest.as_ref()?.passes.get_or_add(instance, || ()))
+    }
+
+    /// Ends the session, because the program no longer wants it. A guest is dismissed, unless it has made a newer connection.
+    pub(crate) fn dismiss(self: &Arc<Self>) {
+        if let Some(guest) = &self.guest
+            && (self.side().is_none() || self.token_of_peer() == guest.token())
+        {
+            guest.dismiss(&self.inner);
+        }
+        self.hang_up();
+    }
+}
+
 impl Node {
-    /// Ends the connection of a [guest](crate::NodeBuilder::guests), as at a logout. Returns `false` if no guest has this id.
+    /// Ends all connections of a [user](crate::Accept::user) at this node, as at a logout. Returns their number.
+    ///
+    /// Each of the user's guests is [dismissed](Self::dismiss), even one that is disconnected at the moment. A login in flight is
+    /// refused, or its hook is asked again. Calls that are already running or queued may still finish.
+    ///
+    /// Clients dial again, so end the user's session first. Call this on each node that accepts the user, and `end_streams` on
+    /// each gateway.
+    ///
+    /// ```
+    /// # use std::collections::HashMap;
+    /// fn log_out(node: &actor_transport::Node, sessions: &mut HashMap<String, String>, cookie: &str) {
+    ///     if let Some(user) = sessions.remove(cookie) {
+    ///         node.dismiss_user(&user);
+    ///     }
+    /// }
+    /// ```
+    pub fn dismiss_user(&self, user: &str) -> usize {
+        let inner = &self.inner;
+        // First, so that a handshake either learns of the logout, or is found below.
+        Logouts::announce(inner, user);
+        let mut count = 0;
+        for guest in inner.guests.by_id.values() {
+            if guest.user.as_deref() == Some(user) && guest.dismiss(inner) {
+                count += 1;
+            }
+        }
+        for link in inner.peers.links() {
+            if link.user() == Some(user) {
+                link.dismiss();
+                count += 1;
+            }
+        }
+        count
+    }
+
+    /// Ends the connection of a [guest](crate::NodeBuilder::guests). Returns `false` if no guest has this id.
+    ///
+    /// At a logout, use [`dismiss_user`](Self::dismiss_user), which also finds the user's other tabs and devices.
     ///
     /// A method finds the id of its caller in [`ctx.peer()`](actor_core::Context::peer). Calls in flight are lost, also the
     /// one that calls this.
@@ -83,11 +181,35 @@ impl Node {
         self.inner.dismiss_guest(guest)
     }
 
-    /// Returns `true` if the node has listeners, and all are for guests. For the testkit.
+    /// Returns the addresses at which guests connect. They are the first of the node's addresses. For the testkit.
     #[doc(hidden)]
     #[must_use]
-    pub fn listens_only_for_guests(&self) -> bool {
-        !self.addresses().is_empty() && self.inner.addresses_for(false).is_empty()
+    pub fn addresses_for_guests(&self) -> &[Address] {
+        self.inner.addresses_for(true)
+    }
+
+    /// Takes back addresses that this node was introduced to, unless it has used them. For the testkit.
+    #[doc(hidden)]
+    pub fn forget_addresses(&self, node: NodeId, addresses: &[Address]) {
+        self.inner.peers.forget_addresses(node, addresses);
+        // A guest with the id of a known node would be refused.
+        if !self.addresses_for_guests().is_empty() {
+            self.inner.peers.forget_unless_reachable(node);
+        }
+    }
+}
+
+impl Link {
+    /// Returns an error or an actor's end as the peer may see it. A guest learns no addresses from it.
+    pub(crate) fn as_shown<T: Payload>(&self, report: T) -> T {
+        let mut notes = self.first_notes();
+        if notes.is_none() {
+            return report;
+        }
+        // The addresses are left out while the report is encoded for a guest, which the session does too late.
+        let mut encoded = EncodeBuffer::new();
+        let written = noting_into(&mut notes, || report.write(&mut encoded));
+        written.and_then(|()| T::read(&encoded.into_bytes())).unwrap_or(report)
     }
 }
 
@@ -97,13 +219,37 @@ impl Inner {
         self.guests.by_id.get(&node).filter(|guest| !guest.has_left())
     }
 
+    /// Returns the other nodes that this one may ask for something. Guests are not among them.
+    #[cfg(feature = "entities")]
+    pub(crate) fn trusted_peers(&self) -> Vec<crate::PeerInfo> {
+        let mut peers = self.peers.list();
+        peers.retain(|peer| peer.id != self.id && self.guest(peer.id).is_none());
+        peers
+    }
+
     /// Returns the token that a guest with this id has to show. One that was dismissed keeps its id, too.
     pub(crate) fn token_of_guest(&self, node: NodeId) -> Option<SessionToken> {
         self.guests.by_id.get(&node)?.token()
     }
 
+    /// Dismisses the sender of a hello, if that proves to be a guest of this node with another user.
+    pub(crate) fn end_former_login(&self, hello: &PeerHello, user: Option<&Arc<str>>) {
+        if let Some(former) = self.guest(hello.node)
+            && former.user.as_ref() != user
+            && hello.lost_token.is_some()
+            && hello.lost_token == former.token()
+        {
+            former.dismiss(self);
+        }
+    }
+
     /// Returns the guest who has sent a hello. `is_known` is `true` if the table of peers has another node with its id.
-    pub(crate) fn admit_guest(&self, hello: &PeerHello, is_known: bool) -> Result<Arc<Guest>, Reject> {
+    pub(crate) fn admit_guest(
+        &self,
+        hello: &PeerHello,
+        user: Option<&Arc<str>>,
+        is_known: bool,
+    ) -> Result<Arc<Guest>, Reject> {
         let (node, former) = (hello.node, self.guest(hello.node));
         // A client that does not listen leaves that table with its connection.
         if is_known || (former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node))) {
@@ -112,19 +258,26 @@ impl Inner {
         let token = self.token_of_guest(node);
         let guest = match former {
             _ if token.is_some() && token != hello.lost_token => return Err(Reject::Duplicate),
-            Some(guest) if token.is_some() => guest,
-            None if !self.lent.has(node) => self.new_guest(node),
+            Some(guest) if token.is_some() && guest.user.as_ref() == user => guest,
+            None if !self.lent.has(node) => self.new_guest(node, user.cloned()),
             _ => return Err(Reject::Duplicate),
         };
         *lock(&guest.token) = hello.connection.token;
         Ok(guest)
     }
 
-    fn new_guest(&self, node: NodeId) -> Arc<Guest> {
+    fn new_guest(&self, node: NodeId, user: Option<Arc<str>>) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
         let alias = NodeId::from_bits(self.id.to_bits() ^ u128::from(split_mix(self.mint_call())) << 64 ^ 1);
-        let (is_alias_used, token, has_left, passes) = Default::default();
-        let guest = Arc::new(Guest { node, alias, is_alias_used, token, has_left, passes });
+        let guest = Arc::new(Guest {
+            node,
+            user,
+            alias,
+            is_alias_used: AtomicBool::new(false),
+            token: Mutex::default(),
+            has_left: AtomicBool::new(false),
+            passes: WeakTable::default(),
+        });
         self.guests.by_id.insert(node, &guest);
         self.guests.by_alias.insert(alias, &guest);
         guest
