@@ -90,10 +90,15 @@ async fn a_line_that_cannot_be_sent_costs_the_room_no_screen_and_a_guest_that_le
 #[tokio::test(start_paused = true)]
 async fn a_page_may_pause_for_a_minute_unless_the_program_has_chosen_another_time() {
     let as_page: fn(Accept) -> Accept = Accept::as_page;
-    for (prepare, silence_max, pause, stays) in
-        [(as_page, 5, 50, true), (as_page, 5, 70, false), (as_page, 6, 10, false), (Accept::as_guest, 5, 10, false)]
-    {
+    for (prepare, ping_interval, silence_max, pause, stays) in [
+        (as_page, 1, 5, 50, true),
+        (as_page, 3, 5, 50, true),
+        (as_page, 1, 5, 70, false),
+        (as_page, 1, 6, 10, false),
+        (Accept::as_guest, 1, 5, 10, false),
+    ] {
         let mut limits = Limits::default();
+        limits.ping_interval = Duration::from_secs(ping_interval);
         limits.silence_max = Duration::from_secs(silence_max);
         let server = Node::builder().limits(limits).start().await.unwrap();
         let page = Node::builder().start().await.unwrap();

@@ -110,7 +110,13 @@ impl Terms {
 
     /// Returns how long a page may be silent, unless the program has chosen a time for all peers.
     fn silence_of_page(&self, of_node: &Limits) -> Option<Duration> {
-        let is_default = of_node.silence_max == Limits::default().silence_max;
-        (self.standing == Standing::Page && is_default).then_some(PAGE_SILENCE_MAX)
+        if self.standing != Standing::Page {
+            return None;
+        }
+        // The default follows the interval of pings.
+        let mut default = Limits::default();
+        default.ping_interval = of_node.ping_interval;
+        let is_default = of_node.silence_max == default.effective().silence_max;
+        is_default.then_some(PAGE_SILENCE_MAX.max(of_node.silence_max))
     }
 }
