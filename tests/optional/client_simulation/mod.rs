@@ -12,7 +12,7 @@ mod world;
 use distributed_actor::Limits;
 
 pub(crate) use self::plan::one_of;
-use self::{plan::Plan, world::World};
+use self::{plan::Plan, rules::Verdict, traffic::History, world::World};
 
 #[test]
 fn messages_run_once_and_in_order_and_calls_succeed_again() {
@@ -21,7 +21,12 @@ fn messages_run_once_and_in_order_and_calls_succeed_again() {
 
 #[test]
 fn the_same_holds_with_other_settings() {
-    check_with(actor_testkit::seeds(1500), settings::draw);
+    check_with(actor_testkit::seeds(1500), settings::draw, rules::check);
+}
+
+#[test]
+fn results_are_true_and_losses_are_reported_with_too_little_time() {
+    check_with(actor_testkit::seeds(60), settings::draw_hasty, rules::check_truth);
 }
 
 #[test]
@@ -40,18 +45,22 @@ fn two_dials_of_one_search_keep_connections_bounded() {
 }
 
 fn check(seeds: impl IntoIterator<Item = u64>) {
-    check_with(seeds, |_| Default::default());
+    check_with(seeds, |_| Default::default(), rules::check);
 }
 
 /// `limits` returns those of the client, and those of the servers.
-fn check_with(seeds: impl IntoIterator<Item = u64>, limits: fn(&Plan) -> [Limits; 2]) {
+fn check_with(
+    seeds: impl IntoIterator<Item = u64>,
+    limits: fn(&Plan) -> [Limits; 2],
+    rules: fn(&Plan, &History) -> Verdict,
+) {
     let broken = seeds.into_iter().filter_map(|seed| {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         let plan = Plan::draw(seed);
         let limits = limits(&plan);
         let changes = limits.each_ref().map(settings::changes);
         let history = runtime.block_on(async { traffic::run(&World::start(&plan, limits).await).await });
-        rules::check(&plan, &history).err().map(|rule| format!("seed {seed}: {rule}\n  {plan:?}\n  {changes:?}"))
+        rules(&plan, &history).err().map(|rule| format!("seed {seed}: {rule}\n  {plan:?}\n  {changes:?}"))
     });
     let broken: Vec<_> = broken.collect();
     assert!(broken.is_empty(), "{} runs broke a rule:\n{}", broken.len(), broken.join("\n"));

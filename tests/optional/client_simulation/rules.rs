@@ -11,17 +11,22 @@ use super::{
 };
 
 /// Returns the rule that a run has broken, with its evidence.
-type Verdict = Result<(), String>;
+pub(super) type Verdict = Result<(), String>;
 
 pub(super) fn check(plan: &Plan, history: &History) -> Verdict {
-    let ran: BTreeSet<_> = history.records.runs.iter().map(|run| run.number).collect();
-    holds(ran.len() == history.records.runs.len(), || "a request ran twice".into())?;
-    results_are_true(history, &ran)?;
+    check_truth(plan, history)?;
     calls_succeed_again(plan, history)?;
-    messages_run_or_are_reported(history, &ran)?;
     orderly_restarts_lose_nothing(plan, history)?;
     order_holds(plan, history)?;
     connections_are_bounded(plan, history)
+}
+
+/// Checks the rules that hold even if requests rightly fail, because they are given too little time.
+pub(super) fn check_truth(_: &Plan, history: &History) -> Verdict {
+    let ran: BTreeSet<_> = history.records.runs.iter().map(|run| run.number).collect();
+    holds(ran.len() == history.records.runs.len(), || "a request ran twice".into())?;
+    results_are_true(history, &ran)?;
+    messages_run_or_are_reported(history, &ran)
 }
 
 fn holds(condition: bool, evidence: impl FnOnce() -> String) -> Verdict {

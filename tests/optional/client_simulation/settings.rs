@@ -43,6 +43,21 @@ pub(super) fn draw(plan: &Plan) -> [Limits; 2] {
     [of_client, of_servers]
 }
 
+/// Acts like [`draw`], but also leaves calls and shutdowns too little time, and makes the pauses long.
+pub(super) fn draw_hasty(plan: &Plan) -> [Limits; 2] {
+    let random = &mut Random::seeded(plan.seed.rotate_left(16) ^ 0x4a57);
+    draw(plan).map(|mut limits| {
+        let default = Limits::default();
+        // The first call has to succeed, because it finds the reference.
+        let least = 8 * plan.short_timeout();
+        limits.call_deadline = default.call_deadline.hundredths(one_of(random, &[1, 10, 30])).max(least);
+        limits.drain_time_max = default.drain_time_max.hundredths(one_of(random, &[1, 10, 30]));
+        limits.backoff_min = default.backoff_min.hundredths(one_of(random, &[100, 10_000]));
+        limits.backoff_max = limits.backoff_max.max(limits.backoff_min);
+        limits
+    })
+}
+
 fn draw_valid(plan: &Plan, random: &mut Random) -> Limits {
     let rarity = one_of(random, &[2, 4, 12]);
     std::iter::repeat_with(|| draw_any(plan, random, rarity)).find(|limits| limits.validate().is_ok()).unwrap()
