@@ -113,6 +113,9 @@ pub mod feature {
     /// Concerns one connection: its dialer must not use the login of another one.
     #[doc(hidden)]
     pub const LOGIN: u64 = 1 << 12;
+    /// Concerns one connection: its acceptor has no sign that it is a line, which the next connection would use again.
+    #[doc(hidden)]
+    pub const SEPARATE: u64 = 1 << 13;
     /// The features that a node with the default limits announces.
     pub const ALL: u64 = NAMED
         | ENTITY_NAMES

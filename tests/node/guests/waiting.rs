@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use distributed_actor::{ActorRef, SystemError};
+use distributed_actor::{ActorRef, Limits, Node, SystemError};
 use tokio::time::sleep;
 
 use super::{
     Scene, Shelf, settle,
     users::{Visitor, user_at},
 };
+use crate::tab::Tab;
 
 /// Cuts the line, and has `waiting` run in the outage. That ends after `time`, with `next` as the user.
 async fn through_outage<T>(visitor: &Visitor, time: u64, next: &'static str, waiting: impl Future<Output = T>) -> T {
@@ -74,4 +75,46 @@ async fn a_call_through_a_plain_reference_is_not_sent_or_repeated_as_the_next_us
         assert!(is_of_former_user(&result), "{is_repeated}: {result:?}");
         assert_eq!(user_at(&shop).await.unwrap(), "bert");
     }
+}
+
+/// Returns a visitor who is logged in, and whose node waits 3 s after a failed dial.
+async fn with_long_pauses(scene: &Scene) -> Visitor {
+    let mut limits = Limits::default();
+    limits.backoff_min = Duration::from_secs(3);
+    let node = Node::builder().limits(limits).start().await.unwrap();
+    let tab = Tab::new(&scene.server, "anna");
+    let shop: ActorRef<Shelf> = node.service(tab.dial.clone(), "shop").unwrap();
+    shop.bump().await.unwrap();
+    Visitor { node, tab, shop }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_waits_for_a_raised_pause_does_not_run_as_the_next_user() {
+    let scene = Scene::begin().await;
+    let anna = with_long_pauses(&scene).await;
+    let calls = async {
+        let latest = async {
+            sleep(Duration::from_millis(500)).await;
+            user_at(&anna.shop).await
+        };
+        tokio::join!(user_at(&anna.shop), latest)
+    };
+    let (first, latest) = through_outage(&anna, 1000, "bert", calls).await;
+    assert!(is_of_former_user(&first) && is_of_former_user(&latest), "{first:?}, {latest:?}");
+    assert_eq!(user_at(&anna.shop).await.unwrap(), "bert");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_login_after_a_refused_one_does_not_wait_for_a_raised_pause() {
+    let scene = Scene::begin().await;
+    let anna = with_long_pauses(&scene).await;
+    anna.tab.jar().user = None;
+    anna.tab.cut();
+    settle().await;
+    let refused = user_at(&anna.shop).await;
+    assert!(matches!(refused, Err(SystemError::Unauthorized { .. })), "{refused:?}");
+    settle().await;
+    anna.tab.jar().user = Some("bert");
+    let user = anna.shop.metadata("user".into()).timeout(Duration::from_secs(1)).await;
+    assert_eq!(user.unwrap().unwrap(), "bert");
 }

@@ -1,12 +1,15 @@
 //! New calls move to the next server while the former one finishes a long call.
 
-use std::time::Duration;
+use std::{future::ready, io, time::Duration};
 
 use bytes::Bytes;
 use distributed_actor::{ActorRef, Dial, Node};
-use tokio::time::sleep;
+use tokio::{io::duplex, time::sleep};
 
-use super::ledger::{Ledger, MS, Numbers, SECOND, SERVERS, ledger_at};
+use super::{
+    closures::Port,
+    ledger::{Ledger, MS, Numbers, SECOND, SERVERS, ledger_at},
+};
 use crate::switch::{BALANCER, HOST, Switch};
 
 #[derive(Debug, Clone, Copy)]
@@ -82,4 +85,61 @@ async fn a_new_call_does_not_overtake_one_that_waits_in_the_former_mailbox() {
         assert_eq!([running, waiting, later], [Ok(()), Ok(()), Ok(())], "{way:?}");
         assert_eq!(*numbers.lock().unwrap(), [0, 1, 2]);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_call_on_a_line_finishes_if_either_end_has_a_silence_of_its_own() {
+    for is_set_by_server in [true, false] {
+        let switch = Switch::default();
+        switch.wiring().latency = MS;
+        let [near, far] = switch.line("tty").map(Port::new);
+        let server = ledger_at(&switch, SERVERS[0], &Numbers::default()).await;
+        let mut accept = server.accept(far);
+        let mut line = Dial::with(move || ready(io::Result::Ok(near.clone())));
+        if is_set_by_server {
+            accept = accept.silence_max(Duration::MAX);
+        } else {
+            line = line.silence_max(Duration::MAX);
+        }
+        tokio::spawn(accept);
+        let ledger: ActorRef<Ledger> = switch.client().await.service(line, "ledger").unwrap();
+        let shutdown = async {
+            sleep(100 * MS).await;
+            server.shutdown().await;
+        };
+        let later = async {
+            sleep(200 * MS).await;
+            ledger.add(1, MS).timeout(2 * SECOND).await
+        };
+        let (last, later, ()) = tokio::join!(ledger.work(0, 4 * SECOND, Bytes::new()), later, shutdown);
+        assert_eq!(last, Ok(()), "{is_set_by_server}");
+        assert!(later.is_err());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_calls_move_between_servers_that_are_given_their_connections_with_a_user() {
+    let switch = Switch::default();
+    let numbers = [Numbers::default(), Numbers::default()];
+    let first = ledger_at(&switch, SERVERS[0], &numbers[0]).await;
+    let second = ledger_at(&switch, SERVERS[1], &numbers[1]).await;
+    let mut servers = vec![second.clone(), first.clone()];
+    let line = Dial::with(move || {
+        let (near, far) = duplex(4096);
+        let accepting = servers.pop().map(|server| tokio::spawn(server.accept(far).user("anna")));
+        ready(accepting.map(|_| near).ok_or("a third login"))
+    });
+    let ledger: ActorRef<Ledger> = switch.client().await.service(line, "ledger").unwrap();
+    let shutdown = async {
+        sleep(100 * MS).await;
+        first.shutdown().await;
+    };
+    let later = async {
+        sleep(200 * MS).await;
+        ledger.work(1, MS, Bytes::new()).timeout(SECOND).await
+    };
+    let (long, later, ()) = tokio::join!(ledger.work(0, 4 * SECOND, Bytes::new()), later, shutdown);
+    assert_eq!((long, later), (Ok(()), Ok(())));
+    ledger.work(2, MS, Bytes::new()).await.unwrap();
+    assert_eq!(numbers.map(|numbers| numbers.lock().unwrap().clone()), [vec![0], vec![1, 2]]);
 }

@@ -228,6 +228,9 @@ async fn shake_hands(
     let is_guest = terms.standing != Standing::Trusted;
     let mut own = inner.hello(None, 0);
     own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
+    if terms.silence_max.is_none() {
+        own.features |= feature::SEPARATE;
+    }
     if terms.has_user() {
         // A dial to one of them would go around the login.
         own.addresses.clear();

@@ -108,6 +108,10 @@ impl Inner {
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
         } else if let Some(failed) = failed.as_ref().filter(|failed| accepts(failed, asked_at)) {
+            // However long the pause is, requests that wait through it may be those of the former user.
+            if backoff::is_raised(&self.limits) && !self.connector.known_at.is_denied(&address) {
+                self.connector.own_users.note_pause_at(&address);
+            }
             return Err(failed.error.clone());
         }
         let (sender, linked) = oneshot::channel();
@@ -264,8 +268,9 @@ impl Inner {
         self.connector.known_at.set(endpoint, node);
         self.peers.answered(node, &endpoint.address);
         connection.forget_other_logins(self, &endpoint.address);
+        let features = connection.agreed.peer().features;
         let link = self.adopt(connection).ok()?;
-        closure.inspect(|closure| closure.has_connected(&link));
+        closure.inspect(|closure| closure.has_connected(&link, features));
         Some(link)
     }
 }

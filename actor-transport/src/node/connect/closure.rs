@@ -6,7 +6,7 @@ use std::{
     fmt, io,
     sync::{
         Arc, Mutex, Weak,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -21,7 +21,7 @@ use super::{
 use crate::{
     Address, Connection, IntoAddresses,
     node::{Inner, Link, NodeStage},
-    protocol::Session,
+    protocol::{Session, feature},
 };
 
 /// Pause between checks whether the connection of a closure without services is still needed.
@@ -39,8 +39,9 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 /// `Limits::dial_time_max`.
 ///
 /// The node does not call the closure while an earlier connection from it is in use, unless that server shuts down. New calls
-/// can then reach its successor, while earlier ones finish. A `Dial` with a [`silence_max`](Self::silence_max) always waits
-/// for the end of its connection, so set one if the closure returns the same line each time.
+/// can then reach its successor, while earlier ones finish. A second connection would disturb the first on a serial line. So the
+/// node waits for the end of the first if the `Dial` or the server's [`Accept`](crate::Accept::silence_max) has a
+/// [`silence_max`](Self::silence_max), or if the server is of version 0.1.4 or earlier.
 ///
 /// Services that are given clones of one `Dial` share its connection. The node closes that a second or two after the last of
 /// them is dropped, unless references or streams still depend on it. A copy of such a service on another node cannot
@@ -70,6 +71,8 @@ pub(crate) struct Closure {
     dial: Dial,
     /// The link that has got the latest connection, and its peer.
     latest: Mutex<Option<(NodeId, Weak<Link>)>>,
+    /// `true` if the latest connection may be on a line that the next one uses again, as far as its server knows.
+    may_be_line: AtomicBool,
     /// A link without a login that was made in another way, and that the peer has let this closure use.
     shared: Mutex<Weak<Link>>,
     /// The number of services that dial with this closure.
@@ -122,6 +125,7 @@ impl Dial {
         let new = || Closure {
             dial: self,
             latest: Mutex::default(),
+            may_be_line: AtomicBool::new(false),
             shared: Mutex::default(),
             services: AtomicUsize::new(0),
             dropped_at: Mutex::default(),
@@ -202,17 +206,19 @@ impl Closure {
         made.await.unwrap_or_else(|| Err(Failure::Other("the closure has panicked".into())))
     }
 
-    /// Returns `true` if the closure may be called while it has a connection. With a silence of its own, it may stand for
-    /// one line, on which a hello would end the session.
+    /// Returns `true` if the closure may be called while it has a connection. If either end has a silence of its own, the
+    /// closure may stand for one line, on which a hello would end the session.
     pub(crate) fn may_overlap(&self) -> bool {
-        self.dial.silence_max.is_none()
+        self.dial.silence_max.is_none() && !self.may_be_line.load(Ordering::Relaxed)
     }
 
     pub(super) fn terms(&self) -> Terms {
         Terms::of_closure(self.dial.silence_max)
     }
 
-    pub(super) fn has_connected(&self, link: &Arc<Link>) {
+    /// `features` are those that the server has announced.
+    pub(super) fn has_connected(&self, link: &Arc<Link>, features: u64) {
+        self.may_be_line.store(features & feature::SEPARATE == 0, Ordering::Relaxed);
         *lock(&self.latest) = Some((link.peer(), Arc::downgrade(link)));
     }
 

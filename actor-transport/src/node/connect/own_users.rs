@@ -24,7 +24,7 @@ use crate::{Address, node::Inner, protocol::PeerHello};
 pub(super) const NO_USER: u64 = 0;
 /// Maximum number of addresses whose users are remembered. The one that was connected the longest ago makes way.
 const ADDRESSES_MAX: usize = 1024;
-/// A dial that begins this soon after a failed one repeats it. This is twice the longest pause of a search.
+/// A dial that begins this soon after a failed or a postponed one repeats it. This is twice the longest pause of a search.
 const REPEAT_TIME: Duration = Duration::from_secs(1);
 
 /// The addresses at which this node has had a user.
@@ -129,6 +129,11 @@ impl OwnUsers {
     /// Records that calls have waited for the next dial to a server.
     pub(super) fn note_pause(&self, server: NodeId) {
         self.set_back(Setback::Outage, &|login| login.server == server);
+    }
+
+    /// Records that calls wait for the next dial of an address.
+    pub(super) fn note_pause_at(&self, address: &Address) {
+        self.set_back(Setback::Outage, &|login| login.address == *address);
     }
 
     fn set_back(&self, setback: fn(Instant) -> Setback, is_affected: &dyn Fn(&OwnLogin) -> bool) {
