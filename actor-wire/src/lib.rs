@@ -22,6 +22,7 @@ mod sort;
 // Ids and errors.
 mod concealed;
 mod dead_letter;
+mod deadline_hint;
 mod entity_names;
 mod error;
 mod exit;

@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 use actor_core::{ActorId, NodeId, Pauses, SystemError};
 use actor_wire::runtime::sleep;
 
-use super::references::{BATCH_MAX, HOLD};
+use super::references::HOLD;
 use crate::node::{Inner, Link};
 
 /// References that arrive within this time are dealt with together. Most of them are dropped before, and need nothing.
@@ -47,7 +47,7 @@ async fn break_cycles_at(inner: Arc<Inner>, node: NodeId, mut actors: Vec<ActorI
             inner.comes_back(node).await;
         }
         if let Some(link) = inner.peers.attached(node) {
-            for batch in actors.chunks(BATCH_MAX) {
+            for batch in actors.chunks(link.batch_length()) {
                 borrow_directly(&link, batch).await;
             }
         } else if matches!(inner.link_to_returning(node), Err(SystemError::NodeReplaced { .. })) {

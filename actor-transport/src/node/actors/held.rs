@@ -25,6 +25,8 @@ pub(crate) struct HeldActor {
     table: Arc<HeldActors>,
     /// `true` if the actor is that of a guest.
     pub(crate) is_of_guest: AtomicBool,
+    /// `true` if the actor's node has said that it has ended.
+    pub(crate) has_ended: AtomicBool,
 }
 
 /// Marks an actor as passed on to a peer, until this is dropped.
@@ -84,7 +86,8 @@ impl HeldActors {
         if let Some(held) = entry.actor.upgrade() {
             return (held, false);
         }
-        let held = Arc::new(HeldActor { id: *id, table: self.clone(), is_of_guest: false.into() });
+        let held =
+            Arc::new(HeldActor { id: *id, table: self.clone(), is_of_guest: false.into(), has_ended: false.into() });
         entry.actor = Arc::downgrade(&held);
         (held, !mem::replace(&mut table.is_reporting, true))
     }
@@ -233,6 +236,8 @@ impl HeldActor {
     /// Counts a reference that `peer` has sent. Returns `true` if the caller has to start a task that
     /// [takes the suspects](HeldActors::take_suspects). That is never so if `peer` is the actor's own node.
     pub(crate) fn arrived_from(&self, peer: NodeId) -> bool {
+        // A guest is told that an actor is unknown for as long as it has no right to it.
+        self.has_ended.store(false, Ordering::Relaxed);
         let table = &mut *lock(&self.table.table);
         let Some(entry) = table.actors.get_mut(&self.id) else { return false };
         let references = entry.received.entry(peer).or_default();

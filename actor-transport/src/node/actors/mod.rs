@@ -1,6 +1,7 @@
 //! The table of actors, and the names, references and watches that refer to them.
 
 mod cycles;
+mod ended;
 pub(crate) mod ended_names;
 pub(crate) mod held;
 pub(crate) mod kept;

@@ -9,6 +9,7 @@ use actor_wire::{IN_PAGE, Instant, now, runtime::timeout};
 use tokio::sync::oneshot;
 
 use super::{
+    backoff,
     closure::Closure,
     dial::{Connected, Failure, NO_NODE, connect, not_connected},
     known_addresses::{Endpoint, FailedDial},
@@ -37,6 +38,10 @@ impl Inner {
 
     /// Returns the link to the node that answers at `address`, once it has a connection.
     pub(crate) fn link_at(self: &Arc<Self>, address: &Address) -> BoxFuture<'_, Linked> {
+        // The references and the services of a closure would each have their own pauses.
+        if self.connector.closures.get(address).is_some() && backoff::is_raised(&self.limits) {
+            return self.link_at_shared_pace(&Endpoint::any(address));
+        }
         // The server may have started since an earlier dial began.
         Box::pin(self.share_dial(Endpoint::any(address), |failed, asked_at| failed.begun > asked_at))
     }
@@ -44,6 +49,15 @@ impl Inner {
     /// Acts like [`link_at`](Self::link_at), for a caller that tries again. It gets the error of a dial that has just failed.
     pub(crate) fn link_at_shared_pace(self: &Arc<Self>, endpoint: &Endpoint) -> BoxFuture<'_, Linked> {
         Box::pin(self.share_dial(endpoint.clone(), |failed, asked_at| asked_at < failed.retry_at))
+    }
+
+    /// Counts a connection that has ended before its first answer as a failed dial, if the program wants long pauses.
+    pub(crate) fn note_failed_dial(&self, endpoint: &Endpoint, error: &SystemError) {
+        if backoff::is_raised(&self.limits)
+            && let Ok(mut failed) = self.connector.known_at.attempts(endpoint).dial.try_lock()
+        {
+            *failed = Some(FailedDial::new(error.clone(), now(), failed.take(), &self.limits));
+        }
     }
 
     /// Returns an endpoint for each IP address of a host name.
@@ -94,6 +108,10 @@ impl Inner {
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
         } else if let Some(failed) = failed.as_ref().filter(|failed| accepts(failed, asked_at)) {
+            // However long the pause is, requests that wait through it may be those of the former user.
+            if backoff::is_raised(&self.limits) && !self.connector.known_at.is_denied(&address) {
+                self.connector.own_users.note_pause_at(&address);
+            }
             return Err(failed.error.clone());
         }
         let (sender, linked) = oneshot::channel();
@@ -102,7 +120,8 @@ impl Inner {
             let begun = now();
             let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
-            *failed = linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take()));
+            *failed =
+                linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take(), &inner.limits));
             // A refused login answers only the requests that are older than the dial. The user may have logged in since.
             if let Some(failed) = &mut *failed
                 && inner.connector.known_at.is_denied(&endpoint.address)
@@ -249,8 +268,9 @@ impl Inner {
         self.connector.known_at.set(endpoint, node);
         self.peers.answered(node, &endpoint.address);
         connection.forget_other_logins(self, &endpoint.address);
+        let features = connection.agreed.peer().features;
         let link = self.adopt(connection).ok()?;
-        closure.inspect(|closure| closure.has_connected(&link));
+        closure.inspect(|closure| closure.has_connected(&link, features));
         Some(link)
     }
 }

@@ -157,10 +157,14 @@ async fn try_addresses(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried.join(", "), refused, last);
-    let awaits_login = inner.awaits_login_at(node);
-    inner.peers.failed(node, is_gone.then(|| error.clone()), now().saturating_duration_since(begun), |failures| {
-        if awaits_login { Duration::ZERO } else { backoff(inner, failures) }
-    });
+    let gone = is_gone.then(|| error.clone());
+    let time = now().saturating_duration_since(begun);
+    if inner.awaits_login_at(node) {
+        inner.peers.failed(node, gone, time, Duration::ZERO, |_| Duration::ZERO);
+    } else {
+        let least = super::backoff::least(&inner.limits);
+        inner.peers.failed(node, gone, time, least, |failures| backoff(inner, failures));
+    }
     link.fail(error);
 }
 
@@ -441,7 +445,9 @@ pub(super) async fn greet_over(
     let begun = now();
     let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
-    let connected = connected.unwrap_or_else(|_| Err(silent_for(time))).map_err(|failure| failure.at(&remote))?;
+    let connected = connected
+        .unwrap_or_else(|_| Err(silent_for(time, "handshake_time_max")))
+        .map_err(|failure| failure.at(&remote))?;
     let server = connected.agreed.peer();
     // No call causes such a connection, so all that wait are older than its login.
     inner.connector.own_users.note_pause(server.node);
@@ -449,8 +455,8 @@ pub(super) async fn greet_over(
     inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
 }
 
-fn silent_for(time: Duration) -> Failure {
-    Failure::Other(format!("no reply within {} ms (see `Limits::dial_time_max`)", time.as_millis()))
+fn silent_for(time: Duration, limit: &str) -> Failure {
+    Failure::Other(format!("no reply within {} ms (see `Limits::{limit}`)", time.as_millis()))
 }
 
 /// Connects and performs the handshake, within the time limit of a dial. `sessions` is the number of earlier sessions
@@ -482,7 +488,7 @@ async fn try_sockets(
 ) -> Result<Connected, Failure> {
     let time = inner.limits.dial_time_max;
     let until = later(now(), time).into();
-    let silent = |_| silent_for(time);
+    let silent = |_| silent_for(time, "dial_time_max");
     let node = expected.unwrap_or(NO_NODE);
     if let Some(closure) = inner.connector.closures.get(address) {
         let attempt: Connecting<'_> = Box::pin(async move {
