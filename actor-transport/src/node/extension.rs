@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{
     ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    SystemError, Terminated,
+    OnceId, SystemError, Terminated,
 };
 use bytes::Bytes;
 
@@ -148,6 +148,9 @@ pub(crate) trait Route: Send + Sync {
     fn stores_results(&self) -> bool {
         false
     }
+
+    /// Changes the id under which the actors store a call's result, so that no other user can choose the same one.
+    fn tie_to_user(&self, once: &mut OnceId, user: Option<&str>) {}
 
     /// Returns `false` if nodes neither count nor release the references with these ids.
     fn is_counted(&self) -> bool {

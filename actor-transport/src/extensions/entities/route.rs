@@ -3,7 +3,8 @@
 use std::{any::TypeId, sync::Arc, time::Duration};
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, SystemError, Terminated, calendar_distance, calendar_time,
+    __json::stable_hash, ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, OnceId, SystemError, Terminated,
+    calendar_distance, calendar_time,
 };
 use actor_entity::EntityId;
 
@@ -88,6 +89,16 @@ impl Route for Entities {
 
     fn is_open_to_guests(&self, id: &ActorId) -> bool {
         self.id_of(id.node()).is_some_and(|entity| self.is_open(entity.kind()))
+    }
+
+    fn tie_to_user(&self, once: &mut OnceId, user: Option<&str>) {
+        let has_key = [u8::from(once.has_key())];
+        let caller = once.caller.to_be_bytes();
+        // The keys of trusted callers are hashes of two parts, so neither these four nor these three ever equal one.
+        once.caller = match user {
+            Some(user) => stable_hash(&[b"user", user.as_bytes(), &has_key, &caller]),
+            None => stable_hash(&[b"guests", &has_key, &caller]),
+        };
     }
 
     fn resign(&self, inner: &Inner, id: &ActorId) {

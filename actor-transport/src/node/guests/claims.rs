@@ -24,9 +24,10 @@ impl Link {
             return;
         }
         links.retain(|link| !compat::needs_trust(link));
-        #[cfg(feature = "entities")]
         if let Some(once) = &mut rare.once {
-            once.caller = caller_of(self.user(), *once);
+            for route in self.inner.extensions.routes() {
+                route.tie_to_user(once, self.user());
+            }
         }
         match self.user() {
             Some(user) => links.push(compat::metadata_link(USER, user)),
@@ -46,20 +47,5 @@ impl Link {
             });
         }
         compat::encode_chain(Some(links), header.rare.as_deref().unwrap_or(&RareFields::default()))
-    }
-}
-
-/// Returns the number under which an entity stores the result of a call. The peer could have chosen that of another's key.
-///
-/// Keys are hashes of two parts, so neither these three nor these four ever equal one.
-#[cfg(feature = "entities")]
-fn caller_of(user: Option<&str>, once: OnceId) -> u64 {
-    use actor_core::__json::stable_hash;
-
-    let has_key = [u8::from(once.has_key())];
-    let caller = once.caller.to_be_bytes();
-    match user {
-        Some(user) => stable_hash(&[b"user", user.as_bytes(), &has_key, &caller]),
-        None => stable_hash(&[b"guests", &has_key, &caller]),
     }
 }

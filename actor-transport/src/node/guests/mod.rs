@@ -116,7 +116,6 @@ impl Link {
     }
 
     /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
-    #[cfg(feature = "entities")]
     pub(crate) fn pass_for(&self, instance: u64) -> Option<Arc<()>> {
         Some(self.guest.as_ref()?.passes.get_or_add(instance, || ()))
     }
@@ -220,7 +219,6 @@ impl Inner {
     }
 
     /// Returns the other nodes that this one may ask for something. Guests are not among them.
-    #[cfg(feature = "entities")]
     pub(crate) fn trusted_peers(&self) -> Vec<crate::PeerInfo> {
         let mut peers = self.peers.list();
         peers.retain(|peer| peer.id != self.id && self.guest(peer.id).is_none());
