@@ -161,7 +161,7 @@ fn the_warning_of_too_many_connections_from_one_address_names_trusted_proxy() {
                 clients.extend(lines.lets_in([10, 0, 0, 5]).await);
             }
             assert_eq!(clients.len(), 64);
-            assert_eq!(log.lines(&["WARN", "10.0.0.5", "NodeBuilder::trusted_proxy"]).len(), 1, "{log:?}");
+            assert_eq!(log.lines(&["WARN", "10.0.0.5", "trusted_proxy"]).len(), 1, "{log:?}");
         });
     });
 }

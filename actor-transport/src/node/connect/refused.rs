@@ -103,7 +103,7 @@ impl From<TransportError> for RefusedReason {
 impl fmt::Display for RefusedReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const CURE: &str = "see `connections_per_address_max` and `connections_per_listener_max` in the server's `Limits`; \
-             if its clients come through a proxy, name that with `NodeBuilder::trusted_proxy`";
+             if its clients come through a proxy, name that with the builder's `trusted_proxy`";
         match self {
             Self::Certificate(refusal) => write!(f, "refused the peer: {refusal}"),
             Self::CertificateByPeer(refusal) => write!(f, "refused by the peer: {refusal}"),
