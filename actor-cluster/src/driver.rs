@@ -167,7 +167,8 @@ impl Driver {
     async fn next(&mut self) -> Step {
         let own = self.retry_at.min(self.summary_at);
         let due = [self.swim.next_timeout(), self.leave_by].into_iter().flatten().fold(own, Instant::min);
-        let (mut news, mut contact) = (pin!(self.host.next()), pin!(self.contacts.answer()));
+        let mut news = pin!(self.host.next());
+        let mut contact = pin!(self.contacts.answer());
         let mut registry = pin!(self.registry.to_send());
         let mut time = pin!(sleep_until(due.into()));
         poll_fn(|cx| {
@@ -356,7 +357,8 @@ impl Driver {
             self.host.forget(*node);
         }
         if !gone.is_empty() {
-            let (own, members) = (self.host.own().id(), &self.members);
+            let own = self.host.own().id();
+            let members = &self.members;
             self.registry.keep_members(|node| node == own || members.contains_key(&node));
         }
         self.contacts.set_alone(posted.is_empty());

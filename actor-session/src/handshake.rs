@@ -442,7 +442,8 @@ impl Handshake {
             return Err(HandshakeError::SelfConnection);
         }
         if peer.cluster != self.own.cluster {
-            let (own, peer) = (self.own.cluster.clone(), peer.cluster.clone());
+            let own = self.own.cluster.clone();
+            let peer = peer.cluster.clone();
             return Err(HandshakeError::OtherCluster { own, peer });
         }
         Ok(())

@@ -237,7 +237,8 @@ impl Limits {
     #[doc(hidden)]
     #[must_use]
     pub fn effective(&self) -> Self {
-        let (mut limits, default) = (self.clone(), Self::default());
+        let mut limits = self.clone();
+        let default = Self::default();
         macro_rules! follow {
             ($field:ident, $least:expr) => {
                 if limits.$field >= default.$field {

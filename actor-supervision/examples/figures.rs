@@ -82,7 +82,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
 async fn calls(node: &Node) -> Result<(), Box<dyn Error>> {
     let tree =
         Supervisor::builder(Strategy::OneForOne).child(Child::new("a", Worker::spawn_create(1))).start(node).await?;
-    let (supervised, other): (ActorRef<Worker>, _) = (tree.child("a")?, node.spawn(Worker { number: 1 }));
+    let supervised: ActorRef<Worker> = tree.child("a")?;
+    let other = node.spawn(Worker { number: 1 });
     let time = async |worker: ActorRef<Worker>| {
         let timed = tokio::spawn(async move {
             let began = Instant::now();
@@ -93,7 +94,8 @@ async fn calls(node: &Node) -> Result<(), Box<dyn Error>> {
         });
         timed.await
     };
-    let (mut nanos, mut ratios) = (Vec::new(), Vec::new());
+    let mut nanos = Vec::new();
+    let mut ratios = Vec::new();
     for round in 0..ROUNDS {
         let (one, two) = if round % 2 == 0 {
             let one = time(supervised.clone()).await?;
@@ -124,7 +126,8 @@ async fn restarts(node: &Node) -> Result<(), Box<dyn Error>> {
         micros.push(ready? as f64 / 1e3);
     }
     micros.sort_by(f64::total_cmp);
-    let (p50, p99) = (micros[RESTARTS / 2], micros[RESTARTS * 99 / 100]);
+    let p50 = micros[RESTARTS / 2];
+    let p99 = micros[RESTARTS * 99 / 100];
     println!("restart, from the panic to the first call: {p50:.1} us, 99 of 100 within {p99:.1} us");
     tree.stop().await;
     Ok(())
@@ -144,7 +147,9 @@ async fn full_rate(node: &Node) -> Result<(), Box<dyn Error>> {
         .await?;
     let steady: ActorRef<Worker> = tree.supervisor("steady")?.child("worker")?;
     let load = tokio::spawn(async move {
-        let (mut served, mut failed, began) = (0_u64, 0_u64, Instant::now());
+        let mut served = 0_u64;
+        let mut failed = 0_u64;
+        let began = Instant::now();
         while began.elapsed() < Duration::from_secs(5) {
             match steady.number().await {
                 Ok(_) => served += 1,
@@ -250,7 +255,8 @@ impl Mark {
     }
 
     fn print(&self, what: &str, times: u32) -> Result<(), Box<dyn Error>> {
-        let (wall, processor) = (self.wall.elapsed() / times, (processor_time()? - self.processor) / times);
+        let wall = self.wall.elapsed() / times;
+        let processor = (processor_time()? - self.processor) / times;
         println!("    {:>8.2} us, {:.2} us of processor time each: {what}", micros(wall), micros(processor));
         Ok(())
     }

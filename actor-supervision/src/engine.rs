@@ -280,7 +280,8 @@ impl<S: SpawnSystem> Engine<S> {
         if after == AfterEnd::Restart {
             return self.crashed(key, &reason);
         }
-        let (name, is_significant) = (entry.name(key), entry.spec.is_significant);
+        let name = entry.name(key);
+        let is_significant = entry.spec.is_significant;
         self.retire(key, &reason, after);
         let ends = is_significant
             && match self.auto_shutdown {
@@ -313,7 +314,8 @@ impl<S: SpawnSystem> Engine<S> {
         if !allows {
             return Some(ExitReason::new(Exit::Escalated, words).caused_by(&of_child(&entry.name(key), reason)));
         }
-        let (started, backoff) = (entry.started, entry.spec.backoff);
+        let started = entry.started;
+        let backoff = entry.spec.backoff;
         let past = entry.past();
         if now.saturating_duration_since(started) > past.pause {
             past.crashes = 0;
@@ -445,7 +447,8 @@ impl<S: SpawnSystem> Engine<S> {
 
     /// Asks children to stop at the same time, and kills those that exceed the time limit.
     async fn stop_children(&mut self, keys: RangeInclusive<Key>, shutdown: Option<Shutdown>) {
-        let (system, lifecycle) = (&self.system, &self.shared.lifecycle);
+        let system = &self.system;
+        let lifecycle = &self.shared.lifecycle;
         let entries = self.entries.range_mut(keys).map(|(_, entry)| entry);
         let mut running: Vec<_> = entries.filter(|entry| entry.state == ChildState::Running).collect();
         let Some(first) = running.first() else { return };

@@ -11,7 +11,8 @@ const KILL_TIME: Duration = Duration::from_secs(1);
 
 /// Returns the output of `first`, or the output of `second` as an error if `second` ends earlier.
 pub(crate) async fn either<T, U>(first: impl Future<Output = T>, second: impl Future<Output = U>) -> Result<T, U> {
-    let (mut first, mut second) = (std::pin::pin!(first), std::pin::pin!(second));
+    let mut first = std::pin::pin!(first);
+    let mut second = std::pin::pin!(second);
     poll_fn(|cx| {
         if let Poll::Ready(output) = first.as_mut().poll(cx) {
             return Poll::Ready(Ok(output));

@@ -25,8 +25,10 @@ fn main() -> ExitCode {
         eprintln!("usage: scenarios [--seeds <how many>] [--from <the first>]");
         return ExitCode::FAILURE;
     };
-    let (next, broken, sum, began) =
-        (AtomicU64::new(from), AtomicUsize::new(0), Mutex::new(Tally::default()), Instant::now());
+    let next = AtomicU64::new(from);
+    let broken = AtomicUsize::new(0);
+    let sum = Mutex::new(Tally::default());
+    let began = Instant::now();
     let run = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);

@@ -75,7 +75,8 @@ fn no_kind_of_call_allocates_more_than_it_has_to() {
     isolated_in_virtual_time(async {
         let server = Node::builder().listen("mem://?").start().await.unwrap();
         let client = Node::builder().start().await.unwrap();
-        let (near, reader) = (server.spawn(Counter), server.spawn(Reader));
+        let near = server.spawn(Counter);
+        let reader = server.spawn(Reader);
         server.register("counter", &near).unwrap();
         let far = client.lookup::<Counter>(server.address(), "counter").await.unwrap();
         reader.stay().send().unwrap();

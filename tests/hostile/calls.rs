@@ -130,7 +130,9 @@ fn a_million_calls_that_are_cancelled_at_once_leave_nothing_behind() {
         let scene = Scene::begin().await;
         let mut peer = scene.peer(1).await;
         let mut free: VecDeque<CallId> = (0..512).map(|slot| CallId { slot, generation: 0 }).collect();
-        let (mut begun, mut ended, mut most) = (0, 0, 0);
+        let mut begun = 0;
+        let mut ended = 0;
+        let mut most = 0;
         while ended < PAIRS {
             let mut bytes = Vec::new();
             while begun < PAIRS
@@ -335,8 +337,11 @@ fn replies_that_come_together_with_bytes_that_are_no_frame_reach_their_callers()
 
 /// Returns a peer that has called method 9 with types of its own, and was asked for them.
 async fn peer_with_other_types(scene: &Scene, node: u128) -> RawPeer {
-    let (mut peer, number) = (scene.peer(node).await, method_info("number"));
-    let (hash, name, signature) = (number.hash(), number.name(), number.signature());
+    let mut peer = scene.peer(node).await;
+    let number = method_info("number");
+    let hash = number.hash();
+    let name = number.name();
+    let signature = number.signature();
     peer.send(&Frame::DefineMethod { index: 9, hash, name, signature, structure: 7 }).await.unwrap();
     peer.send(&scene.call(0, 0, 9, &[1])).await.unwrap();
     loop {
@@ -355,7 +360,8 @@ fn calls_that_wait_for_types_do_not_keep_their_read_buffers() {
     isolated(async {
         let scene = Scene::begin().await;
         let mut peer = peer_with_other_types(&scene, 1).await;
-        let (id, chunk) = (CallId { slot: 1, generation: 0 }, vec![0; Limits::default().chunk_length_max as usize]);
+        let id = CallId { slot: 1, generation: 0 };
+        let chunk = vec![0; Limits::default().chunk_length_max as usize];
         let request = Request { total: Some(1 << 40), ..RawPeer::request(scene.victim.id(), TEXT, &chunk) };
         peer.send(&Frame::Call { id, request }).await.unwrap();
         for slot in 2..300 {

@@ -59,7 +59,8 @@ fn a_connection_that_is_cut_at_any_byte_leaves_its_callers_with_the_truth() {
         let directions = [Direction::ToServer, Direction::ToClient];
         for (direction, all) in directions.map(|direction| (direction, proxy.passed(direction))) {
             assert!(all > 100, "{all}");
-            let (mut none, mut some) = (0, 0);
+            let mut none = 0;
+            let mut some = 0;
             for byte in 0..all {
                 proxy.cut_after(direction, byte);
                 match call(&invariants, &clerk, &server, &proxy, &format!("{direction:?} {byte}")).await {

@@ -115,7 +115,8 @@ fn a_process_out_of_descriptors_does_not_spin_and_recovers_within_a_second() {
         }
         // It may have inherited some with higher numbers.
         assert!(starved.descriptors() >= DESCRIPTORS);
-        let (before, started) = (starved.processor_time(), Instant::now());
+        let before = starved.processor_time();
+        let started = Instant::now();
         while started.elapsed() < Duration::from_secs(2) {
             assert_eq!(remote.halve(8).timeout(Duration::from_secs(2)).await.unwrap(), 4);
             tokio::time::sleep(Duration::from_millis(100)).await;

@@ -6,7 +6,8 @@ use actor_testkit::{Baseline, Heap, alone_in_virtual_time, in_own_process};
 fn heap_allocations_are_counted_and_leaks_are_found() {
     in_own_process(|| {
         alone_in_virtual_time(async {
-            let (before, baseline) = (Heap::now(), Baseline::take());
+            let before = Heap::now();
+            let baseline = Baseline::take();
             let mut kept = vec![7_u8; 100_000];
             let now = Heap::now();
             assert!((100_000..110_000).contains(&(now.bytes - before.bytes)), "{before:?} {now:?}");

@@ -40,7 +40,8 @@ fn an_idle_connection_takes_little_memory_even_after_large_calls() {
         };
         // The first call fills the caches of the process.
         let mut references = vec![call(&clients[CLIENTS]).await];
-        let (before, end) = (Heap::now().bytes, Instant::now() + 30 * SECOND);
+        let before = Heap::now().bytes;
+        let end = Instant::now() + 30 * SECOND;
         for client in &clients[..CLIENTS] {
             references.push(call(client).await);
         }

@@ -70,7 +70,8 @@ fn decoded_arguments_of_all_peers_together_are_bounded() {
         let holder = server.spawn(Holder(gate.clone()));
         let worker = server.spawn(Worker::default());
         let before = Heap::now().bytes;
-        let (mut clients, mut calls) = (Vec::new(), JoinSet::new());
+        let mut clients = Vec::new();
+        let mut calls = JoinSet::new();
         for _ in 0..6 {
             let client = network.node().await;
             let remote: ActorRef<Holder> = client.resolve(holder.id()).unwrap();
@@ -80,7 +81,8 @@ fn decoded_arguments_of_all_peers_together_are_bounded() {
             }
             clients.push(client);
         }
-        let (mut refused, mut held) = (0, 0);
+        let mut refused = 0;
+        let mut held = 0;
         while let Ok(Some(call)) = tokio::time::timeout(Duration::from_secs(1), calls.join_next()).await {
             assert!(matches!(system(call.unwrap()), SystemError::Overloaded { .. }));
             refused += 1;

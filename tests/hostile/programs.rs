@@ -154,7 +154,8 @@ fn a_method_that_blocks_its_thread_does_not_delay_other_actors() {
         });
         let blocking = tokio::spawn(async move { blocked.block(1500).await });
         let started = Instant::now();
-        let (mut calls, mut slowest) = (0, Duration::ZERO);
+        let mut calls = 0;
+        let mut slowest = Duration::ZERO;
         while started.elapsed() < Duration::from_millis(1200) {
             let call = Instant::now();
             remote.halve(2).await.unwrap();

@@ -92,7 +92,8 @@ fn definitions_of_methods_without_end() {
         let mut peer = target.peer().await?;
         let mut bytes = Vec::new();
         for index in 0..1000 {
-            let (name, signature) = ("some::Actor::method", "fn(u64) -> u64");
+            let name = "some::Actor::method";
+            let signature = "fn(u64) -> u64";
             bytes.extend(peer.encode(&Frame::DefineMethod {
                 index,
                 hash: index.into(),

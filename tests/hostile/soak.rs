@@ -177,7 +177,9 @@ async fn soak(time: Duration) {
     let sum = Sum::default();
     let mut all = Tally::default();
     let mut warm: Option<Baseline> = None;
-    let (started, mut rounds, mut most) = (Instant::now(), 0, 0);
+    let started = Instant::now();
+    let mut rounds = 0;
+    let mut most = 0;
     while rounds <= WARM_UP || started.elapsed() < time {
         let tally = round(rounds as u64, &server, &through, &lasting, &sum).await;
         all.executed += tally.executed;
@@ -200,7 +202,8 @@ async fn soak(time: Duration) {
             }
         }
     }
-    let (warm, now) = (warm.unwrap(), Baseline::take());
+    let warm = warm.unwrap();
+    let now = Baseline::take();
     println!("{rounds} rounds in {:?}: {sum:?}", started.elapsed());
     println!("{all:?}");
     println!("after the warm-up {warm:?}");

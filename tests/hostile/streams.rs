@@ -72,7 +72,8 @@ fn streams_without_an_end_or_a_reader_use_bounded_memory() {
         limits.inbound_bytes_per_node_max = 32 * MIB as u64;
         let scene = Scene::with(limits).await;
         let mut peer = scene.peer(1).await;
-        let (payload, mut most) = ([1; 16 * 1024], 0);
+        let payload = [1; 16 * 1024];
+        let mut most = 0;
         'sent: for stream in 1..=1000 {
             for _ in 0..16 {
                 // Sending fails if the node has given the peer up.

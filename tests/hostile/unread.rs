@@ -114,7 +114,8 @@ fn a_peer_that_pings_by_the_thousand_is_cut_off() {
         let mut peer = scene.peer(1).await;
         let pings = peer.encode(&Frame::Ping).repeat(5000);
         let _ = peer.send_bytes(pings).await;
-        let (mut pongs, mut said) = (0, None);
+        let mut pongs = 0;
+        let mut said = None;
         while let Ok(Some(frame)) = peer.receive().await {
             match frame.frame().unwrap() {
                 Frame::Pong => pongs += 1,

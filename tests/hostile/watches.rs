@@ -20,7 +20,9 @@ async fn attack(bytes_max: usize, run: impl AsyncFn(&mut RawPeer, ActorId, NodeI
     let victim = server.spawn(Victim);
     let before = Heap::now().bytes;
     let attack = |number| {
-        let (run, address, victim) = (run.clone(), server.address().clone(), *victim.id());
+        let run = run.clone();
+        let address = server.address().clone();
+        let victim = *victim.id();
         // With a runtime of its own, so that the node's has nothing to do but to read.
         std::thread::spawn(move || {
             let runtime = Builder::new_current_thread().enable_all().build().unwrap();

@@ -258,7 +258,8 @@ fn waiting_for_an_end_can_be_dropped_at_every_poll() {
             .await;
             // Called within a method whose own call is dropped.
             at_every_poll(async |polls| {
-                let (watching, watched) = (office.clerk().0, office.clerk());
+                let watching = office.clerk().0;
+                let watched = office.clerk();
                 let other = if from_afar { watched.1.clone() } else { watched.0.clone() };
                 let stopping = watched.0.clone();
                 let later = tokio::spawn(async move {

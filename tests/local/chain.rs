@@ -135,7 +135,8 @@ async fn a_call_that_would_wait_for_itself_is_refused_at_once() {
 async fn a_call_that_would_wait_for_itself_over_two_nodes_is_refused_at_once() {
     let network = Network::seeded(1);
     let [one, two] = network.nodes().await;
-    let (a, b) = (one.spawn(Link::default()), two.spawn(Link::default()));
+    let a = one.spawn(Link::default());
+    let b = two.spawn(Link::default());
     let b_from_one: ActorRef<Link> = one.resolve(b.id()).unwrap();
     let a_from_two: ActorRef<Link> = two.resolve(a.id()).unwrap();
     let started = Instant::now();
@@ -163,7 +164,8 @@ async fn a_cast_in_a_cycle_is_no_deadlock() {
     let [one, two] = network.nodes().await;
     let visits = Arc::new(AtomicU64::new(0));
     let link = || Link { visits: visits.clone(), ..Link::default() };
-    let (a, b) = (one.spawn(link()), one.spawn(link()));
+    let a = one.spawn(link());
+    let b = one.spawn(link());
     let there = two.spawn(link());
     let c: ActorRef<Link> = one.resolve(there.id()).unwrap();
     for round in 1..=3 {

@@ -89,7 +89,8 @@ async fn the_condition_is_checked_before_each_call() {
 async fn no_more_calls_are_set_aside_than_the_mailbox_has_room_for() {
     let [a] = Network::seeded(83).nodes().await;
     let gate = a.spawn_with(Gate::default(), SpawnOptions::new().mailbox(2));
-    let (given_up, waits) = (gate.pass(1).timeout(Duration::from_secs(1)), pass(&gate, 2));
+    let given_up = gate.pass(1).timeout(Duration::from_secs(1));
+    let waits = pass(&gate, 2);
     assert!(given_up.await.is_err());
     // The call that was given up makes room.
     let also_waits = pass(&gate, 3);

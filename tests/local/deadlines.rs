@@ -400,7 +400,8 @@ async fn a_remote_call_that_is_dropped_in_the_queue_never_runs() {
 async fn the_remaining_deadline_is_passed_on_from_node_to_node() {
     let network = Network::seeded(1);
     let [a, b, c] = network.nodes().await;
-    let (first, last) = (Seen::default(), Seen::default());
+    let first = Seen::default();
+    let last = Seen::default();
     let there = c.spawn(Worker { seen: last.clone(), other: None });
     let middle_there = b.spawn(Worker { seen: first.clone(), other: Some(b.resolve(there.id()).unwrap()) });
     let middle: ActorRef<Worker> = a.resolve(middle_there.id()).unwrap();

@@ -141,7 +141,9 @@ async fn node() -> Node {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn actors_of_one_dispatcher_never_run_at_the_same_time() {
-    let (node, stage, dispatcher) = (node().await, Arc::default(), Dispatcher::new());
+    let node = node().await;
+    let stage = Arc::default();
+    let dispatcher = Dispatcher::new();
     let players: Vec<_> =
         (0..4).map(|_| node.spawn_with(player("p", &stage), SpawnOptions::new().dispatcher(&dispatcher))).collect();
     let callers = (0..8).map(|caller| {
@@ -166,21 +168,24 @@ async fn actors_of_one_dispatcher_never_run_at_the_same_time() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_within_a_dispatcher_runs_at_once() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let [a, _b] = pair(&node, &stage, &Dispatcher::new()).await;
     assert!(a.reaches_its_peer_at_once().await.unwrap());
 }
 
 #[tokio::test]
 async fn so_does_one_within_a_dispatcher_on_a_thread_of_its_own() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let [a, _b] = pair(&node, &stage, &Dispatcher::thread("stage").unwrap()).await;
     assert!(a.reaches_its_peer_at_once().await.unwrap());
 }
 
 #[tokio::test(start_paused = true)]
 async fn calls_from_elsewhere_are_served_actor_by_actor_and_in_order_for_each_actor() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let [a, b] = pair(&node, &stage, &Dispatcher::new()).await;
     for (player, entry) in [(&b, "1"), (&a, "2"), (&b, "3"), (&a, "4")] {
         player.note(entry.into()).cast().await.unwrap();
@@ -194,7 +199,8 @@ async fn calls_from_elsewhere_are_served_actor_by_actor_and_in_order_for_each_ac
 
 #[tokio::test(start_paused = true)]
 async fn a_method_that_waits_lets_others_of_its_dispatcher_run() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let [a, b] = pair(&node, &stage, &Dispatcher::new()).await;
     let gate = a.when_local(|player| player.gate.clone()).await.unwrap();
     let mut waiting = pin!(async { a.waits().await });
@@ -208,14 +214,16 @@ async fn a_method_that_waits_lets_others_of_its_dispatcher_run() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_in_a_circle_within_a_dispatcher_is_refused_at_once() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let [a, _b] = pair(&node, &stage, &Dispatcher::new()).await;
     assert!(a.calls_in_a_circle().await.unwrap());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_panic_ends_its_actor_and_not_its_dispatcher() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let [a, b] = pair(&node, &stage, &Dispatcher::new()).await;
     let panicked = a.panics().await;
     assert!(matches!(panicked, Err(CallError::System(SystemError::Panicked { .. }))), "{panicked:?}");
@@ -226,7 +234,8 @@ async fn a_panic_ends_its_actor_and_not_its_dispatcher() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 3)]
 async fn two_dispatchers_run_on_two_cores() {
     *BARRIER.lock().unwrap() = Some(Arc::new(Barrier::new(2)));
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let apart = [Dispatcher::new(), Dispatcher::new()].map(|dispatcher| {
         let player = node.spawn_with(player("p", &stage), SpawnOptions::new().dispatcher(&dispatcher));
         tokio::spawn(async move { player.waits_for_others().await })
@@ -292,7 +301,8 @@ impl Resident {
 
 #[tokio::test]
 async fn all_that_an_actor_does_is_done_on_the_thread_of_its_dispatcher() {
-    let (node, seen) = (node().await, Seen::default());
+    let node = node().await;
+    let seen = Seen::default();
     let (tell, told) = mpsc::channel();
     let home = Dispatcher::thread_with("home", move || tell.send(thread::current().id()).unwrap()).unwrap();
     let home_thread = told.recv().unwrap();
@@ -311,7 +321,8 @@ async fn all_that_an_actor_does_is_done_on_the_thread_of_its_dispatcher() {
 
 #[tokio::test]
 async fn an_actor_that_blocks_its_dedicated_thread_does_not_starve_others() {
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let (release, until) = mpsc::channel();
     let resident = Resident { seen: Seen::default(), until: Some(until) };
     let resident = node.spawn_with(resident, SpawnOptions::new().dispatcher(&Dispatcher::thread("blocked").unwrap()));
@@ -372,7 +383,8 @@ fn has_ended(thread: &mpsc::Receiver<()>) {
 #[tokio::test]
 async fn a_thread_ends_with_the_last_handle_and_the_last_actor_of_its_dispatcher() {
     let (dispatcher, thread) = observed();
-    let (node, stage) = (node().await, Arc::<Stage>::default());
+    let node = node().await;
+    let stage = Arc::<Stage>::default();
     let actor = node.spawn_with(player("p", &stage), SpawnOptions::new().dispatcher(&dispatcher));
     drop(dispatcher);
     actor.note("works".into()).await.unwrap();
@@ -385,7 +397,8 @@ async fn a_thread_ends_with_the_last_handle_and_the_last_actor_of_its_dispatcher
 
 #[tokio::test]
 async fn an_idle_dispatcher_leaves_the_unpark_token_of_its_thread() {
-    let (node, dispatcher) = (node().await, Dispatcher::thread("parks").unwrap());
+    let node = node().await;
+    let dispatcher = Dispatcher::thread("parks").unwrap();
     let actor = node.spawn_with(player("p", &Arc::default()), SpawnOptions::new().dispatcher(&dispatcher));
     actor.when_local(|_| thread::current().unpark()).await.unwrap();
     // Nothing shows that the thread has gone idle. If it has not, the test passes, too.
@@ -403,7 +416,8 @@ async fn an_idle_dispatcher_leaves_the_unpark_token_of_its_thread() {
 fn a_thread_ends_with_its_runtime_and_gives_up_what_waits_on_it() {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (thread, actor, _kept) = runtime.block_on(async {
-        let ((dispatcher, thread), node) = (observed(), node().await);
+        let (dispatcher, thread) = observed();
+        let node = node().await;
         let actor = node.spawn_with(player("p", &Arc::default()), SpawnOptions::new().dispatcher(&dispatcher));
         // It has begun, and waits forever.
         actor.note("begins".into()).await.unwrap();
@@ -452,7 +466,8 @@ async fn the_thread_of_a_dispatcher_can_be_pinned_to_a_core() {
     };
     let pinned = Dispatcher::thread_with("pinned", pin).unwrap();
     assert!(told.recv().unwrap(), "`taskset` has failed");
-    let (node, stage) = (node().await, Arc::default());
+    let node = node().await;
+    let stage = Arc::default();
     let player = node.spawn_with(player("p", &stage), SpawnOptions::new().dispatcher(&pinned));
     assert_eq!(player.when_local(|_| cores()).await.unwrap(), first);
     assert_eq!(thread::spawn(cores).join().unwrap(), cores());
@@ -493,7 +508,9 @@ impl Clerk {
 fn actors_that_block_share_a_pool_of_threads() {
     let runtime = Builder::new_current_thread().enable_all().max_blocking_threads(2).build().unwrap();
     runtime.block_on(async {
-        let (node, crowd, stage) = (node().await, Arc::<Crowd>::default(), Arc::default());
+        let node = node().await;
+        let crowd = Arc::<Crowd>::default();
+        let stage = Arc::default();
         let other = node.spawn(player("p", &stage));
         let clerks: Vec<_> = (0..8)
             .map(|_| {
@@ -518,7 +535,8 @@ fn actors_that_block_share_a_pool_of_threads() {
 fn a_pool_ends_with_its_runtime_and_gives_up_what_waits_on_it() {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (actor, _kept) = runtime.block_on(async {
-        let (pool, node) = (Dispatcher::blocking().unwrap(), node().await);
+        let pool = Dispatcher::blocking().unwrap();
+        let node = node().await;
         let actor = node.spawn_with(player("p", &Arc::default()), SpawnOptions::new().dispatcher(&pool));
         actor.note("begins".into()).await.unwrap();
         actor.waits().cast().await.unwrap();
@@ -555,7 +573,8 @@ fn the_threads_of_a_pool_can_have_another_priority() {
     };
     let runtime = Builder::new_current_thread().enable_all().on_thread_start(lower).build().unwrap();
     let priority = runtime.block_on(async {
-        let (node, pool) = (node().await, Dispatcher::blocking().unwrap());
+        let node = node().await;
+        let pool = Dispatcher::blocking().unwrap();
         let player = node.spawn_with(player("p", &Arc::default()), SpawnOptions::new().dispatcher(&pool));
         player.when_local(|_| niceness()).await.unwrap()
     });

@@ -49,7 +49,8 @@ impl<T: Value + Display> Show for Cell<T> {
 #[tokio::test(start_paused = true)]
 async fn every_instance_of_a_generic_actor_is_called_through_its_protocols() {
     let [server, client] = Network::seeded(1).nodes().await;
-    let (number, list) = (server.spawn(Cell(7_u8)), server.spawn(Cell(vec![1_u16])));
+    let number = server.spawn(Cell(7_u8));
+    let list = server.spawn(Cell(vec![1_u16]));
     server.register("number", &number).unwrap();
     server.register("list", &list).unwrap();
     for (name, text) in [("number", "7"), ("list", "[1]")] {

@@ -139,9 +139,11 @@ async fn a_group_of_thousands_is_told_and_can_be_stopped_together() {
 async fn members_of_a_group_may_live_on_other_nodes() {
     let network = Network::seeded(2);
     let [here, there] = network.nodes().await;
-    let (heard, gate) = (Arc::default(), Arc::new(Semaphore::new(0)));
+    let heard = Arc::default();
+    let gate = Arc::new(Semaphore::new(0));
     let guest = |number| Guest { heard: Arc::clone(&heard), gate: gate.clone(), number };
-    let (near, far) = (here.spawn(guest(1)), there.spawn(guest(2)));
+    let near = here.spawn(guest(1));
+    let far = there.spawn(guest(2));
     let room = Group::new();
     room.join(&near).unwrap();
     room.join(&here.resolve(far.id()).unwrap()).unwrap();
@@ -159,7 +161,8 @@ async fn members_of_a_group_may_live_on_other_nodes() {
 async fn members_on_other_nodes_that_have_ended_or_are_lost_are_none_any_more() {
     let network = Network::seeded(3);
     let [here, there] = network.nodes().await;
-    let (heard, gate) = (Arc::default(), Arc::new(Semaphore::new(0)));
+    let heard = Arc::default();
+    let gate = Arc::new(Semaphore::new(0));
     let guest = |number| there.spawn(Guest { heard: Arc::clone(&heard), gate: gate.clone(), number });
     let mut guests: Vec<_> = (0..4).map(guest).collect();
     let far = |guest: &ActorRef<Guest>| here.resolve::<Guest>(guest.id()).unwrap();

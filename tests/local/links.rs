@@ -115,7 +115,8 @@ async fn failure(actor: &ActorRef<Peer>) -> Option<ExitReason> {
 /// Creates two linked actors, on one node or on two. Returns each one as the other one sees it. The first actor makes
 /// the link.
 async fn pair(a: &Node, b: &Node) -> (ActorRef<Peer>, ActorRef<Peer>) {
-    let (one, two) = (a.spawn(Peer::default()), b.spawn(Peer::default()));
+    let one = a.spawn(Peer::default());
+    let two = b.spawn(Peer::default());
     one.link(a.resolve(two.id()).unwrap()).await.unwrap();
     settle().await;
     (one, two)
@@ -169,7 +170,8 @@ async fn an_end_in_order_leaves_linked_actors_alone() {
             lives.ping().await.unwrap();
         }
         // One that stops at once, before its link has arrived.
-        let (one, two) = (a.spawn(Peer::default()), b.spawn(Peer::default()));
+        let one = a.spawn(Peer::default());
+        let two = b.spawn(Peer::default());
         one.link(a.resolve(two.id()).unwrap()).await.unwrap();
         drop(one.stop());
         sleep(Duration::from_secs(20)).await;
@@ -414,7 +416,8 @@ async fn a_server_waits_for_its_clients_for_ten_seconds() {
     for (a, b) in places().await {
         let log = Log::default();
         // Each is a client of the other.
-        let (one, two) = (a.spawn(Peer::named("one", &log)), b.spawn(Peer::named("two", &log)));
+        let one = a.spawn(Peer::named("one", &log));
+        let two = b.spawn(Peer::named("two", &log));
         one.depend_on(a.resolve(two.id()).unwrap()).await.unwrap();
         two.depend_on(b.resolve(one.id()).unwrap()).await.unwrap();
         settle().await;
@@ -423,7 +426,8 @@ async fn a_server_waits_for_its_clients_for_ten_seconds() {
         two.terminated().await;
         assert_eq!(began.elapsed().as_secs(), 10);
         // A server that fails does not wait, and its clients do not fail with it.
-        let (server, client) = (a.spawn(Peer::default()), b.spawn(Peer::default()));
+        let server = a.spawn(Peer::default());
+        let client = b.spawn(Peer::default());
         client.depend_on(b.resolve(server.id()).unwrap()).await.unwrap();
         settle().await;
         server.fail("no more".into()).await.unwrap();
@@ -436,11 +440,13 @@ async fn a_server_waits_for_its_clients_for_ten_seconds() {
 async fn the_wait_for_clients_counts_from_the_stop() {
     let node = Node::builder().start().await.unwrap();
     // Each is a client of the other, so only the limit ends the wait.
-    let (one, two) = (node.spawn(Peer::default()), node.spawn(Peer::default()));
+    let one = node.spawn(Peer::default());
+    let two = node.spawn(Peer::default());
     one.depend_on(two.clone()).await.unwrap();
     two.depend_on(one.clone()).await.unwrap();
     settle().await;
-    let (began, ended) = (Instant::now(), one.stop());
+    let began = Instant::now();
+    let ended = one.stop();
     // No task runs before the clock has moved.
     tokio::time::advance(Duration::from_secs(8)).await;
     ended.await;
@@ -452,13 +458,16 @@ async fn the_wait_for_clients_counts_from_the_stop() {
 async fn no_end_is_missed_that_races_with_the_link() {
     let node = Node::builder().start().await.unwrap();
     for round in 0..500 {
-        let (one, two) = (node.spawn(Peer::default()), node.spawn(Peer::default()));
+        let one = node.spawn(Peer::default());
+        let two = node.spawn(Peer::default());
         let linking = tokio::spawn({
-            let (one, two) = (one.clone(), two.clone());
+            let one = one.clone();
+            let two = two.clone();
             async move { one.link(two).await }
         });
         let also = tokio::spawn({
-            let (one, two) = (one.clone(), two.clone());
+            let one = one.clone();
+            let two = two.clone();
             // It may have ended before.
             async move {
                 if round % 2 == 0 {

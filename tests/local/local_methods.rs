@@ -135,7 +135,8 @@ fn system<T, E>(result: Result<T, CallError<E>>) -> SystemError {
 #[tokio::test(start_paused = true)]
 async fn values_and_errors_keep_their_types_however_short_the_method_has_proved() {
     let node = Node::builder().start().await.unwrap();
-    let (vault, other) = (node.spawn(Vault::default()), node.spawn(Vault::default()));
+    let vault = node.spawn(Vault::default());
+    let other = node.spawn(Vault::default());
     let keeper: ActorRef<dyn Keeper> = (&vault).into();
     let task = tokio::spawn(async move {
         for round in 1..40 {
@@ -160,7 +161,8 @@ async fn values_and_errors_keep_their_types_however_short_the_method_has_proved(
 #[tokio::test(start_paused = true)]
 async fn messages_keep_their_order_and_obey_urgent_when_and_timeouts() {
     let node = Node::builder().start().await.unwrap();
-    let (vault, (release, until)) = (node.spawn(Vault::default()), oneshot::channel());
+    let vault = node.spawn(Vault::default());
+    let (release, until) = oneshot::channel();
     let mut holding = vault.hold(until);
     assert!(poll!(&mut holding).is_pending());
     let late = system(vault.keep(token(9)).timeout(Duration::from_secs(1)).await);

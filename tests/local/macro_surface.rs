@@ -247,7 +247,8 @@ mod asynchronous {
 
 #[test]
 fn a_method_that_becomes_async_stays_the_same_on_the_wire() {
-    let (plain, asynchronous) = (plain::Twin::METHODS[0].info(), asynchronous::Twin::METHODS[0].info());
+    let plain = plain::Twin::METHODS[0].info();
+    let asynchronous = asynchronous::Twin::METHODS[0].info();
     assert_eq!(plain.name(), asynchronous.name());
     assert_eq!(plain.hash(), asynchronous.hash());
     assert_eq!(plain.signature(), asynchronous.signature());

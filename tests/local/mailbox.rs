@@ -109,7 +109,8 @@ fn methods(letters: &Letters) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn a_cast_waits_for_room_in_order() {
     let (_node, _letters, actor, keeper) = full(Overflow::Wait).await;
-    let (mut two, mut three) = (actor.note(2).cast(), actor.note(3).cast());
+    let mut two = actor.note(2).cast();
+    let mut three = actor.note(3).cast();
     assert!(poll!(&mut two).is_pending() && poll!(&mut three).is_pending());
     // A call waits behind them.
     let mut four = actor.note(4).into_future();
@@ -250,8 +251,9 @@ async fn redirect_hands_messages_to_another_actor_and_waits_for_its_room() {
         actor.note(entry).cast().await.unwrap();
     }
     let mut call = actor.note(4).into_future();
-    let (mut given_up, mut late, mut dropped) =
-        (actor.note(5).into_future(), actor.note(6).cast(), actor.note(7).cast());
+    let mut given_up = actor.note(5).into_future();
+    let mut late = actor.note(6).cast();
+    let mut dropped = actor.note(7).cast();
     assert!(poll!(&mut call).is_pending() && poll!(&mut given_up).is_pending());
     assert!(poll!(&mut late).is_pending() && poll!(&mut dropped).is_pending());
     // Taken back where they wait, and nowhere else.
@@ -428,7 +430,8 @@ async fn a_cast_to_an_actor_elsewhere_that_has_ended_is_a_dead_letter_there() {
         .await;
     let b = network.node().await;
     let keeper = Keeper::new();
-    let (ended, other) = (a.spawn(keeper.clone()), a.spawn(keeper.clone()));
+    let ended = a.spawn(keeper.clone());
+    let other = a.spawn(keeper.clone());
     ended.stop().await;
     b.resolve::<Keeper>(ended.id()).unwrap().note(1).cast().await.unwrap();
     b.resolve::<Keeper>(other.id()).unwrap().note(2).await.unwrap();

@@ -256,7 +256,8 @@ impl Locker {
 #[tokio::test]
 async fn no_method_runs_while_a_message_is_sent() {
     let node = node().await;
-    let (lock, found_locked) = (Arc::new(Mutex::new(0)), Arc::new(AtomicU32::new(0)));
+    let lock = Arc::new(Mutex::new(0));
+    let found_locked = Arc::new(AtomicU32::new(0));
     let locker = node.spawn(Locker(lock.clone(), found_locked.clone()));
     for _ in 0..1000 {
         let guard = lock.lock().unwrap();

@@ -102,7 +102,8 @@ async fn prove_short(actor: &ActorRef<Scribe>, scribe: &Scribe) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_actor_runs_one_method_at_a_time_for_callers_on_any_thread() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     let rounds = 300;
     let calls = |actor: ActorRef<Scribe>| async move {
@@ -131,7 +132,8 @@ async fn an_actor_runs_one_method_at_a_time_for_callers_on_any_thread() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_of_one_task_run_in_order() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     for round in 0..3 {
         actor.yielding(1).cast().await.unwrap();
@@ -147,7 +149,8 @@ async fn calls_of_one_task_run_in_order() {
 
 #[tokio::test(start_paused = true)]
 async fn joined_calls_run_in_the_order_of_their_first_poll() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     // From the second round on they are inlined where possible.
     for round in 0..3 {
@@ -169,7 +172,8 @@ async fn joined_calls_run_in_the_order_of_their_first_poll() {
 
 #[tokio::test(start_paused = true)]
 async fn many_joined_calls_run_in_the_order_of_their_first_poll() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     prove_short(&actor, &scribe).await;
     // More than a task may do at a stretch, and more than there is room for.
@@ -191,7 +195,8 @@ async fn many_joined_calls_run_in_the_order_of_their_first_poll() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_senders_order_holds_while_others_send() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     let senders = (1..=4).map(|sender: u32| {
         let actor = actor.clone();
@@ -217,7 +222,8 @@ async fn each_senders_order_holds_while_others_send() {
 
 #[tokio::test(start_paused = true)]
 async fn a_short_method_queues_behind_a_pending_one_and_runs_when_that_has_ended() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     for round in 0..3 {
         let mut first = actor.gated(1).into_future();
@@ -238,7 +244,8 @@ async fn a_short_method_queues_behind_a_pending_one_and_runs_when_that_has_ended
 
 #[tokio::test(start_paused = true)]
 async fn when_local_runs_in_its_turn() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     let mut first = actor.gated(1).into_future();
     assert!(poll!(&mut first).is_pending());
@@ -256,7 +263,8 @@ async fn when_local_runs_in_its_turn() {
 
 #[tokio::test(start_paused = true)]
 async fn a_short_call_on_an_idle_actor_is_ready_at_the_first_poll() {
-    let (node, scribe) = (node().await, Scribe::default());
+    let node = node().await;
+    let scribe = Scribe::default();
     let actor = node.spawn(scribe.clone());
     prove_short(&actor, &scribe).await;
     assert!(matches!(poll!(actor.short(1).into_future()), Poll::Ready(Ok(()))));
@@ -294,7 +302,8 @@ impl Desk {
 #[tokio::test(start_paused = true)]
 async fn calls_of_urgent_methods_go_ahead_of_what_waits_from_wherever_they_come() {
     let [here, there] = Network::seeded(69).nodes().await;
-    let (gate, heard) = (Arc::new(Semaphore::new(0)), Arc::<Mutex<Vec<u32>>>::default());
+    let gate = Arc::new(Semaphore::new(0));
+    let heard = Arc::<Mutex<Vec<u32>>>::default();
     let desk = Desk { gate: gate.clone(), heard: heard.clone() };
     let desk = here.spawn_with(desk, SpawnOptions::new().mailbox(4));
     let remote: ActorRef<Desk> = there.resolve(desk.id()).unwrap();
@@ -303,7 +312,8 @@ async fn calls_of_urgent_methods_go_ahead_of_what_waits_from_wherever_they_come(
         desk.hear(what).cast().await.unwrap();
     }
     desk.alarm(10).cast().await.unwrap();
-    let (called, given_up) = (desk.alarm(11), desk.alarm(12).timeout(Duration::from_millis(1)));
+    let called = desk.alarm(11);
+    let given_up = desk.alarm(12).timeout(Duration::from_millis(1));
     let opened = async {
         remote.alarm(13).cast().await.unwrap();
         sleep(Duration::from_millis(100)).await;

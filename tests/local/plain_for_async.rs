@@ -59,7 +59,8 @@ impl Parser for Quick {
 
 #[tokio::test]
 async fn a_plain_fn_answers_the_calls_of_an_async_fn() {
-    let (node, quick) = (Node::builder().start().await.unwrap(), Quick::default);
+    let node = Node::builder().start().await.unwrap();
+    let quick = Quick::default;
     for (quick, is_remote) in [(node.spawn(quick()), false), (actor_testkit::remote(quick()).await, true)] {
         let parser = ActorRef::<dyn Parser>::from(&quick);
         assert_eq!((parser.parse("2").await, quick.parse("3").await, parser.parse("").await), (Ok(2), Ok(5), Ok(5)));

@@ -112,7 +112,9 @@ async fn a_method_goes_on_in_the_task_of_its_caller_unless_that_is_turned_off() 
 async fn a_caller_that_stops_polling_holds_up_no_other_call_message_or_stop() {
     let node = node().await;
     for other in 0..5 {
-        let ((clerk, ended), (open, gate), began) = (clerk(&node).await, gate(), Instant::now());
+        let (clerk, ended) = clerk(&node).await;
+        let (open, gate) = gate();
+        let began = Instant::now();
         let mut call = clerk.pass(gate);
         assert!(poll!(&mut call).is_pending());
         open.send(()).unwrap();
@@ -136,7 +138,8 @@ async fn a_caller_that_stops_polling_holds_up_no_other_call_message_or_stop() {
 async fn a_method_goes_on_at_the_next_tick_if_its_caller_stops_polling_or_leaks_the_call() {
     let node = node().await;
     for leaks in [false, true] {
-        let ((clerk, ended), (open, gate)) = (clerk(&node).await, gate());
+        let (clerk, ended) = clerk(&node).await;
+        let (open, gate) = gate();
         let mut call = clerk.pass(gate);
         assert!(poll!(&mut call).is_pending());
         open.send(()).unwrap();
@@ -165,7 +168,9 @@ async fn each_call_that_was_taken_over_gets_its_own_result() {
 async fn a_kill_ends_the_method_at_once_whether_or_not_its_caller_polls() {
     let node = node().await;
     for polls in [false, true] {
-        let ((clerk, ended), (open, gate), began) = (clerk(&node).await, gate(), Instant::now());
+        let (clerk, ended) = clerk(&node).await;
+        let (open, gate) = gate();
+        let began = Instant::now();
         let mut call = clerk.pass(gate);
         assert!(poll!(&mut call).is_pending());
         open.send(()).unwrap();
@@ -196,7 +201,8 @@ async fn deadlines_are_exact_on_both_sides_of_a_tick() {
     {
         let ((clerk, _), (_open, gate)) = (clerk(&node).await, gate());
         sleep(phase * MS).await;
-        let (began, called) = (Instant::now(), clerk.pass(gate).timeout(after).await);
+        let began = Instant::now();
+        let called = clerk.pass(gate).timeout(after).await;
         assert_eq!(called, Err(CallError::System(SystemError::Deadline { after, outcome: Outcome::Unknown })));
         assert_eq!(began.elapsed(), after);
     }
@@ -230,10 +236,12 @@ async fn a_caller_that_blocks_after_its_first_poll_does_not_stop_the_deadlines_o
         clerk
     };
     let [first, second] = [(); 2].map(|()| tokio::spawn(warm(node.clone())));
-    let (first, second) = (first.await.unwrap(), second.await.unwrap());
+    let first = first.await.unwrap();
+    let second = second.await.unwrap();
     // The next call starts the tick's task.
     sleep(2 * TICK).await;
-    let ((tell, has_polled), (release, released)) = (oneshot::channel(), mpsc::channel());
+    let (tell, has_polled) = oneshot::channel();
+    let (release, released) = mpsc::channel();
     let blocker = tokio::spawn(async move {
         let (_open, gate) = gate();
         let mut call = first.pass(gate);
@@ -251,7 +259,8 @@ async fn a_caller_that_blocks_after_its_first_poll_does_not_stop_the_deadlines_o
 async fn a_method_that_blocks_after_an_await_stays_off_its_caller_although_it_is_short_in_other_actors() {
     let node = node().await;
     let calls = tokio::spawn(async move {
-        let (quick, slow) = (node.spawn(Clerk::default()), node.spawn(Clerk::default()));
+        let quick = node.spawn(Clerk::default());
+        let slow = node.spawn(Clerk::default());
         for _ in 0..8 {
             for _ in 0..20 {
                 quick.block(None).await.unwrap();
@@ -268,13 +277,15 @@ async fn a_method_that_blocks_after_an_await_stays_off_its_caller_although_it_is
 #[test]
 fn a_call_keeps_its_deadline_if_nothing_drives_the_runtime() {
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-    let (node, (tell, told)) = (runtime.block_on(node()), mpsc::channel());
+    let node = runtime.block_on(node());
+    let (tell, told) = mpsc::channel();
     thread::spawn(move || {
         let (clerk, _) = runtime.block_on(clerk(&node));
         for _ in 0..200 {
             runtime.block_on(clerk.pass(None)).unwrap();
         }
-        let (_entered, (_open, gate)) = (runtime.enter(), gate());
+        let _entered = runtime.enter();
+        let (_open, gate) = gate();
         tell.send(is_deadline(block_on(clerk.pass(gate).timeout(100 * MS))))
     });
     assert_eq!(told.recv_timeout(LONG), Ok(true));
@@ -313,13 +324,15 @@ async fn random_callers(seed: u64) {
     let node = node().await;
     let (clerk, ended) = clerk(&node).await;
     let callers = (0..1 + seed % 3).map(|caller| {
-        let (clerk, mut state) = (clerk.clone(), seed * 3 + caller);
+        let clerk = clerk.clone();
+        let mut state = seed * 3 + caller;
         let mut below = move |end: u64| {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             (state >> 33) % end
         };
         tokio::spawn(async move {
-            let (mut counts, mut unsure) = (Vec::new(), 0);
+            let mut counts = Vec::new();
+            let mut unsure = 0;
             for _ in 0..300 {
                 let mut call = clerk.count(below(3));
                 match (below(8), poll!(&mut call)) {
@@ -336,7 +349,8 @@ async fn random_callers(seed: u64) {
     });
     let (counts, unsure): (Vec<_>, Vec<u64>) =
         timeout(LONG, join_all(callers)).await.unwrap().into_iter().map(Result::unwrap).unzip();
-    let (mut counts, runs) = (counts.concat(), clerk.ended().await.unwrap());
+    let mut counts = counts.concat();
+    let runs = clerk.ended().await.unwrap();
     counts.sort_unstable();
     assert!(counts.is_sorted_by(|earlier, later| earlier < later), "seed {seed}: two calls have one result");
     assert!((0..=unsure.iter().sum()).contains(&(runs - counts.len() as u64)), "seed {seed}: {runs} runs");

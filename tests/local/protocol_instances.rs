@@ -216,8 +216,10 @@ impl Relay<Arc<Barrier>> for Gate {
 #[tokio::test(start_paused = true)]
 async fn methods_of_a_reentrant_impl_interleave_and_leave_the_actor_free_for_their_delegated_replies() {
     let [server, client] = Network::seeded(4).nodes().await;
-    let (gate, log) = (server.spawn(Gate(Arc::new(Barrier::new(2)))), server.spawn(Log));
-    let (remote, log) = (client.resolve::<Gate>(gate.id()).unwrap(), ActorRef::<dyn Subscriber<u8>>::from(log));
+    let gate = server.spawn(Gate(Arc::new(Barrier::new(2))));
+    let log = server.spawn(Log);
+    let remote = client.resolve::<Gate>(gate.id()).unwrap();
+    let log = ActorRef::<dyn Subscriber<u8>>::from(log);
     for _ in 0..20 {
         assert_eq!(tokio::join!(gate.ask(log.clone()), remote.ask(log.clone())), (Ok("7".into()), Ok("7".into())));
     }
@@ -236,11 +238,13 @@ async fn methods_of_a_reentrant_impl_interleave_and_leave_the_actor_free_for_the
 #[tokio::test(start_paused = true)]
 async fn instances_of_a_reentrant_protocol_interleave_with_each_other() {
     let node = Node::builder().start().await.unwrap();
-    let (gate, value) = (node.spawn(Gate(Arc::new(Barrier::new(2)))), Arc::new(Barrier::new(1)));
+    let gate = node.spawn(Gate(Arc::new(Barrier::new(2))));
+    let value = Arc::new(Barrier::new(1));
     let numbers: ActorRef<dyn Relay<u8>> = (&gate).into();
     let barriers: ActorRef<dyn Relay<Arc<Barrier>>> = (&gate).into();
     for _ in 0..20 {
-        let ((number, later_number), (barrier, later_barrier)) = (oneshot::channel(), oneshot::channel());
+        let (number, later_number) = oneshot::channel();
+        let (barrier, later_barrier) = oneshot::channel();
         let reply = async {
             gate.alone().await.unwrap();
             assert!(number.send(3).is_ok() && barrier.send(value.clone()).is_ok());

@@ -195,7 +195,8 @@ where
 #[tokio::test(start_paused = true)]
 async fn actors_of_different_types_are_called_through_one_protocol() {
     let nodes = Network::seeded(1).nodes().await;
-    let (polite, rude) = (nodes[0].spawn(Polite::default()), nodes[0].spawn(rude()));
+    let polite = nodes[0].spawn(Polite::default());
+    let rude = nodes[0].spawn(rude());
     for greeter in here_and_there(&nodes, ActorRef::<dyn Greeter>::from(&polite)).await {
         assert_eq!(greeter.hello("Ada".into()).await.unwrap(), "Good evening, Ada.");
         assert_eq!(greeter.hello_twice("Ada".into()).await.unwrap(), "Good evening, Ada. Good evening, Ada.");
@@ -215,7 +216,8 @@ async fn a_converted_reference_has_the_same_id_and_mailbox() {
     let actor = nodes[0].spawn(Polite::default());
     let [local, remote] = here_and_there(&nodes, actor.clone()).await;
     for (actor, node) in [(local, &nodes[0]), (remote, &nodes[1])] {
-        let (greeter, count): (ActorRef<dyn Greeter>, ActorRef<dyn Count>) = (actor.clone().into(), (&actor).into());
+        let greeter: ActorRef<dyn Greeter> = actor.clone().into();
+        let count: ActorRef<dyn Count> = (&actor).into();
         assert_eq!((greeter.id(), count.id()), (actor.id(), actor.id()));
         assert_eq!((greeter.is_local(), count.is_local()), (actor.is_local(), actor.is_local()));
         assert_eq!(greeter, node.resolve::<dyn Greeter>(actor.id()).unwrap());
@@ -254,7 +256,8 @@ async fn an_actor_without_the_protocol_is_of_the_wrong_type() {
 #[tokio::test(start_paused = true)]
 async fn a_method_of_a_protocol_gets_a_context_and_returns_its_own_error() {
     let nodes = Network::seeded(4).nodes().await;
-    let (polite, rude) = (nodes[0].spawn(Polite::default()), nodes[1].spawn(rude()));
+    let polite = nodes[0].spawn(Polite::default());
+    let rude = nodes[1].spawn(rude());
     let friend: ActorRef<dyn Greeter> = nodes[0].spawn(Polite::default()).into();
     for greeter in here_and_there(&nodes, ActorRef::<dyn Greeter>::from(&polite)).await {
         let expected = format!("Good evening, {}.", polite.id());
@@ -326,7 +329,8 @@ async fn an_actor_is_held_watched_and_stopped_through_a_protocol() {
 #[tokio::test(start_paused = true)]
 async fn a_group_of_a_protocol_has_members_of_different_types() {
     let [node, _] = Network::seeded(7).nodes().await;
-    let (polite, rude) = (node.spawn(Polite::default()), node.spawn(rude()));
+    let polite = node.spawn(Polite::default());
+    let rude = node.spawn(rude());
     let group = Group::<dyn Greeter>::new();
     group.join(&(&polite).into()).unwrap();
     group.join(&(&rude).into()).unwrap();

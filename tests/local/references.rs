@@ -90,7 +90,8 @@ async fn a_reference_is_not_read_outside_a_system() {
     let read = || serde_json::from_str::<ActorRef<Counter<i32>>>(&text);
     assert!(read().is_err());
     // Of nested scopes the innermost one counts. A scope that is over never counts, however it ended.
-    let (context, other) = (DecodeContext::new(node), DecodeContext::new(Node::builder().start().await.unwrap()));
+    let context = DecodeContext::new(node);
+    let other = DecodeContext::new(Node::builder().start().await.unwrap());
     assert!(context.scope(|| other.scope(|| read().is_ok_and(|read| !read.is_local()))));
     let panics = AssertUnwindSafe(|| other.scope(|| panic!("as planned")));
     assert!(context.scope(|| catch_unwind(panics).is_err() && read().is_ok_and(|read| read.is_local())));

@@ -130,7 +130,8 @@ async fn a_caller_outside_any_runtime_does_not_run_an_async_fn_itself() {
 
 #[tokio::test]
 async fn a_loop_of_inlined_calls_lets_timers_and_tasks_of_its_thread_run() {
-    let (node, worker) = (node().await, Worker::default());
+    let node = node().await;
+    let worker = Worker::default();
     let actor = node.spawn(worker.clone());
     let rung = Arc::new(AtomicBool::new(false));
     let ring = rung.clone();
@@ -175,7 +176,8 @@ async fn a_loop_of_calls_and_casts_that_never_wait_lets_others_of_its_thread_run
 /// After as many short methods as `activity_length_max` says.
 #[tokio::test(start_paused = true)]
 async fn two_busy_actors_on_one_worker_take_turns() {
-    let (node, log) = (node().await, Worker::default());
+    let node = node().await;
+    let log = Worker::default();
     let actors = [node.spawn(log.clone()), node.spawn(log.clone())];
     // Nothing else runs while these are queued.
     tokio::task::unconstrained(async {
@@ -273,7 +275,8 @@ impl Runner {
 /// Without a limit, each method would run on the stack of the previous one.
 #[tokio::test(start_paused = true)]
 async fn a_message_that_many_actors_pass_on_does_not_exhaust_the_stack() {
-    let (node, rounds) = (node().await, Arc::new(AtomicU32::new(0)));
+    let node = node().await;
+    let rounds = Arc::new(AtomicU32::new(0));
     let last = node.spawn(Runner { next: None, rounds: rounds.clone() });
     let first =
         (0..20_000).fold(last.clone(), |next, _| node.spawn(Runner { next: Some(next), rounds: rounds.clone() }));
@@ -288,7 +291,8 @@ async fn a_message_that_many_actors_pass_on_does_not_exhaust_the_stack() {
 #[tokio::test(start_paused = true)]
 async fn estimates_belong_to_one_actor_and_its_method() {
     let node = node().await;
-    let (one, other) = (node.spawn(Worker::default()), node.spawn(Worker::default()));
+    let one = node.spawn(Worker::default());
+    let other = node.spawn(Worker::default());
     tokio::spawn(async move {
         let caller = current_task();
         for inlined in [false, true] {
@@ -377,7 +381,8 @@ async fn an_actor_with_a_backlog_keeps_another_one_waiting_for_less_than_a_milli
 
 #[tokio::test]
 async fn actors_that_message_each_other_forever_let_a_waiting_method_of_their_dispatcher_go_on() {
-    let (node, dispatcher) = (node().await, Dispatcher::new());
+    let node = node().await;
+    let dispatcher = Dispatcher::new();
     let [one, other, third] =
         [0; 3].map(|_| node.spawn_with(Echo { handled: Arc::default() }, SpawnOptions::new().dispatcher(&dispatcher)));
     one.echo(other).send().unwrap();
@@ -404,7 +409,8 @@ async fn actors_that_are_ready_on_one_thread_use_both_cores_if_their_methods_tak
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_thread_handles_the_messages_of_a_task_that_keeps_its_thread() {
-    let (node, worker) = (node().await, Worker::default());
+    let node = node().await;
+    let worker = Worker::default();
     let log = worker.log.clone();
     let sending = tokio::spawn(async move {
         let workers: Vec<_> = (0..100).map(|_| node.spawn(worker.clone())).collect();
@@ -489,7 +495,8 @@ impl Branch {
 /// The newest ones run first, so most of them have ended before the others start actors of their own.
 #[tokio::test(start_paused = true)]
 async fn actors_that_start_others_do_not_all_live_at_the_same_time() {
-    let (node, alive) = (node().await, Alive::default());
+    let node = node().await;
+    let alive = Alive::default();
     node.spawn(Branch::new(&alive, None)).grow(13).send().unwrap();
     node.all_actors_ended().await;
     assert_eq!(alive.now.load(Ordering::SeqCst), 0);

@@ -77,7 +77,8 @@ impl Runner {
 
 /// Spawns actors with one log, whose method `run` has proved short.
 async fn runners<const N: usize>() -> (Node, [ActorRef<Runner>; N], Log) {
-    let (node, log) = (Node::builder().start().await.unwrap(), Log::default());
+    let node = Node::builder().start().await.unwrap();
+    let log = Log::default();
     let runners = [(); N].map(|()| node.spawn(Runner { log: log.clone() }));
     for runner in &runners {
         runner.run(Step::Nothing).await.unwrap();

@@ -67,7 +67,9 @@ impl Clock {
     /// Notes each whole second on a task of its own.
     #[distributed]
     fn beside(&mut self, #[ctx] ctx: &Context<Self>, seconds: u64) {
-        let (began, log, dropped) = (self.began, self.log.clone(), Dropped(self.log.clone()));
+        let began = self.began;
+        let log = self.log.clone();
+        let dropped = Dropped(self.log.clone());
         let token = ctx.spawn_task(async move {
             let _dropped = dropped;
             for second in 1..=seconds {

@@ -137,7 +137,8 @@ async fn calls_that_begin_on_one_stack_keep_their_chain_and_deadline() {
 #[test]
 fn a_waiting_method_ends_with_its_runtime() {
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    let (first, second) = (runtime(), runtime());
+    let first = runtime();
+    let second = runtime();
     let node = first.block_on(node());
     let clerk = first.block_on(clerk(&node));
     let mut call = clerk.work(60_000, 0);

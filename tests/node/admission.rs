@@ -172,7 +172,8 @@ async fn clients_from_any_loopback_address_are_not_one_stranger_unless_a_limit_i
     for (limit, accepted) in [(limits.connections_per_address_max, 66), (2, 2)] {
         limits.connections_per_address_max = limit;
         for remote in ["127.0.0.1", "127.0.0.6", "127.255.1.1", "::ffff:127.0.0.6", "::1"] {
-            let (lines, mut clients) = (Lines::default(), Vec::new());
+            let lines = Lines::default();
+            let mut clients = Vec::new();
             let _server = lines.serve(|builder| builder.limits(limits.clone())).await;
             for _ in 0..66 {
                 clients.extend(lines.lets_in(remote.parse::<IpAddr>().unwrap()).await);

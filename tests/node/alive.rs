@@ -29,7 +29,8 @@ async fn a_local_actor_is_alive_until_it_panics_or_is_asked_to_stop() {
 async fn a_remote_actor_is_alive_until_it_ends_or_its_node_is_lost_and_a_service_always() {
     let network = Network::seeded(1);
     let [server, client] = network.nodes().await;
-    let (first, second) = (worker(&server, &client).await, worker(&server, &client).await);
+    let first = worker(&server, &client).await;
+    let second = worker(&server, &client).await;
     server.register("worker", &first.0).unwrap();
     let all = [first.1, second.1, client.service(server.address(), "worker").unwrap()];
     let alive = async || {
@@ -122,7 +123,8 @@ async fn an_actor_may_have_a_method_named_is_alive() {
 #[test]
 fn the_first_refused_send_of_each_actor_is_logged() {
     in_own_process(|| {
-        let (log, mut limits) = (CapturedLog::start(), Limits::default());
+        let log = CapturedLog::start();
+        let mut limits = Limits::default();
         (limits.calls_waiting_max, limits.casts_in_flight_max) = (4, 4);
         alone_in_virtual_time(async {
             let (server, client) = pair_with("mem://?", limits).await;

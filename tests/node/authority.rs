@@ -55,7 +55,8 @@ async fn scene(network: &Network, refused: &'static [&'static str]) -> (Node, Ac
     let allows = |name: &str| !refused.contains(&"all") && !refused.contains(&name);
     let server = network.node_with(|builder| builder.authorize(move |_, method| allows(method.name()))).await;
     let peer = network.node().await;
-    let (victim, attacker) = (server.spawn(Guest), peer.spawn(Guest));
+    let victim = server.spawn(Guest);
+    let attacker = peer.spawn(Guest);
     (server, victim, peer, attacker)
 }
 

@@ -26,7 +26,8 @@ impl SystemUnderTest for OverMemory {
     const SLOWS_SENDERS: bool = true;
 
     async fn pair(&self) -> (Node, Node) {
-        let (near, far) = (self.node("near").await, self.node("far").await);
+        let near = self.node("near").await;
+        let far = self.node("far").await;
         far.connect(near.address()).await.expect("near listens");
         (near, far)
     }

@@ -70,7 +70,8 @@ fn guarded() -> (NodeBuilder, Asked) {
     let asked = Asked::default();
     let noted = asked.clone();
     let builder = Node::builder().admit(move |call| {
-        let (credential, tenant) = (call.credential().map(Into::into), call.metadata("tenant").map(Into::into));
+        let credential = call.credential().map(Into::into);
+        let tenant = call.metadata("tenant").map(Into::into);
         noted.lock().unwrap().push((call.method().method(), credential, tenant));
         assert_ne!(call.credential(), Some("panic"));
         match call.credential().and_then(|credential| credential.strip_prefix("token of ")) {
@@ -232,7 +233,9 @@ async fn a_refused_caller_learns_nothing_of_methods_signatures_or_actors() {
     let (client, shop) = client_of(&server).await;
     let closed = server.spawn_with(Shop, SpawnOptions::new().local_only());
     let later = |id| ActorRef::<later::Shop>::remote(&client, id);
-    let (shop, closed, missing) = (later(*shop.id()), later(*closed.id()), later(ActorId::new(server.id(), 77)));
+    let shop = later(*shop.id());
+    let closed = later(*closed.id());
+    let missing = later(ActorId::new(server.id(), 77));
     let service = client.service::<later::Shop>(server.address(), "shop").unwrap();
     let refusal =
         |method| SystemError::Unauthorized { why: format!("node::credentials::Shop::{method}: log in first").into() };
@@ -262,7 +265,8 @@ async fn a_refused_peer_gets_no_schema_and_the_same_answer_for_what_does_not_exi
         let shop = server.spawn(Shop);
         let mut peer = RawPeer::connect(&memory as &dyn Transport, server.address()).await.unwrap();
         peer.dial(HelloConfig::new(NodeId::from_bits(7), Limits::default())).await.unwrap();
-        let (user, worker) = ("node::credentials::Shop::user", "node::remote_spawn::worker::PingWorker::create");
+        let user = "node::credentials::Shop::user";
+        let worker = "node::remote_spawn::worker::PingWorker::create";
         assert!([user, worker].iter().all(|name| MethodInfo::find(name).is_some()));
         // The name, the name whose hash is sent, and the structure.
         let methods = [(user, user, 0), (user, user, 7), ("a::b", user, 7), ("a::c", "a::c", 7), (worker, worker, 7)];
@@ -309,7 +313,8 @@ async fn a_hook_that_allows_one_instance_of_a_protocol_does_not_hide_that_an_act
     let server = serve(builder, "mem://?").await;
     let (client, shop) = client_of(&server).await;
     let scale = |id| ActorRef::<dyn Scale<u8>>::remote(&client, id);
-    let (present, missing) = (scale(*shop.id()), scale(ActorId::new(server.id(), 77)));
+    let present = scale(*shop.id());
+    let missing = scale(ActorId::new(server.id(), 77));
     assert_eq!(present.weigh(3).await.unwrap(), 3);
     assert!(matches!(system(missing.weigh(3).await), SystemError::UnknownActor { .. }));
 }

@@ -94,7 +94,8 @@ fn a_traced_run_is_the_same_in_what_its_callers_see() {
             let [a, b]: [Node; 2] = network.nodes().await;
             let (_kept, remote) = worker(&a, &b).await;
             let other = a.spawn(Worker::default());
-            let (begin, mut seen) = (now(), Vec::new());
+            let begin = now();
+            let mut seen = Vec::new();
             for number in 0..20 {
                 let note = remote.note(number, Bytes::new()).timeout(Duration::from_millis(10));
                 let noted = match trace {

@@ -61,8 +61,10 @@ async fn a_hook_that_panics_where_it_is_asked_allows_nothing() {
     let hook = |_: &_, method: &MethodInfo| method.method() != "seen" || panic!("on purpose");
     let a = network.node_with(|builder| builder.authorize(hook)).await;
     let b = network.node().await;
-    let (worker, other) = (a.spawn(Worker::default()), a.spawn(Worker::default()));
-    let (remote, busy) = (b.resolve::<Worker>(worker.id()).unwrap(), b.resolve::<Worker>(other.id()).unwrap());
+    let worker = a.spawn(Worker::default());
+    let other = a.spawn(Worker::default());
+    let remote = b.resolve::<Worker>(worker.id()).unwrap();
+    let busy = b.resolve::<Worker>(other.id()).unwrap();
     let asks = async {
         tokio::time::sleep(Duration::from_millis(100)).await;
         let error = system(remote.seen().await);

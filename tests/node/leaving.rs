@@ -26,7 +26,8 @@ type Letters = Arc<Mutex<Vec<DeadLetter>>>;
 async fn distant() -> (Network, Node, Node, Letters) {
     let network = Network::seeded(1);
     network.latency(Duration::from_millis(20));
-    let (server, letters) = (network.node().await, Letters::default());
+    let server = network.node().await;
+    let letters = Letters::default();
     let noted = letters.clone();
     let client =
         network.node_with(|node| node.on_dead_letter(move |letter| noted.lock().unwrap().push(letter.clone()))).await;

@@ -63,7 +63,8 @@ async fn a_value_that_takes_more_heap_than_the_node_allows_is_refused() {
     limits.decode_heap_per_message_byte = 0;
     let wide = network.node().await;
     let narrow = network.node_with(|builder| builder.limits(limits)).await;
-    let (at_narrow, at_wide) = (narrow.spawn(Mirror), wide.spawn(Mirror));
+    let at_narrow = narrow.spawn(Mirror);
+    let at_wide = wide.spawn(Mirror);
     wide.introduce(narrow.id(), narrow.addresses());
     let to_narrow: ActorRef<Mirror> = wide.resolve(at_narrow.id()).unwrap();
     narrow.introduce(wide.id(), wide.addresses());
@@ -175,7 +176,9 @@ async fn a_call_is_refused_when_too_many_calls_wait_for_a_peer() {
     remote.seen().await.unwrap();
     let ended = AtomicUsize::new(0);
     let calls = join_all((0..6).map(|number| {
-        let (remote, ended, gate) = (&remote, &ended, &gate);
+        let remote = &remote;
+        let ended = &ended;
+        let gate = &gate;
         async move {
             let result = remote.wait(number).await;
             if ended.fetch_add(1, Ordering::SeqCst) == 0 {
@@ -454,7 +457,8 @@ async fn messages_of_disconnected_peers_do_not_count_towards_the_node_limit() {
     for _ in 0..4 {
         let client = network.node().await;
         let remote: ActorRef<Worker> = client.resolve(local.id()).unwrap();
-        let (waits, large) = (remote.clone(), remote);
+        let waits = remote.clone();
+        let large = remote;
         let waits = tokio::spawn(async move { waits.wait(0).await });
         let large = tokio::spawn(async move { large.note(0, vec![0; 900_000].into()).await });
         tokio::time::sleep(Duration::from_secs(1)).await;

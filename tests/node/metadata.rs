@@ -86,7 +86,8 @@ async fn metadata_reaches_all_that_follows_from_a_call() {
 async fn metadata_travels_between_nodes() {
     let (server, client) = pair("tcp://127.0.0.1:0").await;
     client.introduce(server.id(), server.addresses());
-    let (there, here) = (server.spawn(Station::default()), client.spawn(Station::default()));
+    let there = server.spawn(Station::default());
+    let here = client.spawn(Station::default());
     let remote: ActorRef<Station> = client.resolve(there.id()).unwrap();
     metadata_travels(&remote, &here).await;
     metadata_travels(&here, &remote).await;

@@ -18,7 +18,8 @@ async fn filled_long_link() -> (Network, Node, Node) {
     let network = Network::seeded(1);
     network.latency(ROUND_TRIP / 2);
     let [server, client] = network.nodes().await;
-    let ((_kept, remote), ballast) = (worker(&server, &client).await, Bytes::from(vec![7; MEGABYTE]));
+    let (_kept, remote) = worker(&server, &client).await;
+    let ballast = Bytes::from(vec![7; MEGABYTE]);
     try_join_all((0..32).map(|number| remote.note(number, ballast.clone()))).await.unwrap();
     (network, server, client)
 }
@@ -28,7 +29,8 @@ async fn large_calls_that_wait_for_a_stuck_actor_on_a_long_link_hold_up_no_other
     let (_network, server, client) = filled_long_link().await;
     let gate = Arc::new(Semaphore::new(0));
     let (_kept, stuck) = place(&server, &client, Worker::gated(&gate)).await;
-    let ((_other, free), ballast) = (worker(&server, &client).await, Bytes::from(vec![7; MEGABYTE]));
+    let (_other, free) = worker(&server, &client).await;
+    let ballast = Bytes::from(vec![7; MEGABYTE]);
     stuck.wait(0).send().unwrap();
     let large = try_join_all((1..32).map(|number| stuck.note(number, ballast.clone()).timeout(LONG)));
     let small = async {
@@ -47,7 +49,8 @@ async fn large_calls_that_wait_for_a_stuck_actor_on_a_long_link_hold_up_no_other
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_delivers_the_large_messages_that_fill_a_long_link() {
     let (_network, server, client) = filled_long_link().await;
-    let ((local, remote), ballast) = (worker(&server, &client).await, Bytes::from(vec![7; MEGABYTE]));
+    let (local, remote) = worker(&server, &client).await;
+    let ballast = Bytes::from(vec![7; MEGABYTE]);
     for number in 0..32 {
         remote.note(number, ballast.clone()).cast().await.unwrap();
     }

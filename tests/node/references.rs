@@ -156,7 +156,8 @@ async fn the_end_of_a_remote_actor_is_told_with_its_reason() {
 
         let (local, remote) = worker(&server, &client).await;
         remote.seen().await.unwrap();
-        let (first, second) = (tokio::spawn(remote.terminated()), tokio::spawn(remote.terminated()));
+        let first = tokio::spawn(remote.terminated());
+        let second = tokio::spawn(remote.terminated());
         // A call behind the watches: they have arrived.
         tokio::task::yield_now().await;
         remote.seen().await.unwrap();
@@ -252,7 +253,8 @@ async fn names_are_unique_on_a_node_until_their_actor_ends() {
     let (server, client) = pair("tcp://127.0.0.1:0").await;
     let find = |name: &'static str| client.lookup::<Worker>(server.address(), name);
     assert!(matches!(find("worker").await, Err(SystemError::UnknownName { .. })));
-    let (first, second) = (server.spawn(Worker::default()), server.spawn(Worker::default()));
+    let first = server.spawn(Worker::default());
+    let second = server.spawn(Worker::default());
     server.register("worker", &first).unwrap();
     server.register("worker", &first).unwrap();
     server.register("other name", &first).unwrap();

@@ -67,7 +67,8 @@ async fn scene(listen: &str, worker: Worker) -> Scene {
 }
 
 async fn scene_at(hub: Node, worker: Worker) -> Scene {
-    let (host, guest) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let host = Node::builder().start().await.unwrap();
+    let guest = Node::builder().start().await.unwrap();
     board(&hub);
     let local = host.spawn(worker);
     board_at(&host, &hub).await.put(local.clone()).await.unwrap();
@@ -172,7 +173,8 @@ async fn a_relay_passes_on_only_what_its_hook_allows() {
 #[tokio::test]
 async fn a_node_that_has_passed_no_reference_on_is_not_reached_through_others() {
     let hub = Node::builder().listen("mem://?").start().await.unwrap();
-    let (host, guest) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let host = Node::builder().start().await.unwrap();
+    let guest = Node::builder().start().await.unwrap();
     let local = host.spawn(Worker::default());
     host.connect(hub.address()).await.unwrap();
     guest.connect(hub.address()).await.unwrap();
@@ -208,7 +210,9 @@ async fn a_call_goes_over_two_relays() {
 #[tokio::test]
 async fn relays_that_point_at_each_other_end_the_search() {
     let [a, b] = [0; 2].map(|_| Node::builder().listen("mem://?").start());
-    let (a, b, guest) = (a.await.unwrap(), b.await.unwrap(), Node::builder().start().await.unwrap());
+    let a = a.await.unwrap();
+    let b = b.await.unwrap();
+    let guest = Node::builder().start().await.unwrap();
     let nobody = NodeId::from_bits(7);
     let through = |node: &Node| [format!("relay://{}", node.id()).parse().unwrap()];
     a.connect(b.address()).await.unwrap();

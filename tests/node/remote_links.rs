@@ -40,7 +40,8 @@ async fn assert_one_session(a: &Node, b: &Node) {
 async fn when_both_dial_at_once_one_session_survives_and_no_call_fails() {
     for seed in actor_testkit::seeds(200) {
         let network = Network::seeded(seed);
-        let ((a, at_a), (b, at_b)) = (named(&network).await, named(&network).await);
+        let (a, at_a) = named(&network).await;
+        let (b, at_b) = named(&network).await;
         network.latency(Duration::from_millis(seed % 5));
         network.jitter(Duration::from_millis(1 + seed % 40));
         let pause = Duration::from_micros(seed * 211 % 5000);
@@ -53,7 +54,8 @@ async fn when_both_dial_at_once_one_session_survives_and_no_call_fails() {
             }
         };
         let by_address = |node: &Node, other: &Node| {
-            let (node, address) = (node.clone(), other.address().clone());
+            let node = node.clone();
+            let address = other.address().clone();
             async move {
                 let found = node.lookup::<Worker>(address, "worker").await;
                 let remote = found.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
@@ -90,17 +92,21 @@ async fn when_both_dial_at_once_one_session_survives_and_no_call_fails() {
 async fn when_both_dial_at_once_over_tcp_no_call_fails() {
     for _ in 0..30 {
         let start = || Node::builder().listen("tcp://127.0.0.1:0").start();
-        let (a, b) = (start().await.unwrap(), start().await.unwrap());
-        let (at_a, at_b) = (a.spawn(Worker::default()), b.spawn(Worker::default()));
+        let a = start().await.unwrap();
+        let b = start().await.unwrap();
+        let at_a = a.spawn(Worker::default());
+        let at_b = b.spawn(Worker::default());
         a.register("worker", &at_a).unwrap();
         b.register("worker", &at_b).unwrap();
         let (first, second) = tokio::join!(
             tokio::spawn({
-                let (a, address) = (a.clone(), b.address().clone());
+                let a = a.clone();
+                let address = b.address().clone();
                 async move { a.lookup::<Worker>(address, "worker").await.unwrap().seen().await.unwrap() }
             }),
             tokio::spawn({
-                let (b, address) = (b.clone(), a.address().clone());
+                let b = b.clone();
+                let address = a.address().clone();
                 async move { b.lookup::<Worker>(address, "worker").await.unwrap().seen().await.unwrap() }
             }),
         );

@@ -31,7 +31,8 @@ fn tasks() -> usize {
 #[cfg_attr(not(target_os = "linux"), ignore = "needs /proc")]
 fn sockets_and_tasks_are_back_at_their_baseline_after_the_end() {
     isolated(async {
-        let (before, tasks_before) = (sockets(), tasks());
+        let before = sockets();
+        let tasks_before = tasks();
         for round in 0..5 {
             let server = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
             let mut clients = Vec::new();
@@ -94,7 +95,8 @@ fn the_watchdog_sleeps_while_nothing_runs_and_ends_with_the_last_node() {
     isolated(async {
         for shuts_down in [false, true] {
             let node = Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
-            let (actor, before) = (node.spawn(Worker::default()), watchdog_sleeps().await);
+            let actor = node.spawn(Worker::default());
+            let before = watchdog_sleeps().await;
             actor.seen().await.unwrap();
             assert!(watchdog_sleeps().await > before, "a method has not woken it");
             // A caller outside the runtime relies on the watchdog for its deadline, which is far away.

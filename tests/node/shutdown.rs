@@ -20,7 +20,8 @@ use tokio::{net::TcpStream, sync::Semaphore, time::timeout};
 async fn a_shutdown_lets_accepted_calls_finish_and_refuses_new_ones() {
     for listen in TRANSPORTS {
         let (server, client) = pair(listen).await;
-        let (gate, life) = (Arc::new(Semaphore::new(0)), Arc::new(()));
+        let gate = Arc::new(Semaphore::new(0));
+        let life = Arc::new(());
         let actor = Worker { life: life.clone(), ..Worker::gated(&gate) };
         let begun = actor.begun.clone();
         let (local, remote) = place(&server, &client, actor).await;
@@ -30,7 +31,8 @@ async fn a_shutdown_lets_accepted_calls_finish_and_refuses_new_ones() {
             let remote = remote.clone();
             tokio::spawn(async move { remote.wait(number).await })
         };
-        let (running, queued) = (call(1), call(2));
+        let running = call(1);
+        let queued = call(2);
         until(|| begun.load(Ordering::SeqCst) == 1).await;
         // An answer of another actor comes after the call behind was taken in.
         let (_other, fence) = worker(&server, &client).await;
@@ -359,7 +361,8 @@ fn calls_of_a_node_whose_runtime_has_ended_fail_at_once_and_say_so() {
     });
     // Started before the first runtime ends, and awaited on another one.
     let second = runtime();
-    let (hanging, ended) = ({ remote.clone() }, remote.terminated());
+    let hanging = { remote.clone() };
+    let ended = remote.terminated();
     let hanging = second.spawn(async move { hanging.hang().timeout(Duration::from_secs(60)).await });
     let ended = second.spawn(ended);
     second.block_on(async {

@@ -90,7 +90,8 @@ async fn a_node_reports_to_others_unless_its_hook_refuses() {
     let open = network.node().await;
     let closed =
         network.node_with(|builder| builder.authorize(|_, method| !method.name().ends_with("Node::snapshot"))).await;
-    let (visible, hidden) = (open.spawn(Clerk), closed.spawn(Clerk));
+    let visible = open.spawn(Clerk);
+    let hidden = closed.spawn(Clerk);
     let peer = network.node().await;
     let snapshot = peer.snapshot_of(open.id(), &SnapshotRequest::new()).await.unwrap();
     assert_eq!((snapshot.node, snapshot.actors), (open.id().to_string(), 1));
@@ -104,7 +105,8 @@ async fn a_node_reports_to_others_unless_its_hook_refuses() {
 #[tokio::test(start_paused = true)]
 async fn connections_report_their_round_trip_and_their_bytes() {
     let network = Network::seeded(3);
-    let (server, client) = (network.node().await, network.node().await);
+    let server = network.node().await;
+    let client = network.node().await;
     network.latency(Duration::from_millis(20));
     let clerk = server.spawn(Clerk);
     let remote: ActorRef<Clerk> = client.resolve(clerk.id()).unwrap();
@@ -123,7 +125,8 @@ async fn connections_report_their_round_trip_and_their_bytes() {
 #[tokio::test(start_paused = true)]
 async fn every_call_is_counted_on_both_sides() {
     let network = Network::seeded(2);
-    let (server, client) = (network.node().await, network.node().await);
+    let server = network.node().await;
+    let client = network.node().await;
     let clerk = server.spawn(Clerk);
     let remote: ActorRef<Clerk> = client.resolve(clerk.id()).unwrap();
     for _ in 0..200 {
@@ -152,8 +155,10 @@ async fn every_call_is_counted_on_both_sides() {
 #[tokio::test(start_paused = true)]
 async fn an_actor_shows_what_it_runs_and_which_calls_wait_for_it() {
     let node = Node::builder().start().await.unwrap();
-    let (asker, busy) = (node.spawn(Clerk), node.spawn(Clerk));
-    let (own, other) = (asker.clone(), busy.clone());
+    let asker = node.spawn(Clerk);
+    let busy = node.spawn(Clerk);
+    let own = asker.clone();
+    let other = busy.clone();
     let asking = tokio::spawn(async move { own.ask(other, 5).await });
     sleep(Duration::from_millis(10)).await;
     let late = busy.clone();
@@ -179,7 +184,8 @@ async fn an_actor_shows_what_it_runs_and_which_calls_wait_for_it() {
 #[tokio::test(start_paused = true)]
 async fn exits_failures_and_links_are_reported() {
     let node = Node::builder().start().await.unwrap();
-    let (first, second) = (node.spawn(Clerk), node.spawn(Clerk));
+    let first = node.spawn(Clerk);
+    let second = node.spawn(Clerk);
     let _ = snapshot(&node);
     first.join(second.clone()).await.unwrap();
     assert_eq!(node.inspect(first.id()).await.unwrap().links, [second.id().to_string()]);
@@ -201,8 +207,10 @@ async fn exits_failures_and_links_are_reported() {
 #[tokio::test(start_paused = true)]
 async fn a_snapshot_shows_which_actors_call_which_others() {
     let network = Network::seeded(3);
-    let (server, client) = (network.node().await, network.node().await);
-    let (remote, asker) = (server.spawn(Clerk), client.spawn(Clerk));
+    let server = network.node().await;
+    let client = network.node().await;
+    let remote = server.spawn(Clerk);
+    let asker = client.spawn(Clerk);
     let remote: ActorRef<Clerk> = client.resolve(remote.id()).unwrap();
     assert!(snapshot(&client).flows.is_empty());
     asker.ask(remote, 0).await.unwrap();
@@ -217,9 +225,11 @@ async fn a_snapshot_shows_which_actors_call_which_others() {
 #[tokio::test(start_paused = true)]
 async fn one_way_messages_are_shown_with_their_sender_and_counted_once() {
     let network = Network::seeded(4);
-    let (server, client) = (network.node().await, network.node().await);
+    let server = network.node().await;
+    let client = network.node().await;
     let remote = server.spawn(Clerk);
-    let (sender, local) = (client.spawn(Clerk), client.spawn(Clerk));
+    let sender = client.spawn(Clerk);
+    let local = client.spawn(Clerk);
     let remote: ActorRef<Clerk> = client.resolve(remote.id()).unwrap();
     let _ = (snapshot(&client), snapshot(&server));
     for receiver in [&local, &remote] {

@@ -344,7 +344,8 @@ async fn a_stream_keeps_its_actor_alive_if_its_source_has_a_reference() {
     for actor in [&local, &remote] {
         drop(actor.lasting().await.unwrap());
     }
-    let (mut stream, mut ended) = (remote.lasting().await.unwrap(), pin!(local.terminated()));
+    let mut stream = remote.lasting().await.unwrap();
+    let mut ended = pin!(local.terminated());
     drop((local, remote));
     assert!(timeout(Duration::from_secs(60), &mut ended).await.is_err());
     assert_eq!(stream.next().await, Some(Ok(0)));
@@ -488,7 +489,8 @@ async fn a_finished_stream_can_be_read_after_its_node_has_shut_down() {
 
 #[test]
 fn a_stream_is_not_encoded_outside_of_messages() {
-    let (stream, mut buffer) = (Streaming::from_iter([1_u64]), EncodeBuffer::new());
+    let stream = Streaming::from_iter([1_u64]);
+    let mut buffer = EncodeBuffer::new();
     assert!(Postcard::encode(&stream, &mut buffer).is_err());
 }
 

@@ -218,10 +218,12 @@ struct World {
 impl World {
     async fn new(network: &Network) -> Self {
         let nodes: [Node; 2] = network.nodes().await;
-        let (log_of_v1, log_of_v2) = (Arc::default(), Arc::default());
+        let log_of_v1 = Arc::default();
+        let log_of_v2 = Arc::default();
         let shop_of_v1 = nodes[0].spawn(v1::Shop { log: Arc::clone(&log_of_v1) });
         let shop_of_v2 = nodes[1].spawn(v2::Shop { log: Arc::clone(&log_of_v2) });
-        let (old, new) = (nodes[0].resolve(shop_of_v2.id()).unwrap(), nodes[1].resolve(shop_of_v1.id()).unwrap());
+        let old = nodes[0].resolve(shop_of_v2.id()).unwrap();
+        let new = nodes[1].resolve(shop_of_v1.id()).unwrap();
         Self { nodes, shops: (shop_of_v1, shop_of_v2), old, new, log_of_v1, log_of_v2 }
     }
 }
@@ -335,7 +337,8 @@ async fn messages_keep_their_order_while_both_nodes_exchange_schemas() {
     let world = World::new(&network).await;
     let mut expected = Vec::new();
     for number in 0..50 {
-        let (changed, same) = (format!("changed {number}"), format!("same {number}"));
+        let changed = format!("changed {number}");
+        let same = format!("same {number}");
         let order = v1::Order { id: 1, item: changed.clone() };
         world.old.log(order).send().unwrap();
         world.old.note(same.clone()).send().unwrap();
@@ -370,7 +373,8 @@ async fn two_instances_of_a_generic_actor_are_not_mixed_up() {
     }
 
     let [a, b] = Network::seeded(6).nodes().await;
-    let (number, text) = (a.spawn(Cell(7_u32)), a.spawn(Cell("seven".to_owned())));
+    let number = a.spawn(Cell(7_u32));
+    let text = a.spawn(Cell("seven".to_owned()));
     let numbers: ActorRef<Cell<u32>> = b.resolve(number.id()).unwrap();
     let texts: ActorRef<Cell<String>> = b.resolve(text.id()).unwrap();
     numbers.set(8).await.unwrap();

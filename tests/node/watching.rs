@@ -59,13 +59,12 @@ async fn every_kind_of_termination_is_reported_for_local_and_remote_actors() {
             let seen: ActorRef<Worker> = watcher_on.resolve(actor.id()).unwrap();
             let told = Watcher::default().told;
             let watcher = watcher_on.spawn(Watcher { told: told.clone() });
-            let (by_actor, by_reference) = (
-                tokio::spawn({
-                    let (watcher, seen) = (watcher.clone(), seen.clone());
-                    async move { watcher.watch(seen).timeout(Duration::from_secs(3000)).await.unwrap() }
-                }),
-                tokio::spawn(seen.terminated()),
-            );
+            let by_actor = tokio::spawn({
+                let watcher = watcher.clone();
+                let seen = seen.clone();
+                async move { watcher.watch(seen).timeout(Duration::from_secs(3000)).await.unwrap() }
+            });
+            let by_reference = tokio::spawn(seen.terminated());
             sleep(Duration::from_millis(10)).await;
             assert!(!by_actor.is_finished() && !by_reference.is_finished());
             (by_actor, by_reference, told)
@@ -124,7 +123,8 @@ async fn several_watches_each_deliver_once_and_one_that_was_dropped_does_not() {
     for seen in [&local, &remote] {
         let watches: Vec<_> = (0..10)
             .map(|_| {
-                let (watch, told) = (seen.terminated(), told.clone());
+                let watch = seen.terminated();
+                let told = told.clone();
                 tokio::spawn(async move {
                     assert_eq!(watch.await, Terminated::Stopped);
                     told.fetch_add(1, Ordering::SeqCst);
@@ -137,7 +137,8 @@ async fn several_watches_each_deliver_once_and_one_that_was_dropped_does_not() {
         }
         sleep(Duration::from_millis(10)).await;
         // A new watch works like the first one.
-        let (again, told) = (seen.terminated(), told.clone());
+        let again = seen.terminated();
+        let told = told.clone();
         tokio::spawn(async move {
             again.await;
             told.fetch_add(100, Ordering::SeqCst);
@@ -156,10 +157,12 @@ async fn a_watch_begins_when_it_is_asked_for_and_not_when_it_is_awaited() {
     let [a, b] = network.nodes().await;
     let (first, remote) = support::worker(&a, &b).await;
     for seen in [&first, &remote] {
-        let (stopped, panicked) = (a.spawn(Worker::default()), a.spawn(Worker::default()));
+        let stopped = a.spawn(Worker::default());
+        let panicked = a.spawn(Worker::default());
         let of =
             |actor: &ActorRef<Worker>| if seen.is_local() { actor.clone() } else { b.resolve(actor.id()).unwrap() };
-        let (end_of_stopped, end_of_panicked) = (of(&stopped).terminated(), of(&panicked).terminated());
+        let end_of_stopped = of(&stopped).terminated();
+        let end_of_panicked = of(&panicked).terminated();
         of(&stopped).stop().await;
         system(of(&panicked).panic("as asked".into()).await);
         sleep(Duration::from_secs(10)).await;
@@ -185,14 +188,16 @@ async fn the_news_of_an_end_comes_after_all_answers() {
         let remote: ActorRef<Worker> = from.resolve(local.id()).unwrap();
         let answers = Arc::new(AtomicUsize::new(0));
         let ended = tokio::spawn({
-            let (watch, answers) = (remote.terminated(), answers.clone());
+            let watch = remote.terminated();
+            let answers = answers.clone();
             async move { (watch.await, answers.load(Ordering::SeqCst)) }
         });
         sleep(Duration::from_millis(20)).await;
         let calls: Vec<_> = [3_000_000, 10, 100_000, 0]
             .into_iter()
             .map(|length| {
-                let (remote, answers) = (remote.clone(), answers.clone());
+                let remote = remote.clone();
+                let answers = answers.clone();
                 tokio::spawn(async move {
                     assert_eq!(remote.made(length).await.unwrap().len(), length);
                     answers.fetch_add(1, Ordering::SeqCst);
@@ -294,7 +299,8 @@ async fn one_run(seed: u64) {
     for number in 0..8 {
         let (local, remote) = support::worker(&a, &b).await;
         for _ in 0..=random.below(2) {
-            let (watch, id) = (remote.terminated(), number);
+            let watch = remote.terminated();
+            let id = number;
             watches.push((id, tokio::spawn(watch)));
         }
         actors.insert(number, (Some(local), remote, None));

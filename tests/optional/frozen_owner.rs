@@ -25,14 +25,16 @@ impl Tally {
 
 #[tokio::test(start_paused = true)]
 async fn a_frozen_node_wakes_as_the_owner_of_an_entity_that_has_moved_and_loses_no_change() {
-    let (network, store) = (Network::seeded(3), MemoryStore::new());
+    let network = Network::seeded(3);
+    let store = MemoryStore::new();
     let nodes: [Node; 3] = network.cluster(|node| node.entities::<Tally>(store.clone())).await;
     let tallies = nodes.each_ref().map(|node| node.entity::<Tally>("a"));
     for tally in &tallies {
         tally.add(1).await.unwrap();
     }
     let owner = tallies.iter().position(ActorRef::is_local).unwrap();
-    let (stale, other) = (&tallies[owner], &tallies[(owner + 1) % 3]);
+    let stale = &tallies[owner];
+    let other = &tallies[(owner + 1) % 3];
 
     network.freeze(&nodes[owner]);
     sleep(60 * SECOND).await;

@@ -44,11 +44,13 @@ impl Vault {
 
 #[tokio::test(start_paused = true)]
 async fn a_guest_calls_and_watches_only_open_entities_and_operates_none() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let open = Entities::new(store.clone()).open_to_guests();
     let server = network.node_with(|node| node.guests().entities::<Board>(open).entities::<Vault>(store)).await;
     let guest = network.node().await;
-    let (board, vault) = (guest.entity::<Board>("a"), guest.entity::<Vault>("a"));
+    let board = guest.entity::<Board>("a");
+    let vault = guest.entity::<Vault>("a");
     let mut counts = board.count().metadata("user", "anna").live().await.unwrap();
     assert_eq!(counts.next().await.unwrap().unwrap(), (0, 0));
     server.entity::<Board>("a").bump().await.unwrap();
@@ -102,9 +104,11 @@ impl Room {
 
 #[tokio::test(start_paused = true)]
 async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
-    let (network, open) = (Network::seeded(1), Entities::new(MemoryStore::new()).open_to_guests());
+    let network = Network::seeded(1);
+    let open = Entities::new(MemoryStore::new()).open_to_guests();
     let server = network.node_with(|node| node.guests().entities::<Room>(open)).await;
-    let (anna, room) = (network.node().await, server.entity::<Room>("a"));
+    let anna = network.node().await;
+    let room = server.entity::<Room>("a");
     let screen = anna.spawn(Screen);
     anna.entity::<Room>("a").join(screen.clone()).await.unwrap();
     ActorRef::kill(&room).await.unwrap();
@@ -126,9 +130,12 @@ async fn a_stored_callback_reaches_its_guest_and_no_later_one_with_its_id() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has_none_of_the_programs_keys() {
-    let (network, open) = (Network::seeded(1), Entities::new(MemoryStore::new()).open_to_guests());
+    let network = Network::seeded(1);
+    let open = Entities::new(MemoryStore::new()).open_to_guests();
     let server = network.node_with(|node| node.guests().entities::<Room>(open)).await;
-    let (guest, here, screen) = (network.node().await, server.entity::<Room>("a"), server.spawn(Screen));
+    let guest = network.node().await;
+    let here = server.entity::<Room>("a");
+    let screen = server.spawn(Screen);
     assert_eq!(here.slowly().exactly_once().key("order").await, Ok(None));
     here.join(screen.clone()).await.unwrap();
     let reset = async {
@@ -142,11 +149,13 @@ async fn a_call_that_takes_effect_once_gives_its_reference_after_a_reset_and_has
 
 #[tokio::test(start_paused = true)]
 async fn a_guest_that_chooses_the_ids_of_its_calls_neither_blocks_nor_erases_a_key_of_the_program() {
-    let (network, open) = (Network::seeded(1), Entities::new(MemoryStore::new()).open_to_guests());
+    let network = Network::seeded(1);
+    let open = Entities::new(MemoryStore::new()).open_to_guests();
     let server = network.node_with(|node| node.guests().entities::<Board>(open)).await;
-    let (guest, here) = (network.node().await, server.entity::<Board>("a"));
-    let (board, method) =
-        (guest.entity::<Board>("a"), MethodInfo::find("optional::guest_entities::Board::bump").unwrap());
+    let guest = network.node().await;
+    let here = server.entity::<Board>("a");
+    let board = guest.entity::<Board>("a");
+    let method = MethodInfo::find("optional::guest_entities::Board::bump").unwrap();
     for (number, oldest, count) in [(1, 1, 2), (u64::MAX, u64::MAX - 1, 3), (7, u64::MAX, 4)] {
         let mut call = RemoteCall::new(Duration::from_secs(5));
         call.once = Some(OnceId { caller: OnceKey::scoped("", "order").to_bits(), number, oldest });

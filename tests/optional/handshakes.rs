@@ -26,7 +26,8 @@ async fn a_handshake_runs_when_its_connection_is_established_and_gives_it_all_it
     assert_eq!((connection.remote().as_str(), connection.proof()), ("anna", proof()));
     assert_eq!(connection.channel_binding(), Some([7; 32]));
     assert!(connection.keeps_integrity() && connection.has_costly_writes());
-    let (mut sender, mut batch) = (connection.split().1, [Bytes::from("a")].into());
+    let mut sender = connection.split().1;
+    let mut batch = [Bytes::from("a")].into();
     poll_fn(|cx| sender.poll_send(cx, &mut batch)).await.unwrap();
     assert!(batch.is_empty());
     drop(sender);

@@ -124,8 +124,10 @@ fn the_port_of_an_attached_listener_is_free_at_each_restart() {
 
 async fn restart_listeners() {
     for is_pool in [false, true] {
-        let (node, refused) = (node().await, Arc::new(AtomicU32::new(0)));
-        let (address, counted) = (Arc::new(Mutex::new(([127, 0, 0, 1], 0).into())), refused.clone());
+        let node = node().await;
+        let refused = Arc::new(AtomicU32::new(0));
+        let address = Arc::new(Mutex::new(([127, 0, 0, 1], 0).into()));
+        let counted = refused.clone();
         let make = move || listening(address.clone(), counted.clone());
         let child = if is_pool { Child::pool("server", 1, make) } else { Child::new("server", make) };
         let supervisor = Supervisor::builder(Strategy::OneForOne).intensity(1000, SECOND);
@@ -193,7 +195,8 @@ async fn another_node_hears_of_the_end_when_the_stream_is_gone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_shutdown_waits_for_the_tasks_of_an_actor_without_references() {
-    let (node, is_dropped) = (node().await, Arc::new(AtomicBool::new(false)));
+    let node = node().await;
+    let is_dropped = Arc::new(AtomicBool::new(false));
     let held = SlowDrop(is_dropped.clone());
     let task = async move {
         let _held = held;
@@ -209,7 +212,8 @@ async fn an_end_waits_for_a_task_without_an_await_only_as_long_as_for_a_hook() {
     let mut limits = Limits::default();
     limits.hook_time_max = SECOND / 5;
     let node = Node::builder().limits(limits).start().await.unwrap();
-    let ((runs, is_running), (release, released)) = (oneshot::channel(), mpsc::channel::<()>());
+    let (runs, is_running) = oneshot::channel();
+    let (release, released) = mpsc::channel::<()>();
     let actor = node.spawn(owner(&Arc::default(), |ctx| {
         ctx.spawn_task(async move {
             runs.send(()).unwrap();
@@ -225,7 +229,8 @@ async fn an_end_waits_for_a_task_without_an_await_only_as_long_as_for_a_hook() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_takes_no_further_item_of_a_backlog() {
-    let (node, done) = (node().await, Arc::default());
+    let node = node().await;
+    let done = Arc::default();
     let _actor = node.spawn(owner(&done, |ctx| drop(ctx.attach(stream::repeat(400), |me, time| me.work(time)))));
     sleep(SECOND).await;
     let began = Instant::now();
@@ -236,7 +241,8 @@ async fn a_shutdown_takes_no_further_item_of_a_backlog() {
 
 #[tokio::test(start_paused = true)]
 async fn timers_that_overlap_run_while_there_is_a_reference_and_no_longer() {
-    let (node, done) = (node().await, Arc::default());
+    let node = node().await;
+    let done = Arc::default();
     let actor = node.spawn(owner(&done, |ctx| drop([(); 2].map(|()| ctx.call_every(SECOND, |me| me.work(1200))))));
     sleep(SECOND * 27 / 2).await;
     assert_eq!(done.load(SeqCst), 10);
@@ -248,7 +254,8 @@ async fn timers_that_overlap_run_while_there_is_a_reference_and_no_longer() {
 
 #[tokio::test(start_paused = true)]
 async fn the_messages_of_a_timer_do_not_keep_an_actor_alive() {
-    let (node, done) = (node().await, Arc::default());
+    let node = node().await;
+    let done = Arc::default();
     let sends = |_: &mut Owner, ctx: &Context<Owner>| ctx.actor_ref().work(1200).send().unwrap();
     let actor = node.spawn(owner(&done, move |ctx| drop([(); 2].map(|()| ctx.every(SECOND, sends)))));
     sleep(SECOND * 3 / 2).await;
@@ -260,7 +267,9 @@ async fn the_messages_of_a_timer_do_not_keep_an_actor_alive() {
 
 #[tokio::test(start_paused = true)]
 async fn inputs_go_on_while_accepted_work_or_a_new_reference_keeps_an_actor_alive() {
-    let (node, done, ticks) = (node().await, Arc::default(), Arc::new(AtomicU32::new(0)));
+    let node = node().await;
+    let done = Arc::default();
+    let ticks = Arc::new(AtomicU32::new(0));
     let counted = ticks.clone();
     let actor = node.spawn(owner(&done, |ctx| drop(ctx.every(SECOND, move |_, _| _ = counted.fetch_add(1, SeqCst)))));
     actor.step(100).send().unwrap();
@@ -277,23 +286,26 @@ async fn inputs_go_on_while_accepted_work_or_a_new_reference_keeps_an_actor_aliv
 async fn a_shutdown_answers_a_call_that_waits_for_a_timer() {
     let node = node().await;
     let actor = node.spawn(owner(&Arc::default(), |_| ()));
-    let (began, shutdown) = (Instant::now(), async {
+    let began = Instant::now();
+    let shutdown = async {
         sleep(SECOND / 2).await;
         node.shutdown().await;
-    });
+    };
     assert_eq!(tokio::join!(actor.flushed(), shutdown).0, Ok(true));
     assert_eq!(began.elapsed().as_secs(), 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_timer_that_is_due_during_a_shutdown_runs_when_a_reply_waits_for_it() {
-    let (node, (flush, flushed)) = (node().await, oneshot::channel());
+    let node = node().await;
+    let (flush, flushed) = oneshot::channel();
     let actor = node.spawn(owner(&Arc::default(), |ctx| drop(ctx.after(SECOND, |_, _| _ = flush.send(())))));
     actor.work(2000).send().unwrap();
-    let (began, shutdown) = (Instant::now(), async {
+    let began = Instant::now();
+    let shutdown = async {
         sleep(SECOND / 2).await;
         node.shutdown().await;
-    });
+    };
     assert_eq!(tokio::join!(actor.reply_after(flushed), shutdown).0, Ok(true));
     assert_eq!(began.elapsed().as_secs(), 2);
 }
@@ -348,7 +360,9 @@ async fn timers_that_start_the_next_one_do_not_prolong_a_shutdown() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn each_item_that_was_taken_has_run_or_was_reported() {
-    let (node, taken, done) = (node().await, Arc::new(AtomicU32::new(0)), Arc::<AtomicU32>::default());
+    let node = node().await;
+    let taken = Arc::new(AtomicU32::new(0));
+    let done = Arc::<AtomicU32>::default();
     for _ in 0..1000 {
         let counted = taken.clone();
         let items = stream::repeat_with(move || counted.fetch_add(1, SeqCst));
@@ -361,7 +375,9 @@ async fn each_item_that_was_taken_has_run_or_was_reported() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_mailbox_evicts_only_messages() {
-    let (node, done, ticks) = (node().await, Arc::default(), Arc::new(AtomicU32::new(0)));
+    let node = node().await;
+    let done = Arc::default();
+    let ticks = Arc::new(AtomicU32::new(0));
     let [of_every, of_after] = [(); 2].map(|()| ticks.clone());
     let actor = owner(&done, |ctx| {
         ctx.every(SECOND, move |_, _| _ = of_every.fetch_add(1, SeqCst));
@@ -418,7 +434,8 @@ fn a_node_answers_while_the_workers_of_a_pool_take_all_its_threads() {
     {
         let of_server = Builder::new_multi_thread().worker_threads(threads).enable_all().build().unwrap();
         let server = of_server.block_on(Node::builder().listen("tcp://127.0.0.1:0").start()).unwrap();
-        let ((began, mut have_begun), gate) = (tokio::sync::mpsc::unbounded_channel(), Arc::default());
+        let (began, mut have_begun) = tokio::sync::mpsc::unbounded_channel();
+        let gate = Arc::default();
         let released: Arc<std::sync::RwLock<()>> = Arc::clone(&gate);
         let pool = server.spawn_pool(threads, move || Computer { began: began.clone(), released: released.clone() });
         server.register("pool", &pool).unwrap();

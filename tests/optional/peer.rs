@@ -26,7 +26,8 @@ impl Doorman {
 async fn a_method_learns_from_which_node_and_proven_name_its_call_came() {
     let ca = DevelopmentCa::new().unwrap();
     let server = node(&ca, "server").await;
-    let (doorman, other) = (server.spawn(Doorman), server.spawn(Doorman));
+    let doorman = server.spawn(Doorman);
+    let other = server.spawn(Doorman);
     assert_eq!(doorman.who().await.unwrap(), None);
     for name in ["anna", "bert"] {
         let client = node(&ca, name).await;

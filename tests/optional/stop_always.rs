@@ -108,7 +108,8 @@ async fn the_hook_runs_after_a_failed_start_and_its_own_faults_do_not_keep_the_a
         ("hook panics", &[Some(Exit::Panicked)]),
         ("hook hangs", &[Some(Exit::Panicked)]),
     ] {
-        let (terminal, began) = (Terminal { fault, ..Terminal::default() }, Instant::now());
+        let terminal = Terminal { fault, ..Terminal::default() };
+        let began = Instant::now();
         let actor = node.spawn(terminal.clone());
         actor.check(false).await.unwrap_err();
         assert!(began.elapsed() < SECOND && !ActorRef::is_alive(&actor), "{fault}: callers wait for the hook");
@@ -135,7 +136,8 @@ async fn a_kill_runs_the_hook_up_to_its_first_await() {
 
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_waits_for_the_hook_after_a_panic() {
-    let (node, terminal) = (Node::builder().start().await.unwrap(), Terminal::default());
+    let node = Node::builder().start().await.unwrap();
+    let terminal = Terminal::default();
     node.spawn(terminal.clone()).check(false).await.unwrap_err();
     node.shutdown().await;
     assert_eq!(terminal.log(), [Some(Exit::Panicked), None]);
@@ -143,7 +145,8 @@ async fn a_shutdown_waits_for_the_hook_after_a_panic() {
 
 #[tokio::test(start_paused = true)]
 async fn the_next_state_of_a_worker_or_a_child_begins_after_the_hook() {
-    let (node, terminal) = (Node::builder().start().await.unwrap(), Terminal::default());
+    let node = Node::builder().start().await.unwrap();
+    let terminal = Terminal::default();
     let make = {
         let terminal = terminal.clone();
         move || terminal.clone()

@@ -93,7 +93,8 @@ async fn one_actor_is_served_over_seven_transports_at_once() {
     let mut calls = JoinSet::new();
     let mut clients = Vec::new();
     for address in server.addresses() {
-        let (scheme, ledger) = (address.scheme().to_owned(), ledger.clone());
+        let scheme = address.scheme().to_owned();
+        let ledger = ledger.clone();
         let client = place.builder(&scheme).listen(place.address(&scheme, &scheme)).start().await.unwrap();
         clients.push(client.clone());
         let address = address.clone();

@@ -80,7 +80,8 @@ impl Authority {
             Flaw::NotYetValid => self.identity(|params| params.not_before = date_time_ymd(2100, 1, 1)),
             Flaw::OtherAuthority => Self::new().good(),
             Flaw::SelfSigned => {
-                let (params, key) = (params("127.0.0.1"), KeyPair::generate().unwrap());
+                let params = params("127.0.0.1");
+                let key = KeyPair::generate().unwrap();
                 Identity::from_pem(params.self_signed(&key).unwrap().pem(), key.serialize_pem()).unwrap()
             }
             Flaw::OtherName => self.named("10.1.2.3"),

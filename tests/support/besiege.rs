@@ -112,7 +112,9 @@ fn measure<F: Future<Output = Option<()>> + Send + 'static>(
     attack: impl Fn(Target) -> F + Send + Sync + Copy + 'static,
 ) {
     let runtime = |threads| Builder::new_multi_thread().worker_threads(threads).enable_all().build().unwrap();
-    let (serving, calling, attacking): (Runtime, Runtime, Runtime) = (runtime(2), runtime(1), runtime(1));
+    let serving: Runtime = runtime(2);
+    let calling: Runtime = runtime(1);
+    let attacking: Runtime = runtime(1);
     let server = serving.block_on(server.start()).unwrap();
     let victim = server.spawn(Victim);
     let friend = server.spawn(Victim);
@@ -170,7 +172,10 @@ struct Seen {
 impl Seen {
     /// Calls for so long, a thousand times a second at most.
     async fn of(remote: &ActorRef<Victim>, length: Duration) -> Self {
-        let (began, mut times, mut calls, mut memory) = (Instant::now(), Vec::new(), 0, 0);
+        let began = Instant::now();
+        let mut times = Vec::new();
+        let mut calls = 0;
+        let mut memory = 0;
         while began.elapsed() < length {
             let called = Instant::now();
             calls += 1;

@@ -17,7 +17,8 @@ const FOLDER: &str = env!("CARGO_MANIFEST_DIR");
 /// Checks the programs in a folder of this package, and returns their number. `cargo test` with the arguments
 /// `selection` builds their libraries.
 pub(crate) fn check_folder(folder: &str, selection: &[&str]) -> usize {
-    let (libraries, programs) = (libraries(selection), programs(&Path::new(FOLDER).join(folder)));
+    let libraries = libraries(selection);
+    let programs = programs(&Path::new(FOLDER).join(folder));
     let share = programs.len().div_ceil(thread::available_parallelism().unwrap().get());
     let check_all = |programs: &[PathBuf]| programs.iter().filter(|program| !check(program, &libraries)).count();
     let wrong: usize = thread::scope(|scope| {
@@ -72,7 +73,8 @@ fn check(program: &Path, libraries: &[String]) -> bool {
     rustc.args(["--out-dir", env!("CARGO_TARGET_TMPDIR")]).args(libraries);
     let output = rustc.arg(program.strip_prefix(FOLDER).unwrap()).current_dir(FOLDER).output().unwrap();
     assert!(!output.status.success(), "{} compiles", program.display());
-    let (errors, file) = (portable(&String::from_utf8_lossy(&output.stderr)), program.with_extension("stderr"));
+    let errors = portable(&String::from_utf8_lossy(&output.stderr));
+    let file = program.with_extension("stderr");
     if env::var_os("UPDATE_EXPECT").is_some() {
         fs::write(&file, &errors).unwrap();
     }
@@ -89,7 +91,8 @@ fn check(program: &Path, libraries: &[String]) -> bool {
 
 /// Removes what depends on the machine, and the excerpts of other files than the program, which change with each edit.
 fn portable(errors: &str) -> String {
-    let (mut text, mut is_elsewhere) = (String::new(), false);
+    let mut text = String::new();
+    let mut is_elsewhere = false;
     for line in errors.lines() {
         let rest = line.trim_start_matches(|letter: char| letter == ' ' || letter.is_ascii_digit());
         if let Some(place) = rest.strip_prefix("--> ").or_else(|| rest.strip_prefix("::: ")) {

@@ -131,8 +131,10 @@ impl Switch {
 
     /// Returns the two ends of a line, which has the settings for this listener.
     pub(crate) fn line(&self, to: &str) -> [DuplexStream; 2] {
-        let ((dialer, near), (far, acceptor)) = (duplex(1 << 16), duplex(1 << 16));
-        let ((near_in, near_out), (far_in, far_out)) = (split(near), split(far));
+        let (dialer, near) = duplex(1 << 16);
+        let (far, acceptor) = duplex(1 << 16);
+        let (near_in, near_out) = split(near);
+        let (far_in, far_out) = split(far);
         let made_at = Arc::new(Instant::now());
         self.wiring().held.push(Arc::downgrade(&made_at));
         let there = self.clone().pump(to.to_owned(), near_in, far_out, Some(made_at));
@@ -153,7 +155,9 @@ impl Switch {
         const OPERATION: &[u8] = b"Node::service";
         let (sender, mut pieces) = mpsc::unbounded_channel();
         let read = async {
-            let (sender, mut piece, mut left_at) = (sender, Vec::with_capacity(1 << 16), Instant::now());
+            let sender = sender;
+            let mut piece = Vec::with_capacity(1 << 16);
+            let mut left_at = Instant::now();
             while from.read_buf(&mut piece).await.is_ok_and(|length| length > 0) {
                 let wiring = self.wiring();
                 if wiring.hides_services

@@ -93,7 +93,8 @@ impl Transport for Buggy {
 
     async fn connect(&self, address: &Address) -> Result<Box<dyn Connection>, TransportError> {
         let room = if self.bug == Bug::SendHasNoLimit { 1 << 20 } else { 4 };
-        let ((to_server, from_client), (to_client, from_server)) = (mpsc::channel(room), mpsc::channel(room));
+        let (to_server, from_client) = mpsc::channel(room);
+        let (to_client, from_server) = mpsc::channel(room);
         let end = |stream: mpsc::Receiver<Bytes>, sink, is_dialer| {
             let connection = message_connection(stream.map(Ok), sink, "peer").into();
             Box::new(End { bug: self.bug, is_dialer, connection })
@@ -125,7 +126,8 @@ impl Listener for Accepting {
     }
 
     async fn accept(&mut self) -> Result<Box<dyn Connection>, TransportError> {
-        let (bug, incoming) = (self.bug, self.incoming.as_mut().unwrap());
+        let bug = self.bug;
+        let incoming = self.incoming.as_mut().unwrap();
         if bug == Bug::AcceptHangs {
             return pending().await;
         }
@@ -164,7 +166,8 @@ impl Connection for End {
     }
 
     fn split(self: Box<Self>) -> (Box<dyn Receiver>, Box<dyn Sender>) {
-        let (bug, (receiver, sender)) = (self.bug, self.connection.split());
+        let bug = self.bug;
+        let (receiver, sender) = self.connection.split();
         let sender = BuggySender { bug, sender: Some(sender), first_waker: None, buffer: VecDeque::new() };
         (Box::new(BuggyReceiver { bug, receiver, received: 0 }), Box::new(sender))
     }

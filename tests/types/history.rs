@@ -229,7 +229,8 @@ impl Serialize for Secret {
 
 #[test]
 fn a_scope_is_not_kept_at_the_cost_of_another_field() {
-    let (scoped, secret) = (address("[fe80::1%3]:80"), Secret("word".into()));
+    let scoped = address("[fe80::1%3]:80");
+    let secret = Secret("word".into());
     assert_arrives((address("[::1]:80"), secret.clone()));
     assert!(send(&(scoped, secret.clone())).is_err());
     assert!(send(&(scoped, Lowered("A".into()), secret)).is_err());

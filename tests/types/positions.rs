@@ -91,7 +91,8 @@ async fn two_nodes() -> (Network, [Node; 2]) {
 #[tokio::test(start_paused = true)]
 async fn a_remote_call_gives_what_a_local_one_does_or_is_refused_before_it_runs() {
     let (_network, [here, there]) = two_nodes().await;
-    let (local, kept) = (here.spawn(Keeper::default()), there.spawn(Keeper::default()));
+    let local = here.spawn(Keeper::default());
+    let kept = there.spawn(Keeper::default());
     let remote = ActorRef::<Keeper>::resolve(&here, *kept.id()).unwrap();
     for value in specimens(1, 400) {
         let sent = remote.keep(7, value.clone(), "after".into()).await;
@@ -128,7 +129,8 @@ async fn items_arrive_until_one_is_refused() {
 #[tokio::test(start_paused = true)]
 async fn references_and_streams_in_a_value_with_names_are_sent_once() {
     let (_network, [here, there]) = two_nodes().await;
-    let (lent, kept) = (here.spawn(Keeper::default()), there.spawn(Keeper::default()));
+    let lent = here.spawn(Keeper::default());
+    let kept = there.spawn(Keeper::default());
     let remote = ActorRef::<Keeper>::resolve(&here, *kept.id()).unwrap();
     for _ in 0..2 {
         let parcel = Parcel::Labelled(Streaming::from_iter(1..=3), lent.clone(), "label".into());

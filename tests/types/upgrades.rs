@@ -128,13 +128,14 @@ mod v2 {
 async fn fields_and_parameters_are_added_removed_and_renamed_around_values_with_names() {
     let network = Network::seeded(38);
     let [old, new] = network.nodes().await;
-    let (old_shop, new_shop) = (old.spawn(v1::Shop::default()), new.spawn(v2::Shop::default()));
+    let old_shop = old.spawn(v1::Shop::default());
+    let new_shop = new.spawn(v2::Shop::default());
     let from_old = ActorRef::<v1::Shop>::resolve(&old, *new_shop.id()).unwrap();
     let from_new = ActorRef::<v2::Shop>::resolve(&new, *old_shop.id()).unwrap();
     // Without the extra, an order is compact.
     for extra in [Some(json!({ "a": [1, null] })), None] {
-        let (order, event) =
-            (v1::Order { id: 7, name: Some("tea".into()), extra: extra.clone() }, v1::Event::Paid { sum: 3 });
+        let order = v1::Order { id: 7, name: Some("tea".into()), extra: extra.clone() };
+        let event = v1::Event::Paid { sum: 3 };
         assert_eq!(from_old.echo(order.clone(), event.clone()).await, Ok((order, event)));
 
         let order = v2::Order { gift: true, extra, title: Some("tea".into()), id: 7 };

@@ -15,7 +15,9 @@ use crate::{
 
 #[test]
 fn what_survives_json_or_cbor_arrives_equal_and_nothing_arrives_changed() {
-    let (mut random, mut arrived, mut refused) = (Random::seeded(38), HashSet::new(), 0);
+    let mut random = Random::seeded(38);
+    let mut arrived = HashSet::new();
+    let mut refused = 0;
     for _ in 0..4000 {
         let value: Specimen = random.any();
         for sent in [value.send_alone(), send(&value)] {
@@ -84,7 +86,8 @@ fn a_value_without_bytes_leaves_the_next_one_alone() {
     let mut out = EncodeBuffer::new();
     Postcard::encode(&PhantomData::<Point>, &mut out).unwrap();
     Postcard::encode(&json!([1]), &mut out).unwrap();
-    let (mut input, context) = (out.into_bytes(), DecodeContext::new(()));
+    let mut input = out.into_bytes();
+    let context = DecodeContext::new(());
     assert_eq!(Postcard::decode(&mut input, &context), Ok(PhantomData::<Point>));
     assert_eq!(Postcard::decode(&mut input, &context), Ok(json!([1])));
 }
@@ -98,7 +101,9 @@ fn bytes_that_look_like_a_value_with_names_arrive_as_bytes() {
 
 #[test]
 fn damaged_values_with_names_never_panic() {
-    let (mut random, context, mut refused) = (Random::seeded(3), DecodeContext::new(()), 0);
+    let mut random = Random::seeded(3);
+    let context = DecodeContext::new(());
+    let mut refused = 0;
     for _ in 0..3000 {
         let Ok(bytes) = encode(&random.any::<Specimen>()) else { continue };
         if Postcard::is_named(&bytes) {

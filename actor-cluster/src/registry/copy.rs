@@ -151,7 +151,8 @@ impl Copy {
         let mut at = if is_remembered { known } else { Progress { reached: 0, as_of: now.as_of } };
         let removed = self.removed.iter().filter(|(version, _)| *version > at.as_of).copied().collect();
         let mut entries = self.entries.range(at.reached.saturating_add(1)..).peekable();
-        let (mut added, mut length) = (Vec::new(), 0);
+        let mut added = Vec::new();
+        let mut length = 0;
         while length < WINDOW_LENGTH
             && let Some((number, entry)) = entries.next()
         {
@@ -255,7 +256,8 @@ fn put(index: &mut Index, node: NodeId, entry: &Entry) {
 }
 
 fn take(index: &mut Index, node: NodeId, entry: &Entry) {
-    let (key, actor) = ((entry.kind, Arc::from(entry.key.as_str())), ActorId::new(node, entry.instance));
+    let key = (entry.kind, Arc::from(entry.key.as_str()));
+    let actor = ActorId::new(node, entry.instance);
     index.note_change(entry.kind, &key.1, actor);
     let Some(actors) = index.actors.get_mut(&key) else { return };
     if let Some(count) = actors.get_mut(&actor) {
@@ -272,7 +274,8 @@ fn take(index: &mut Index, node: NodeId, entry: &Entry) {
 /// Splits a list into pieces that each fit into a packet.
 pub(super) fn pieces<T>(list: Vec<T>, length_of: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut pieces = Vec::new();
-    let (mut piece, mut length) = (Vec::new(), 0);
+    let mut piece = Vec::new();
+    let mut length = 0;
     for item in list {
         let more = length_of(&item);
         if length + more > PACKET_LENGTH && !piece.is_empty() {

@@ -183,7 +183,8 @@ impl Directory {
     /// Returns the own changes for all members. If they could not take in that many at once, returns just a summary.
     pub(crate) fn take_changes(&mut self) -> Vec<Packet> {
         let version = self.own_version();
-        let (unsent, mut after) = (std::mem::take(&mut self.unsent), std::mem::replace(&mut self.sent, version));
+        let unsent = std::mem::take(&mut self.unsent);
+        let mut after = std::mem::replace(&mut self.sent, version);
         let is_all = unsent.len() as u64 == version - after;
         if !is_all || unsent.iter().map(Change::length).sum::<usize>() > WINDOW_LENGTH {
             return vec![self.told(self.load(self.own).load)];

@@ -291,7 +291,8 @@ impl Registry {
             return Err(SystemError::Overloaded { what: what.into() });
         }
         let mut entry = Entry { kind, key: key.into(), instance: id.instance() };
-        let (mut ended, shared) = (actor.terminated(), self.shared.clone());
+        let mut ended = actor.terminated();
+        let shared = self.shared.clone();
         // An actor that ends after this check is entered, and the task that waits for its end removes it again.
         let is_over = Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop())).is_ready();
         let starting_life = if kind == Kind::Group { StartJoins::starting_life(actor) } else { None };

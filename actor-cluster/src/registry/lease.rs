@@ -114,7 +114,8 @@ impl Registry {
         if entered.is_err() {
             lease.release().await;
         } else {
-            let (shared, actor) = (self.shared().clone(), *actor.id());
+            let shared = self.shared().clone();
+            let actor = *actor.id();
             self.shared().change(|state| {
                 state.leases += 1;
                 state.to_watch.push(Box::pin(keep_name(shared, lease, name, actor)));
@@ -242,7 +243,8 @@ impl Lease {
         if let Some(error) = &self.failure
             && let Some(line) = self.failure_lines.admit(())
         {
-            let (id, error) = (OneLine(&self.id), OneLine(error));
+            let id = OneLine(&self.id);
+            let error = OneLine(error);
             tracing::warn!(%error, skipped = line.skipped, "the lease of {id} could not be renewed");
         }
     }
@@ -341,7 +343,8 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
             return Duration::ZERO;
         }
         let actor = self.registry.node().spawn(actor);
-        let (mut ended, mut claim) = (actor.terminated(), None::<Claim>);
+        let mut ended = actor.terminated();
+        let mut claim = None::<Claim>;
         let mut poll_end = || Pin::new(&mut ended).poll(&mut Context::from_waker(Waker::noop()));
         while self.is_offered() && self.lease.is_held() {
             if let Poll::Ready(how) = poll_end() {

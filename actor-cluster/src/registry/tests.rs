@@ -45,8 +45,9 @@ fn exchange(from: (&mut Directory, NodeId), to: (&mut Directory, NodeId), packet
 /// A node that has missed a change asks for all entries, including those of nodes other than the one that it asks.
 #[test]
 fn a_copy_that_missed_a_change_fetches_all_entries_from_any_node_that_has_them() {
-    let (mut first, mut second, mut third) =
-        (Directory::new(node(1)), Directory::new(node(2)), Directory::new(node(3)));
+    let mut first = Directory::new(node(1));
+    let mut second = Directory::new(node(2));
+    let mut third = Directory::new(node(3));
     for instance in 1..=500 {
         first.add(entry(Kind::Group, "workers", instance)).unwrap();
     }
@@ -73,10 +74,12 @@ fn a_copy_that_missed_a_change_fetches_all_entries_from_any_node_that_has_them()
 
 #[test]
 fn of_two_claims_that_of_the_smaller_id_holds() {
-    let (mut first, mut second) = (Directory::new(node(1)), Directory::new(node(2)));
+    let mut first = Directory::new(node(1));
+    let mut second = Directory::new(node(2));
     first.add(entry(Kind::Name, "king", 10)).unwrap();
     second.add(entry(Kind::Name, "king", 20)).unwrap();
-    let (of_first, of_second) = (first.take_changes(), second.take_changes());
+    let of_first = first.take_changes();
+    let of_second = second.take_changes();
     for packet in of_first {
         exchange((&mut first, node(1)), (&mut second, node(2)), packet);
     }
@@ -98,7 +101,8 @@ fn of_two_claims_that_of_the_smaller_id_holds() {
 /// A node that has just started claims a name that another one has. Its id is smaller, and its copy is still empty.
 #[test]
 fn a_claim_of_a_node_that_has_not_caught_up_loses() {
-    let (mut newcomer, mut holder) = (Directory::new(node(1)), Directory::new(node(2)));
+    let mut newcomer = Directory::new(node(1));
+    let mut holder = Directory::new(node(2));
     holder.catch_up();
     holder.add(entry(Kind::Name, "king", 20)).unwrap();
     newcomer.add(entry(Kind::ProvisionalName, "king", 10)).unwrap();
@@ -174,7 +178,8 @@ fn no_bytes_of_a_peer_make_a_directory_panic() {
 /// change.
 #[test]
 fn a_full_directory_is_copied_piece_by_piece() {
-    let (mut first, mut second) = (Directory::new(node(1)), Directory::new(node(2)));
+    let mut first = Directory::new(node(1));
+    let mut second = Directory::new(node(2));
     for instance in 0..ENTRIES_MAX as u64 {
         first.add(entry(Kind::Group, &format!("{:0>200}", instance % 9), instance)).unwrap();
     }
@@ -204,7 +209,8 @@ fn a_full_directory_is_copied_piece_by_piece() {
 /// While missing entries are on their way, further changes that cannot be applied do not cause another request.
 #[test]
 fn missing_entries_are_requested_only_once() {
-    let (mut first, mut second) = (Directory::new(node(1)), Directory::new(node(2)));
+    let mut first = Directory::new(node(1));
+    let mut second = Directory::new(node(2));
     first.add(entry(Kind::Group, "workers", 0)).unwrap();
     drop(first.take_changes());
     let now = Instant::now();
@@ -232,7 +238,8 @@ fn copies_become_the_same_whatever_was_lost() {
         let mut all = [1, 2, 3].map(|number| Directory::new(node(number)));
         let mut queue = VecDeque::new();
         for round in 0..120 {
-            let (is_lossy, writer) = (round < 80, random.random_range(0..3));
+            let is_lossy = round < 80;
+            let writer = random.random_range(0..3);
             for _ in 0..if is_lossy { random.random_range(0..60) } else { 0 } {
                 let key = format!("{:0>90}", random.random_range(0..7));
                 let instance = random.random_range(0..40);

@@ -104,9 +104,11 @@ const SECOND: Duration = Duration::from_secs(1);
 
 #[tokio::test(start_paused = true)]
 async fn a_name_in_a_store_has_one_holder_even_when_the_network_is_divided() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let nodes = cluster(&network).await;
-    let (lines, count) = ([(); 3].map(|()| Line::to(&store)), Arc::default());
+    let lines = [(); 3].map(|()| Line::to(&store));
+    let count = Arc::default();
     let actors = [0, 1, 2].map(|n: usize| nodes[n].spawn(Only::new(&count)));
     let claim = async |n: usize| Registry::of(&nodes[n]).unwrap().claim_in(lines[n].clone(), "only", &actors[n]).await;
     let first = claim(0).await.unwrap();
@@ -143,9 +145,11 @@ async fn a_name_in_a_store_has_one_holder_even_when_the_network_is_divided() {
 #[tokio::test(start_paused = true)]
 async fn a_singleton_in_a_store_runs_at_most_once_whatever_is_cut_off() {
     for seed in 0..6 {
-        let (network, store) = (Network::seeded(seed), MemoryStore::new());
+        let network = Network::seeded(seed);
+        let store = MemoryStore::new();
         let nodes = cluster(&network).await;
-        let (lines, count) = ([(); 3].map(|()| Line::to(&store)), Arc::<AtomicUsize>::default());
+        let lines = [(); 3].map(|()| Line::to(&store));
+        let count = Arc::<AtomicUsize>::default();
         let offer = |n: usize| {
             let count = count.clone();
             Registry::of(&nodes[n]).unwrap().singleton_in(lines[n].clone(), "only", move || Only::new(&count))
@@ -164,7 +168,8 @@ async fn a_singleton_in_a_store_runs_at_most_once_whatever_is_cut_off() {
         };
         watch(SECOND * 2).await;
         for round in 0..4 {
-            let (one, other) = ((seed + round) as usize % 3, (seed / 3 + round) as usize % 3);
+            let one = (seed + round) as usize % 3;
+            let other = (seed / 3 + round) as usize % 3;
             lines[one].cut(true);
             if one != other {
                 network.partition(&nodes[one], &nodes[other]);
@@ -185,7 +190,8 @@ async fn a_singleton_in_a_store_runs_at_most_once_whatever_is_cut_off() {
 
 #[tokio::test(start_paused = true)]
 async fn a_singleton_in_a_store_moves_to_the_last_node_that_is_left() {
-    let (network, store) = (Network::seeded(1), MemoryStore::new());
+    let network = Network::seeded(1);
+    let store = MemoryStore::new();
     let nodes = cluster(&network).await;
     let count = Arc::<AtomicUsize>::default();
     let offer = |node: &Node| {

@@ -327,7 +327,8 @@ async fn a_discovery_is_asked_for_its_name_at_each_dial() {
         }
     }
     let first = Node::builder().listen("tcp://127.0.0.1:0").join(NOTHING).start().await.unwrap();
-    let (contact, gave_name) = (first.address().clone(), Arc::<AtomicBool>::default());
+    let contact = first.address().clone();
+    let gave_name = Arc::<AtomicBool>::default();
     let discovery = Learning { contact, has_name: AtomicBool::new(false), gave_name: gave_name.clone() };
     let second = Node::builder().listen("tcp://127.0.0.1:0").discover(discovery).start().await.unwrap();
     all_see(&[first, second], 2, Duration::from_secs(30)).await;

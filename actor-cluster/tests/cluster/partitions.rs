@@ -41,7 +41,8 @@ fn together(shape: u64, one: usize, other: usize) -> bool {
 #[tokio::test(start_paused = true)]
 async fn partitions_of_any_shape_heal_and_nothing_runs_twice() {
     let seeds = actor_testkit::seeds(12);
-    let (mut longest_call, mut longest_view) = (Duration::ZERO, Duration::ZERO);
+    let mut longest_call = Duration::ZERO;
+    let mut longest_view = Duration::ZERO;
     for seed in seeds.clone() {
         let network = Network::seeded(seed);
         network.latency(Duration::from_millis(1));

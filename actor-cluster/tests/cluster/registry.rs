@@ -94,7 +94,8 @@ async fn a_group_has_those_that_have_joined_as_often_as_they_have() {
     for actor in [&remote, &second] {
         let error = a.join(&CROWD, actor).unwrap_err();
         assert!(matches!(error, SystemError::WrongNode { .. }), "{error:?}");
-        let (id, node) = (second.id(), nodes[1].id());
+        let id = second.id();
+        let node = nodes[1].id();
         let expected = format!("no actor {id} of this node: it lives on node {node}, and must be registered there");
         assert_eq!(error.to_string(), expected);
         assert!(!a.leave(&CROWD, actor));
@@ -122,7 +123,8 @@ async fn an_actor_that_has_ended_gets_no_name_and_into_no_group() {
     let network = Network::seeded(9);
     let nodes = nodes::<2>(&network).await;
     let [registry, other] = registries(&nodes);
-    let (dead, living) = (nodes[0].spawn(Listener::default()), nodes[0].spawn(Listener::default()));
+    let dead = nodes[0].spawn(Listener::default());
+    let living = nodes[0].spawn(Listener::default());
     dead.stop().await;
     let refused =
         |error: SystemError| matches!(&error, SystemError::UnknownActor { actor } if **actor == *dead.id().to_string());
@@ -154,7 +156,8 @@ async fn events_and_listings_are_streams() {
     let network = Network::seeded(8);
     let nodes = nodes::<2>(&network).await;
     let [registry, _] = registries(&nodes);
-    let (mut listing, mut events) = (registry.listing(&CROWD), nodes[0].cluster().events());
+    let mut listing = registry.listing(&CROWD);
+    let mut events = nodes[0].cluster().events();
     assert_eq!(next(&mut listing).await, Some(Vec::new()));
     assert!(matches!(next(&mut events).await, Some(ClusterEvent::Snapshot(view)) if view.members().len() == 2));
     let listener = nodes[0].spawn(Listener::default());
@@ -440,7 +443,8 @@ async fn a_group_and_a_name_can_belong_to_a_protocol() {
     let network = Network::seeded(5);
     let nodes = nodes::<2>(&network).await;
     let registries = registries(&nodes);
-    let (listener, counter) = (nodes[0].spawn(Listener::default()), nodes[1].spawn(Counter::default()));
+    let listener = nodes[0].spawn(Listener::default());
+    let counter = nodes[1].spawn(Counter::default());
     registries[0].join(&HEARERS, &(&listener).into()).unwrap();
     registries[1].join(&HEARERS, &(&counter).into()).unwrap();
     let _claim = registries[0].claim("hearer", &ActorRef::<dyn Hears>::from(&listener)).unwrap();

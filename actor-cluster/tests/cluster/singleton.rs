@@ -106,7 +106,8 @@ async fn until_it_runs(nodes: &[Node], most: Duration) -> usize {
 #[tokio::test(start_paused = true)]
 async fn one_node_of_a_majority_has_the_singleton_and_a_minority_has_none() {
     for seed in actor_testkit::seeds(5) {
-        let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
+        let network = Network::seeded(seed);
+        let schedulers = Schedulers::default();
         let nodes = nodes(&network, 5).await;
         let offers: Vec<_> = nodes.iter().map(|node| offer(node, 5, &schedulers)).collect();
         let first = until_it_runs(&nodes, Duration::from_secs(10)).await;
@@ -140,7 +141,8 @@ async fn one_node_of_a_majority_has_the_singleton_and_a_minority_has_none() {
 async fn a_singleton_runs_on_the_only_member_that_offers_to_run_it() {
     for seed in 0..4 {
         for host in 0..3 {
-            let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
+            let network = Network::seeded(seed);
+            let schedulers = Schedulers::default();
             let nodes = nodes(&network, 3).await;
             let offered = offer(&nodes[host], 3, &schedulers);
             assert_eq!(until_it_runs(&nodes, Duration::from_secs(8)).await, host, "seed {seed}");
@@ -154,7 +156,8 @@ async fn a_singleton_runs_on_the_only_member_that_offers_to_run_it() {
 async fn members_that_cannot_reach_each_other_never_run_two_singletons_at_once() {
     let mut longest = Duration::ZERO;
     for seed in actor_testkit::seeds(9) {
-        let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
+        let network = Network::seeded(seed);
+        let schedulers = Schedulers::default();
         network.latency(Duration::from_millis(1 + seed % 40));
         network.jitter(Duration::from_millis(3));
         let nodes = nodes(&network, 5).await;
@@ -183,7 +186,8 @@ async fn members_that_cannot_reach_each_other_never_run_two_singletons_at_once()
 async fn a_rolling_restart_interrupts_a_singleton_for_less_than_a_fifth_of_the_time() {
     for seed in actor_testkit::seeds(6) {
         let size = [3, 5][seed as usize % 2];
-        let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
+        let network = Network::seeded(seed);
+        let schedulers = Schedulers::default();
         network.latency(Duration::from_millis(1));
         let mut nodes = nodes(&network, size).await;
         let mut offers: Vec<_> = nodes.iter().map(|node| Some(offer(node, size, &schedulers))).collect();
@@ -209,7 +213,8 @@ async fn a_rolling_restart_interrupts_a_singleton_for_less_than_a_fifth_of_the_t
 #[tokio::test(start_paused = true)]
 async fn looking_up_a_singleton_after_its_node_crashed_finds_the_new_instance() {
     for seed in 0..6 {
-        let (network, schedulers) = (Network::seeded(seed), Schedulers::default());
+        let network = Network::seeded(seed);
+        let schedulers = Schedulers::default();
         let nodes = nodes(&network, 3).await;
         let _offers: Vec<_> = nodes.iter().map(|node| offer(node, 3, &schedulers)).collect();
         let host = until_it_runs(&nodes, Duration::from_secs(10)).await;
@@ -226,7 +231,8 @@ async fn looking_up_a_singleton_after_its_node_crashed_finds_the_new_instance() 
 /// The host withdraws its offer while a method runs. The next host waits for that method, however long it takes.
 #[tokio::test(start_paused = true)]
 async fn a_singleton_that_is_busy_ends_before_the_next_one_starts() {
-    let (network, schedulers) = (Network::seeded(1), Schedulers::default());
+    let network = Network::seeded(1);
+    let schedulers = Schedulers::default();
     let nodes = nodes(&network, 3).await;
     let mut offers: Vec<_> = nodes.iter().map(|node| Some(offer(node, 3, &schedulers))).collect();
     let host = until_it_runs(&nodes, Duration::from_secs(10)).await;

@@ -63,7 +63,8 @@ async fn two_that_name_each_other_meet_in_either_order_and_start_actors_on_each_
                 side("node1", "tcp://127.0.0.1:0", "node0", Some(&address)).await
             }
         );
-        let (first, second) = (first.unwrap(), second.unwrap());
+        let first = first.unwrap();
+        let second = second.unwrap();
         assert_eq!((first.actor_count(), second.actor_count()), (1, 1));
         tokio::join!(first.shutdown(), second.shutdown());
     }

@@ -149,7 +149,8 @@ async fn calls_to_a_member_that_cannot_be_reached_fail_with_the_reason() {
 async fn a_node_that_has_left_answers_calls_until_it_ends() {
     let network = Network::seeded(5);
     let [a, b] = nodes::<2>(&network).await;
-    let (worker, slow) = (b.spawn(Worker), b.spawn(Worker));
+    let worker = b.spawn(Worker);
+    let slow = b.spawn(Worker);
     let [from_a, slow]: [ActorRef<Worker>; 2] = [&worker, &slow].map(|worker| a.resolve(worker.id()).unwrap());
     let state = |view: &ClusterView| view.departed().iter().rfind(|gone| gone.id() == b.id()).map(|gone| gone.state());
     b.cluster().leave().await;
@@ -198,7 +199,8 @@ async fn a_node_that_leaves_while_actors_are_started_on_it_refuses_or_completes_
         let [a, b] = nodes::<2>(&network).await;
         let starts: Vec<_> = (0..8_u64)
             .map(|number| {
-                let (node, id) = (a.clone(), b.id());
+                let node = a.clone();
+                let id = b.id();
                 tokio::spawn(async move {
                     sleep(Duration::from_millis(number * 3)).await;
                     node.spawn_on(id, Worker::spawn_create(Duration::from_millis(number * 2))).await
@@ -232,7 +234,8 @@ async fn a_partition_at_any_moment_of_a_claim_leaves_one_holder() {
             .iter()
             .zip(&actors)
             .map(|(registry, actor)| {
-                let (registry, actor) = (registry.clone(), actor.clone());
+                let registry = registry.clone();
+                let actor = actor.clone();
                 tokio::spawn(async move {
                     sleep(Duration::from_millis(actor.id().instance() % 3 + seed % 5)).await;
                     registry.claim("king", &actor)
@@ -267,7 +270,8 @@ async fn of_claims_on_one_node_at_once_one_succeeds() {
     for round in 0..200 {
         let claims: Vec<_> = (0..4)
             .map(|_| {
-                let (node, registry) = (node.clone(), registry.clone());
+                let node = node.clone();
+                let registry = registry.clone();
                 tokio::task::spawn_blocking(move || {
                     let actor = node.spawn(Worker);
                     (registry.claim(format!("king {round}"), &actor), actor)
@@ -309,7 +313,8 @@ async fn cluster_futures_can_be_dropped_at_every_poll() {
     let [first, second] = [&a, &b].map(|node| Registry::of(node).unwrap());
     // Something happens all the time.
     let writer = tokio::spawn({
-        let (node, registry) = (b.clone(), second.clone());
+        let node = b.clone();
+        let registry = second.clone();
         async move {
             loop {
                 let actor = node.spawn(Worker);
@@ -318,7 +323,8 @@ async fn cluster_futures_can_be_dropped_at_every_poll() {
             }
         }
     });
-    let (mut events, mut listing) = (a.cluster().events(), first.listing(&CROWD));
+    let mut events = a.cluster().events();
+    let mut listing = first.listing(&CROWD);
     at_every_poll(async |polls| {
         let counted = |view: &ClusterView| view.members().len() == 2;
         poll_then_drop(polls, a.cluster().wait_until(counted, Duration::from_secs(1))).await

@@ -29,8 +29,10 @@ impl Balancer {
     async fn start(choose: fn(usize) -> usize) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let (backends, connections) = (Arc::<Mutex<Vec<String>>>::default(), Arc::<Mutex<JoinSet<()>>>::default());
-        let (all, open) = (backends.clone(), connections.clone());
+        let backends = Arc::<Mutex<Vec<String>>>::default();
+        let connections = Arc::<Mutex<JoinSet<()>>>::default();
+        let all = backends.clone();
+        let open = connections.clone();
         let task = tokio::spawn(async move {
             for number in 0.. {
                 let (mut client, _) = listener.accept().await.unwrap();
@@ -144,7 +146,9 @@ async fn a_node_that_is_restarted_behind_a_published_port_is_replaced() {
 
 #[tokio::test]
 async fn members_behind_published_ports_join_through_a_load_balancer() {
-    let (service, mut ports, mut nodes) = (Balancer::start(|number| number).await, Vec::new(), Vec::new());
+    let service = Balancer::start(|number| number).await;
+    let mut ports = Vec::new();
+    let mut nodes = Vec::new();
     for _ in 0..3 {
         let port = Balancer::start(|_| 0).await;
         let published = format!("tcp://127.0.0.1:{}", port.port);
@@ -203,10 +207,12 @@ impl Shelf {
 #[tokio::test]
 async fn a_relayed_peer_passes_on_addresses_of_this_machine() {
     let listening = async || Node::builder().listen("tcp://127.0.0.1:0").start().await.unwrap();
-    let (hub, server) = (listening().await, listening().await);
+    let hub = listening().await;
+    let server = listening().await;
     hub.register("shelf", &hub.spawn(Shelf(None, None))).unwrap();
     server.register("echo", &server.spawn(Echo)).unwrap();
-    let (giver, taker) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let giver = Node::builder().start().await.unwrap();
+    let taker = Node::builder().start().await.unwrap();
     let own = giver.spawn(Shelf(None, Some(giver.lookup(server.address(), "echo").await.unwrap())));
     giver.lookup::<Shelf>(hub.address(), "shelf").await.unwrap().swap(Some(own)).await.unwrap();
 

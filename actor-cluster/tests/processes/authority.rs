@@ -31,7 +31,8 @@ impl Authority {
             params.distinguished_name.push(DnType::CommonName, format!("{kind} {}", folder.path().display()));
             params
         };
-        let (root_key, key) = (KeyPair::generate().unwrap(), KeyPair::generate().unwrap());
+        let root_key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate().unwrap();
         let root = params("root").self_signed(&root_key).unwrap().pem();
         let intermediate = params("issuer").signed_by(&key, &Issuer::new(params("root"), root_key)).unwrap().pem();
         Self { root, intermediate, issuer: Issuer::new(params("issuer"), key), folder }

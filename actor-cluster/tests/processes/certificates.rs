@@ -45,7 +45,8 @@ async fn members_announce_the_host_name_on_which_they_listen() {
 async fn members_that_listen_on_all_addresses_announce_what_they_advertise() {
     let ca = Authority::new();
     for scheme in SECURE {
-        let (listen, advertise) = (format!("{scheme}://0.0.0.0:0"), format!("{scheme}://localhost:0"));
+        let listen = format!("{scheme}://0.0.0.0:0");
+        let advertise = format!("{scheme}://localhost:0");
         let nodes = three(|_| ca.node(&["localhost"]).listen(&listen).advertise(&advertise)).await;
         assert_eq!(nodes[2].cluster().view().get(nodes[1].id()).unwrap().addresses(), nodes[1].addresses());
         assert!(nodes[1].address().as_str().starts_with(&format!("{scheme}://localhost:")));
@@ -78,7 +79,8 @@ async fn discovery_accepts_the_name_of_the_service_at_ip_addresses() {
 
 #[tokio::test]
 async fn a_known_node_is_verified_by_its_own_name_at_an_ip_address() {
-    let (ca, other) = (Authority::new(), Authority::new());
+    let ca = Authority::new();
+    let other = Authority::new();
     for scheme in SECURE {
         let listen = format!("{scheme}://127.0.0.1:0");
         let server = ca.node(&["*.shop.test"]).name("one.shop.test").listen(&listen).start().await.unwrap();

@@ -119,8 +119,10 @@ async fn an_error_names_the_variable() {
     ];
     let good = with(ca.variables("node", &["localhost"]), &more);
     start(good.clone()).await;
-    let (text, other_key) = (ca.file("text", "a password\n"), ca.file("other", ca.issue(&["other"]).1));
-    let (numeric, long) = (ca.file("numeric", ca.issue(&["127.0.0.1"]).0), "x=".repeat(600));
+    let text = ca.file("text", "a password\n");
+    let other_key = ca.file("other", ca.issue(&["other"]).1);
+    let numeric = ca.file("numeric", ca.issue(&["127.0.0.1"]).0);
+    let long = "x=".repeat(600);
     let key = ca.issue(&["other"]).1;
     let wrong: [(&str, &[Option<&str>]); 17] = [
         ("LISTEN", &[None, Some(""), Some(","), Some("0.0.0.0:1"), Some("tls://a"), Some("tsl://a:1")]),
@@ -207,7 +209,8 @@ async fn a_secret_is_the_same_in_each_notation() {
 #[tokio::test]
 async fn renewed_files_apply_to_the_next_connection_once_they_are_complete() {
     for scheme in SECURE {
-        let (old, new) = (Authority::new(), Authority::new());
+        let old = Authority::new();
+        let new = Authority::new();
         let listen = format!("{scheme}://localhost:0");
         let server = start(with(old.variables("node", &["localhost"]), &[("LISTEN", Some(&listen))])).await;
         let admits =
@@ -225,7 +228,8 @@ async fn renewed_files_apply_to_the_next_connection_once_they_are_complete() {
 #[ignore = "needs openssl"]
 async fn keys_in_each_encoding_of_cert_manager_are_read() {
     let ca = Authority::new();
-    let (key, certificate) = (ca.file("key", ""), ca.file("certificate", ""));
+    let key = ca.file("key", "");
+    let certificate = ca.file("certificate", "");
     let openssl = |arguments: String| {
         let output = Command::new("openssl").args(arguments.split(' ')).output().unwrap();
         assert!(output.status.success(), "{output:?}");

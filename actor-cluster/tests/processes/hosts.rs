@@ -196,7 +196,8 @@ async fn five_percent_packet_loss_between_hosts_causes_no_false_deaths() {
             hosts.drop_at(host, &format!("numgen random mod 100 < {percent}"));
         }
         let started = Instant::now();
-        let (mut asked, mut others) = (0, 0);
+        let mut asked = 0;
+        let mut others = 0;
         while started.elapsed() < seconds("LOSS_SECONDS", 10) {
             for view in hosts.views().await.into_iter().flatten() {
                 asked += 1;

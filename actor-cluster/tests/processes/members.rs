@@ -146,7 +146,8 @@ async fn a_start_on_another_node_takes_little_longer_than_a_call() {
     let there = view.named("other").unwrap().id();
     let text = || "x".repeat(32);
     let echo = here.spawn_on(there, Echo::spawn_create(text())).await.unwrap();
-    let (mut calls, mut starts) = (Vec::new(), Vec::new());
+    let mut calls = Vec::new();
+    let mut starts = Vec::new();
     // In turn, so that both find the machine as it is.
     for _ in 0..2000 {
         let began = Instant::now();
@@ -159,7 +160,8 @@ async fn a_start_on_another_node_takes_little_longer_than_a_call() {
     }
     calls.sort_unstable();
     starts.sort_unstable();
-    let (call, start) = (calls[1000], starts[1000]);
+    let call = calls[1000];
+    let start = starts[1000];
     let ratio = start.as_secs_f64() / call.as_secs_f64();
     println!("figure: a start on another node {start:?}, a call {call:?}: {ratio:.2} x");
     // Unoptimized, what is computed weighs more than the way.
@@ -276,11 +278,13 @@ fn cost(members: &[MemberProcess]) -> Cost {
 /// make each wake-up take ten times as long, so the limit is far above what is usual.
 async fn costs_little_when_idle(members: &[MemberProcess]) {
     sleep(Duration::from_secs(2)).await;
-    let (before, began) = (cost(members), Instant::now());
+    let before = cost(members);
+    let began = Instant::now();
     sleep(Duration::from_secs(5)).await;
     let after = cost(members);
     let each = began.elapsed().as_secs_f64() * members.len() as f64;
-    let (share, sleeps) = ((after.ticks - before.ticks) as f64 / each, (after.sleeps - before.sleeps) as f64 / each);
+    let share = (after.ticks - before.ticks) as f64 / each;
+    let sleeps = (after.sleeps - before.sleeps) as f64 / each;
     println!(
         "figure: an idle member of {}: {share:.2} % of a core, {sleeps:.0} wake-ups per second, {} MiB at most",
         members.len(),

@@ -60,7 +60,8 @@ impl Probe {
     /// Keeps all worker threads busy. Returns the longest time in which they have not run another task.
     #[distributed]
     pub async fn block(&mut self, time: Duration) -> Duration {
-        let (mut last, end) = (Instant::now(), Instant::now() + time);
+        let mut last = Instant::now();
+        let end = Instant::now() + time;
         let watcher = tokio::spawn(async move {
             let mut longest = Duration::ZERO;
             while last < end {

@@ -115,7 +115,8 @@ impl Frame {
         if let Some(scope) = self.scope() {
             return Some(scope);
         }
-        let (method, (call, actor)) = (self.method?.name(), actor.open_call(self)?);
+        let method = self.method?.name();
+        let (call, actor) = actor.open_call(self)?;
         let scope = CallScope::enter_method(call, actor, method, self.header.clone().unwrap_or_default());
         Some(self.scope.get_or_init(|| scope))
     }

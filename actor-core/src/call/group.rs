@@ -197,7 +197,8 @@ where
     A: ?Sized + Callable,
     F: Future<Output = Result<(), E>>,
 {
-    let (mut told, mut saying) = (0, FutureSet::<Pin<Box<F>>>::new());
+    let mut told = 0;
+    let mut saying = FutureSet::<Pin<Box<F>>>::new();
     for actor in actors {
         let mut next = Box::pin(say(actor));
         let (place, waker) = saying.reserve();

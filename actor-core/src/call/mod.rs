@@ -175,7 +175,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
             && let Some(local) = target.as_local()
         {
             // The result of a short `fn` is written where the caller wants it, because moving it is expensive: see `args`.
-            let (mut result, info) = (ResultSlot(None), info_of!(M, A));
+            let mut result = ResultSlot(None);
+            let info = info_of!(M, A);
             let open = &mut || options.open_local(&local.0);
             let run = &mut |actor: &mut dyn AnyActor<A::System>| {
                 run_method::<M, A>(local.1, actor, args, &mut result, &mut InPlace)
@@ -203,7 +204,8 @@ impl<M: Method<A>, A: ?Sized + Callable> Call<'_, M, A> {
     fn advance(&mut self, step: Step, cx: &mut TaskContext<'_>) -> Poll<CallResult<M, A>> {
         let Self { target, args, options, stage, reply } = self;
         let (view, callee) = target.view_and_callee();
-        let (mut call, method) = (TypedCall::<M, A>::new(view, args.take()), TypedCall::<M, A>::FACTS);
+        let mut call = TypedCall::<M, A>::new(view, args.take());
+        let method = TypedCall::<M, A>::FACTS;
         match (Progress { call: &mut call, method, info: info_of!(M, A), callee, options, stage, reply })
             .advance(step, cx)
         {

@@ -518,7 +518,9 @@ mod tests {
 
     #[test]
     fn no_id_reports_a_pending_call_as_over_and_nothing_stays_behind() {
-        let (numbers, mut pending, mut random) = (OnceNumbers::default(), Vec::new(), 1_u64);
+        let numbers = OnceNumbers::default();
+        let mut pending = Vec::new();
+        let mut random = 1_u64;
         for _ in 0..3000 {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             let luck = (random >> 33) as usize;

@@ -399,7 +399,9 @@ impl<A: ?Sized + Callable> WeakRef<A> {
 
 impl<A: ?Sized + Callable> Clone for WeakRef<A> {
     fn clone(&self) -> Self {
-        let (local, name, credential) = (self.local.clone(), self.name.clone(), self.credential.clone());
+        let local = self.local.clone();
+        let name = self.name.clone();
+        let credential = self.credential.clone();
         Self { id: self.id.clone(), system: self.system.clone(), local, name, credential, notes: self.notes.clone() }
     }
 }

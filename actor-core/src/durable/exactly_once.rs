@@ -266,9 +266,11 @@ async fn repeat_untyped<S: ActorSystem>(
     #[cfg(feature = "keys")]
     let mut fingerprints = None;
     // `first_run` is when the first attempt began that may have run.
-    let (mut first_run, mut of_store) = (None, None);
+    let mut first_run = None;
+    let mut of_store = None;
     loop {
-        let (begun, on_calendar) = (now(), calendar_time());
+        let begun = now();
+        let on_calendar = calendar_time();
         // The clock of deadlines stands still while the machine sleeps.
         if first_run.is_some_and(|first| calendar_distance(first, on_calendar) > REPEAT_TIME_MAX) {
             return Err(SystemError::Deadline { after: REPEAT_TIME_MAX, outcome: Outcome::Unknown }.into());
@@ -388,7 +390,8 @@ async fn call_here<S: ActorSystem>(
     id: OnceId,
     header: Header,
 ) -> Result<(), S::Error> {
-    let (deadline, timeout) = (header.end(), header.timeout);
+    let deadline = header.end();
+    let timeout = header.timeout;
     let cell = Arc::new(ReplyCell::<Bytes, Never, SystemError>::new());
     let reply_to = cell.clone();
     let once = OnceReply::new(id, move |result| reply_to.fill(result.map_err(CallError::System)));
@@ -405,7 +408,8 @@ async fn call_here<S: ActorSystem>(
             .map(|()| Err(CallError::System(SystemError::Deadline { after: timeout, outcome: once.abandon() }))),
     });
     let (is_value, mut result) = OnceReply::split(result.await.map_err(SystemError::from)?);
-    let (names, context) = (NameTable::at_end_of(&result), DecodeContext::new(system.clone()));
+    let names = NameTable::at_end_of(&result);
+    let context = DecodeContext::new(system.clone());
     NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context)).map_err(
         |why| SystemError::BadReply { method: method.info().name().into(), why: why.to_string().into() }.into(),
     )

@@ -143,7 +143,8 @@ impl<S: ActorSystem> Drain<S> {
     /// Waits until the actors have run what they have accepted, and what follows from it. `actors` returns all of them.
     pub(super) async fn wait(&mut self, actors: &(dyn Fn() -> Vec<AnyLocal<S>> + Sync)) {
         let pool = self.system.settings().pool.as_deref();
-        let (quick_until, mut was_quiet) = (after(QUICK_TIME), false);
+        let quick_until = after(QUICK_TIME);
+        let mut was_quiet = false;
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
         for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
             let mut marks = Vec::new();

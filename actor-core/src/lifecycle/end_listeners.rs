@@ -159,7 +159,8 @@ impl<S: ActorSystem> EndListeners<S> {
         let mut link_state = self.link_state();
         let entry = link_state.links.entries.get_mut(id)?;
         entry.kind = entry.kind.unlinked(dependency);
-        let (peer, is_empty) = (entry.peer.clone(), entry.kind == LinkKind::default());
+        let peer = entry.peer.clone();
+        let is_empty = entry.kind == LinkKind::default();
         let removed = if is_empty { link_state.links.entries.remove(id) } else { None };
         let drained = link_state.links.drained();
         drop(link_state);

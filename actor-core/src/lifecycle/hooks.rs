@@ -221,7 +221,10 @@ impl<A: DistributedActor> Context<A> {
         // Here and not on the impl, so that rustc reports what is missing.
         A: TerminationHandler,
     {
-        let (ended, id, me, state) = (other.terminated(), other.id().clone(), self.me.clone(), self.state_mark());
+        let ended = other.terminated();
+        let id = other.id().clone();
+        let me = self.me.clone();
+        let state = self.state_mark();
         Monitor(self.spawn_task(async move {
             let how = ended.await;
             if abilities::is_unwatched(&how) {

@@ -189,7 +189,9 @@ impl<S: ActorSystem> ActorCell<S> {
         let mut link_state = listeners.link_state();
         let Some(entry) = link_state.links.entries.remove(from) else { return };
         let drained = link_state.links.drained();
-        let (is_linked, traps, life) = (entry.kind.linked, link_state.links.traps, link_state.life);
+        let is_linked = entry.kind.linked;
+        let traps = link_state.links.traps;
+        let life = link_state.life;
         if is_linked && !traps && !end.reason.is_normal() {
             link_state.links.asked.get_or_insert_with(|| {
                 ExitReason::new(Exit::Linked, format_args!("linked actor {from} has ended")).caused_by(&end.reason)
@@ -208,7 +210,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Waits for the end of an actor on another node. `asked_for_it` is `true` if that actor has requested the link.
     fn watch_if_elsewhere(&self, id: S::ActorId, peer: LinkedActor<S>, asked_for_it: bool) {
         let LinkedActor::Elsewhere(token, system) = peer else { return };
-        let (mut ended, me) = (system.remote_terminated(&id), self.weak());
+        let mut ended = system.remote_terminated(&id);
+        let me = self.weak();
         let watch = async move {
             let Some(how) = token.or_cancelled(ended.as_mut()).await else { return };
             if abilities::is_unwatched(&how) {
@@ -234,7 +237,8 @@ impl<S: ActorSystem> ActorCell<S> {
     fn waits_for_clients(&self) -> bool {
         let Some(listeners) = self.listeners.get() else { return false };
         let mut link_state = listeners.link_state();
-        let (clients, life) = (link_state.links.clients(), link_state.life);
+        let clients = link_state.links.clients();
+        let life = link_state.life;
         if clients.is_empty() {
             return false;
         }

@@ -178,7 +178,8 @@ where
         factory: &WorkerFactory<A>,
         options: SpawnOptions<A>,
     ) -> Result<Self, FailureOf<A>> {
-        let (restart_state, gate) = (Arc::new(RestartState::new(options.is_supervised)), StartGate::opened());
+        let restart_state = Arc::new(RestartState::new(options.is_supervised));
+        let gate = StartGate::opened();
         let cell = factory.spawn_cell(system, options.dispatcher, Some((restart_state.clone(), gate.clone())));
         let mut this = Self { cell, actor: PhantomData, restart_state, gate: Some(gate) };
         this.until_open().await?;

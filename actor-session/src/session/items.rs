@@ -72,7 +72,8 @@ impl Session {
             sending.count.take(items.count.into());
             sending.latest = now;
         }
-        let (room, needs_credit) = (sending.room(&self.agreed), sending.needs_credit(cost, &self.agreed));
+        let room = sending.room(&self.agreed);
+        let needs_credit = sending.needs_credit(cost, &self.agreed);
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
             self.streams.queued = self.streams.queued.saturating_add(items.body.len() as u64);
@@ -203,7 +204,8 @@ impl Session {
 
     /// Gives the streams that were opened before there was a connection the credit that was agreed.
     pub(super) fn begin_streams(&mut self, now: Instant) {
-        let (limits, too_many) = (self.agreed, self.too_many_streams());
+        let limits = self.agreed;
+        let too_many = self.too_many_streams();
         for sending in self.streams.sending.values_mut() {
             let begun = OutgoingStream::new(now, &limits);
             (sending.count, sending.bytes) = (begun.count, begun.bytes);
@@ -268,7 +270,8 @@ impl Session {
         check_whole(payload, chunk)?;
         if receiving.is_open() {
             // Copied, because a reader may take the items late, and must not keep the whole read buffer alive.
-            let (body, _counted) = (message_buffer::copy(payload), self.buffered.count(length));
+            let body = message_buffer::copy(payload);
+            let _counted = self.buffered.count(length);
             let needs_credit = head.needs_credit;
             receiving.batches.push_back((InboundItems { count, body, needs_credit, _counted }, cost));
             self.wakers.extend(receiving.waker.take());
@@ -376,7 +379,8 @@ impl Session {
         }
         let idle = self.limits.stream_idle_max;
         let error = SystemError::Deadline { after: idle, outcome: Outcome::Unknown };
-        let (mut next, mut stopped) = (None::<Instant>, Vec::new());
+        let mut next = None::<Instant>;
+        let mut stopped = Vec::new();
         let mut is_over = |at: Instant| {
             if at > now {
                 keep_earlier(&mut next, at);

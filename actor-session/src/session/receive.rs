@@ -64,7 +64,8 @@ impl Session {
         }
         let Some(keepalive) = &mut self.keepalive else { return Err(CloseReason::EndOfStream) };
         keepalive.heard(now);
-        let (mut minor, mut has_more) = (0_usize, false);
+        let mut minor = 0_usize;
+        let mut has_more = false;
         let mut is_enough = |body: &[u8]| {
             minor = minor.saturating_add(usize::from(Frame::is_minor(body)));
             has_more = minor > MINOR_FRAMES_MAX;
@@ -119,7 +120,8 @@ impl Session {
 
     fn receive_frames(&mut self, now: Instant, batch: &Bytes, bulk: Option<usize>) -> Result<(), CloseReason> {
         self.note_arrival(bulk, batch.len());
-        let (mut rest, hasher) = (&batch[..], crate::checksum::Hasher::new());
+        let mut rest = &batch[..];
+        let hasher = crate::checksum::Hasher::new();
         let mut replies = ReplyBytes::of(batch);
         while let Some(body) = self.framing.next(&mut rest, &hasher)? {
             self.is_partial = false;

@@ -53,7 +53,9 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         let is_below = !matches!(above, Above::Node);
         let mut engine =
             Engine::new(system, SupervisorBuilder { is_below, ..SupervisorBuilder::new(Strategy::OneForAll) });
-        let (name, shared, subgroups) = (self.name.clone(), engine.shared.clone(), Arc::new(Subgroups::new()));
+        let name = self.name.clone();
+        let shared = engine.shared.clone();
+        let subgroups = Arc::new(Subgroups::new());
         match above {
             Above::Node => {
                 let hook = RestartableActor::of(system, NodeHook(shared.clone()), SpawnOptions::new().local_only());

@@ -125,7 +125,8 @@ async fn a_child_on_another_node_is_started_again_when_it_crashes_or_its_node_is
 #[tokio::test(start_paused = true)]
 async fn a_child_whose_node_is_lost_is_started_again_on_another_one() {
     let test = Test::new("placed").await;
-    let (first, second) = (test.network.node().await, test.network.node().await);
+    let first = test.network.node().await;
+    let second = test.network.node().await;
     // A cluster's view would provide this.
     let alive = Arc::new(Mutex::new(vec![first.id(), second.id()]));
     let known = alive.clone();

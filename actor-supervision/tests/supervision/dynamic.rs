@@ -25,7 +25,8 @@ async fn start_new(tree: &Tree<Node>, name: &str) -> ActorRef<Worker> {
 async fn a_factory_makes_children_which_are_started_again_alone() {
     let test = Test::new("dynamic").await;
     let tree = dynamic("dynamic").start(&test.node).await.unwrap();
-    let (a, b) = (start_new(&tree, "a").await, start_new(&tree, "b").await);
+    let a = start_new(&tree, "a").await;
+    let b = start_new(&tree, "b").await;
     assert_eq!(test.log().await, ["start a", "start b"]);
     let (crashed, waiting) = tokio::join!(a.crash(), a.call());
     assert!(crashed.is_err() && waiting.is_ok(), "it keeps its reference and its mailbox");

@@ -82,7 +82,8 @@ impl Scene {
 
     /// Returns a function that creates stores.
     fn store(&self) -> impl Fn() -> Store + Clone + Send + Sync + 'static {
-        let (pool, written) = (self.pool.clone(), self.written.clone());
+        let pool = self.pool.clone();
+        let written = self.written.clone();
         move || Store::new(&pool, &written)
     }
 }
@@ -134,7 +135,8 @@ async fn a_link_between_children_made_by_functions_restarts_both() {
         .child(Child::new("a", scene.store()))
         .child(Child::new("b", scene.store()));
     let tree = builder.start(&scene.node).await.unwrap();
-    let (a, b) = (tree.child::<Store>("a").unwrap(), tree.child::<Store>("b").unwrap());
+    let a = tree.child::<Store>("a").unwrap();
+    let b = tree.child::<Store>("b").unwrap();
     a.link(b).await.unwrap();
     a.fail().await.unwrap();
     sleep(Duration::from_secs(1)).await;
@@ -145,10 +147,12 @@ async fn a_link_between_children_made_by_functions_restarts_both() {
 async fn a_function_that_makes_a_child_may_wait_and_fail() {
     let scene = Scene::new().await;
     let attempts = Arc::new(AtomicU32::new(0));
-    let (tried, make) = (attempts.clone(), scene.store());
+    let tried = attempts.clone();
+    let make = scene.store();
     // It connects at the first and the third attempt.
     let connect = move || {
-        let (attempt, store) = (tried.fetch_add(1, Ordering::Relaxed), make());
+        let attempt = tried.fetch_add(1, Ordering::Relaxed);
+        let store = make();
         async move {
             sleep(Duration::from_secs(1)).await;
             if attempt == 1 { Err("connection refused") } else { Ok(store) }
@@ -194,9 +198,11 @@ async fn a_function_that_panics_or_never_ends_fails_the_start_of_its_child_alone
 #[tokio::test(start_paused = true)]
 async fn the_factory_of_a_dynamic_supervisor_may_return_functions() {
     let mut scene = Scene::new().await;
-    let (pool, written) = (scene.pool.clone(), scene.written.clone());
+    let pool = scene.pool.clone();
+    let written = scene.written.clone();
     let stores = Supervisor::dynamic(move |greeting: String| {
-        let (pool, written) = (pool.clone(), written.clone());
+        let pool = pool.clone();
+        let written = written.clone();
         move || {
             let _ = written.send(greeting.clone());
             Store::new(&pool, &written)

@@ -215,7 +215,8 @@ async fn orders_that_cross_are_all_answered() {
         }
         let builder = Supervisor::builder(Strategy::OneForAll).intensity(9, Duration::from_secs(60));
         let tree = test.start(builder.child(test.child("a")).child(test.child("b"))).await;
-        let (a, b) = (worker(&tree, "a"), worker(&tree, "b"));
+        let a = worker(&tree, "a");
+        let b = worker(&tree, "b");
         let later = async |order: &str| {
             sleep(Duration::from_millis(pause)).await;
             match order {
@@ -301,13 +302,15 @@ impl Asks {
 #[test]
 fn the_end_of_a_runtime_is_the_end_of_its_trees() {
     let runtime = |name| tokio::runtime::Builder::new_multi_thread().thread_name(name).enable_all().build().unwrap();
-    let (below, above) = (runtime("below"), runtime("above"));
+    let below = runtime("below");
+    let above = runtime("above");
     let tree = below.block_on(async {
         let node = Node::builder().start().await.unwrap();
         let builder = Supervisor::builder(Strategy::OneForOne).child(Child::new("a", Blocker::spawn_create()));
         builder.start(&node).await.unwrap()
     });
-    let (counted, ended) = (tree.clone(), above.spawn(tree.ended()));
+    let counted = tree.clone();
+    let ended = above.spawn(tree.ended());
     below.shutdown_background();
     let reason = above.block_on(async { timeout(Duration::from_secs(20), ended).await.unwrap().unwrap() });
     assert!(reason.is_normal(), "{reason}");

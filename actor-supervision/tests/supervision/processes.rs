@@ -85,7 +85,8 @@ impl Drop for Other {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_child_whose_process_is_killed_is_started_again_in_another_one() {
     let node = Node::builder().start().await.unwrap();
-    let (mut first, second) = (Other::start(&node).await, Other::start(&node).await);
+    let mut first = Other::start(&node).await;
+    let second = Other::start(&node).await;
     let alive = Arc::new(Mutex::new(vec![first.id, second.id]));
     let place = {
         let alive = alive.clone();

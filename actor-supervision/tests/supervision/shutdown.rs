@@ -265,7 +265,8 @@ async fn a_start_that_races_with_the_end_of_its_node_ends_with_it() {
         test.slow("slow", Duration::from_millis(300));
         let builder = Supervisor::builder(Strategy::OneForOne).child(test.child("slow")).child(test.child("a"));
         let group = ActorGroup::builder("group").member("slow", test.worker("slow")).member("a", test.worker("a"));
-        let (node, other) = (test.node.clone(), test.node.clone());
+        let node = test.node.clone();
+        let other = test.node.clone();
         let tree = tokio::spawn(async move { builder.start(&node).await });
         let group = tokio::spawn(async move { group.start(&other).await });
         sleep(Duration::from_millis(milliseconds)).await;

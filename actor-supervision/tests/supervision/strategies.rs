@@ -66,7 +66,8 @@ async fn a_child_keeps_its_reference_and_its_mailbox() {
     let test = Test::new("keeps").await;
     let builder = Supervisor::builder(Strategy::OneForAll).intensity(3, Duration::from_secs(60));
     let tree = test.start(builder.child(test.child("a")).child(test.child("b"))).await;
-    let (before, sibling) = (worker(&tree, "a"), worker(&tree, "b"));
+    let before = worker(&tree, "a");
+    let sibling = worker(&tree, "b");
     let crash = before.crash();
     let (crashed, waiting, beside) = tokio::join!(crash, before.call(), async {
         tokio::task::yield_now().await;

@@ -82,7 +82,8 @@ impl Model {
             children.retain(|child| child.name != name || child.restart != Restart::Temporary);
             return;
         }
-        let (strategy, mut at) = (*strategy, 0);
+        let strategy = *strategy;
+        let mut at = 0;
         let again = |at| match strategy {
             Strategy::OneForAll => true,
             Strategy::RestForOne => at >= index,
@@ -135,7 +136,8 @@ fn id_of(children: &[ChildInfo], name: &str) -> Option<String> {
 async fn random_trees_with_random_crashes_are_as_they_should_be() {
     for seed in actor_testkit::seeds(1000) {
         let test = Test::new("random").await;
-        let (mut random, mut count) = (Random(seed), 0);
+        let mut random = Random(seed);
+        let mut count = 0;
         let mut model = Model::random(&mut random, 4, &mut count);
         let tree = test.start(model.builder(&test)).await;
         for step in 0..10 {
@@ -145,7 +147,8 @@ async fn random_trees_with_random_crashes_are_as_they_should_be() {
             else {
                 break;
             };
-            let (name, restart) = (victim.name.clone(), victim.restart);
+            let name = victim.name.clone();
+            let restart = victim.restart;
             let id = id_of(&tree.children().await, &name).unwrap().parse().unwrap();
             let worker = test.node.resolve::<Worker>(&id).unwrap();
             let wants = random.of(&[None, Some(true), Some(false)]);
@@ -169,7 +172,8 @@ async fn random_trees_with_random_crashes_are_as_they_should_be() {
             );
             sleep(Duration::from_millis(10)).await;
             let children = tree.children().await;
-            let (mut expected, mut found) = (Vec::new(), Vec::new());
+            let mut expected = Vec::new();
+            let mut found = Vec::new();
             model.lines(&mut expected);
             lines(&children, &mut found);
             assert_eq!(found, expected, "seed {seed}, step {step}: {name} ended");

@@ -77,7 +77,8 @@ impl Transport for SimulatedTransport {
             let halves = if state.hesitates { hesitant(halves, &mut state.random) } else { halves };
             carries.established(remote.to_owned(), halves, Proven::default())
         };
-        let (mine, theirs) = (end(&self.name, to, back, there), end(to, &self.name, there, back));
+        let mine = end(&self.name, to, back, there);
+        let theirs = end(to, &self.name, there, back);
         drop(state);
         listener.send(theirs).map_err(|_| refused())?;
         Ok(mine)

@@ -101,7 +101,8 @@ fn failure(result: Result<u64, CallError>) -> SystemError {
 #[tokio::test(start_paused = true)]
 async fn calls_of_an_actor_whose_node_was_dropped_say_so() {
     let node = Node::builder().start().await.unwrap();
-    let (tally, stopped) = (node.spawn(Tally::default()), node.spawn(Tally::default()));
+    let tally = node.spawn(Tally::default());
+    let stopped = node.spawn(Tally::default());
     stopped.stop().await;
     assert!(!failure(stopped.add(1).await).to_string().contains("node was dropped"));
     drop(node);
@@ -153,9 +154,11 @@ async fn both_cures_for_a_taken_name_in_memory_work() {
 async fn timers_and_methods_of_a_frozen_node_wait_until_it_is_resumed() {
     let network = Network::seeded(1);
     let [server, client] = network.nodes().await;
-    let ((ticks, mut ticked), (wakes, mut woken)) = (unbounded_channel(), unbounded_channel());
+    let (ticks, mut ticked) = unbounded_channel();
+    let (wakes, mut woken) = unbounded_channel();
     let _ticking = server.spawn(Tally { count: TICKING, events: Some(ticks) });
-    let (sleeper, witness) = (server.spawn(Tally { count: 0, events: Some(wakes) }), client.spawn(Tally::default()));
+    let sleeper = server.spawn(Tally { count: 0, events: Some(wakes) });
+    let witness = client.spawn(Tally::default());
 
     network.pause(&server);
     assert!(timeout(2 * SECOND, ticked.recv()).await.is_ok(), "the timers of a paused node go on");
@@ -195,7 +198,8 @@ async fn a_frozen_node_can_crash_and_restart() {
 
 #[test]
 fn a_test_context_shows_how_an_ordinary_actor_would_end() {
-    let (mut tally, ctx) = (Tally::default(), TestContext::default().provide(1u64));
+    let mut tally = Tally::default();
+    let ctx = TestContext::default().provide(1u64);
     assert_eq!(tally.add(1, &ctx), 2);
     assert!(!ctx.is_stopping() && ctx.exit_reason().is_none());
     assert_eq!(ctx.actor_ref().id(), ctx.id());

@@ -135,7 +135,8 @@ async fn a_proxy_encodes_and_a_local_reference_does_not() {
 #[tokio::test]
 async fn a_reference_travels_as_its_id() {
     let (system, log) = observed();
-    let (one, other) = (system.spawn(account(10)), system.spawn(account(20)));
+    let one = system.spawn(account(10));
+    let other = system.spawn(account(20));
     take(&log);
     one.own(other.clone()).await.unwrap();
     let length = take(&log).iter().find_map(|what| match what {
@@ -171,7 +172,8 @@ async fn however_an_actor_ends_its_id_is_resigned_once() {
     assert_eq!(ended.await, Terminated::Panicked);
     let parent = spawn(&system, account(10));
     let child = parent.child().await.unwrap();
-    let (id, ended) = (*child.id(), child.terminated());
+    let id = *child.id();
+    let ended = child.terminated();
     drop((child, parent));
     ended.await;
 
@@ -294,7 +296,9 @@ async fn an_invocation_that_was_signed_for_another_actor_or_method_is_refused() 
         invocation
     };
     let call = |actor: &ActorRef<Account>, method| {
-        let (system, id, call) = (system.clone(), *actor.id(), RemoteCall::new(std::time::Duration::from_secs(1)));
+        let system = system.clone();
+        let id = *actor.id();
+        let call = RemoteCall::new(std::time::Duration::from_secs(1));
         let invocation = signed();
         async move { system.remote_call::<As<(), false>>(&id, method, invocation, call).await }
     };

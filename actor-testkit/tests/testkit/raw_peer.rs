@@ -77,7 +77,8 @@ async fn two_raw_peers_shake_hands_over_any_stream() {
         let (reader, writer) = tokio::io::split(stream);
         RawPeer::over(stream_connection(reader, writer, "the other", false))
     };
-    let (mut dialer, mut acceptor) = (end(one), end(other));
+    let mut dialer = end(one);
+    let mut acceptor = end(other);
     let (dialed, accepted) = tokio::join!(dialer.dial(hello(1)), acceptor.accept(hello(2)));
     assert_eq!(dialed.unwrap().peer().node, NodeId::from_bits(2));
     assert_eq!(accepted.unwrap().peer().node, NodeId::from_bits(1));

@@ -17,7 +17,8 @@ fn the_invariants_hold_in_random_scenarios() {
 fn run_scenarios(seeds: std::ops::Range<u64>) {
     let count = seeds.end - seeds.start;
     let files = open_files();
-    let (next, troubled) = (AtomicU64::new(seeds.start), AtomicU64::new(0));
+    let next = AtomicU64::new(seeds.start);
+    let troubled = AtomicU64::new(0);
     let run = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);

@@ -193,7 +193,8 @@ impl Inner {
 
     /// Runs a future. Returns `None` if the node is closed first.
     pub(crate) async fn unless_closed<T>(&self, run: impl Future<Output = T>) -> Option<T> {
-        let (closed, mut run) = (pin!(self.closed.notified()), pin!(run));
+        let closed = pin!(self.closed.notified());
+        let mut run = pin!(run);
         let is_closed = || self.stage() == NodeStage::Closed;
         before(closed, poll_fn(|cx| if is_closed() { Poll::Ready(None) } else { run.as_mut().poll(cx).map(Some) }))
             .await?

@@ -104,7 +104,8 @@ impl ActorSystem for Node {
         header: Header,
         waker: &Waker,
     ) -> Awaited<'a, Self> {
-        let (target, types) = (*target, Some(types));
+        let target = *target;
+        let types = Some(types);
         let request =
             Request { target, method, types, header, arguments, is_one_way: false, is_new: true, is_attempt: false };
         self.begin_call(request, waker)
@@ -134,7 +135,8 @@ impl ActorSystem for Node {
     }
 
     fn remote_terminated(&self, target: &ActorId) -> BoxFuture<'static, Terminated> {
-        let (node, target) = (self.clone(), *target);
+        let node = self.clone();
+        let target = *target;
         Box::pin(async move { crate::node::actors::watch::watch(&node, target).await })
     }
 

@@ -43,7 +43,8 @@ impl Transport for BrowserTransport {
                 "the WebSocket did not open, and browsers hide why: no server is there, or its log has the reason";
             return Err(io::Error::new(io::ErrorKind::ConnectionRefused, why).into());
         };
-        let (sender, carries) = (SocketSender(receiver.socket.clone()), Carries { checksum: true, ..Carries::INTACT });
+        let sender = SocketSender(receiver.socket.clone());
+        let carries = Carries { checksum: true, ..Carries::INTACT };
         Ok(carries.established(address.to_string(), (Box::new(receiver), Box::new(sender)), Proven::default()))
     }
 }

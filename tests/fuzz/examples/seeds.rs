@@ -169,7 +169,10 @@ fn sessions() -> Result<Seeds, Box<dyn Error>> {
         let body = body(frame);
         [&[1, u8::try_from(body.len()).unwrap_or(u8::MAX)], &body[..]].concat()
     };
-    let (call, reply, time, transmit) = ([3, 1], [6, 1], [8, 255], [9, 255]);
+    let call = [3, 1];
+    let reply = [6, 1];
+    let time = [8, 255];
+    let transmit = [9, 255];
     let id = CallId { slot: 0, generation: 0 };
     let request =
         Request { instance: 7, method: 0, remaining_ms: 1000, trace: None, chain: &[], total: None, payload: b"args" };
@@ -179,10 +182,14 @@ fn sessions() -> Result<Seeds, Box<dyn Error>> {
     let more = receive(&Frame::Chunk { of: ChunkOf::Call(id), payload: b"more" });
     let cast = receive(&Frame::Cast { slot: 0, request });
     let answered = receive(&Frame::Reply { id, thrown: false, total: None, payload: b"value" });
-    let (open, send, claim, take) = ([163, 0], [173, 24], [123, 0], [133, 0]);
+    let open = [163, 0];
+    let send = [173, 24];
+    let claim = [123, 0];
+    let take = [133, 0];
     let items = receive(&Frame::Items { stream: 1, count: 2, needs_credit: false, total: None, payload: b"items" });
     let credit = receive(&Frame::ItemsCredit { stream: 1, count: 4, bytes: 480 });
-    let (end, close) = (receive(&Frame::ItemsEnd { stream: 1, error: b"" }), receive(&Frame::ItemsClose { stream: 1 }));
+    let end = receive(&Frame::ItemsEnd { stream: 1, error: b"" });
+    let close = receive(&Frame::ItemsClose { stream: 1 });
     Ok(vec![
         ("reads_a_stream", [&items[..], &claim, &take, &end, &take, &transmit].concat()),
         ("sends_a_stream", [&open[..], &send, &transmit, &credit, &send, &close, &transmit].concat()),
@@ -202,9 +209,15 @@ fn sessions() -> Result<Seeds, Box<dyn Error>> {
 /// Steps for `src/pair.rs`, after a byte for the limits.
 fn pairs() -> Seeds {
     const SECOND: u8 = 128;
-    let (call, large, cast) = ([0, 4], [0, 251], [3, 7]);
-    let (send, deliver, answer) = ([10, 255], [12 | SECOND, 255], [7 | SECOND, 2]);
-    let (back, heard, take) = ([10 | SECOND, 255], [12, 255], [6, 0]);
+    let call = [0, 4];
+    let large = [0, 251];
+    let cast = [3, 7];
+    let send = [10, 255];
+    let deliver = [12 | SECOND, 255];
+    let answer = [7 | SECOND, 2];
+    let back = [10 | SECOND, 255];
+    let heard = [12, 255];
+    let take = [6, 0];
     vec![
         ("a_call", [&[0][..], &call, &send, &deliver, &answer, &back, &heard, &take].concat()),
         ("large_ones", [&[5][..], &large, &large, &call, &cast, &send, &deliver, &answer, &back, &heard].concat()),
@@ -251,9 +264,11 @@ fn others() -> Result<Seeds, Box<dyn Error>> {
 
 /// The arguments of each operation, behind its number.
 fn operations() -> Result<Seeds, Box<dyn Error>> {
-    let (peer, other) = (NodeId::from_bits(7), NodeId::from_bits(8));
+    let peer = NodeId::from_bits(7);
+    let other = NodeId::from_bits(8);
     let actor = ActorId::new(peer, 1);
-    let (kind, key) = (String::from("Account"), String::from("anna"));
+    let kind = String::from("Account");
+    let key = String::from("anna");
     // The step `Send` of a transfer, with its only part.
     let transfer = |request: Vec<u8>| encode(&(1_u64, 0_u8, 0_u64, request, true));
     let bodies = [
@@ -283,8 +298,10 @@ fn operations() -> Result<Seeds, Box<dyn Error>> {
 }
 
 fn replies() -> Result<Seeds, Box<dyn Error>> {
-    let (mut snapshot, mut method) = (NodeSnapshot::default(), MethodSnapshot::default());
-    let (mut supervisor, mut child) = (SupervisorSnapshot::default(), ChildSnapshot::default());
+    let mut snapshot = NodeSnapshot::default();
+    let mut method = MethodSnapshot::default();
+    let mut supervisor = SupervisorSnapshot::default();
+    let mut child = ChildSnapshot::default();
     child.supervisor = Some(supervisor.clone());
     supervisor.children.push(child);
     snapshot.supervisors.push(supervisor);

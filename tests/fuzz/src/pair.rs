@@ -150,7 +150,8 @@ impl World {
             last: BTreeMap::new(),
         });
         let mut world = Self { now, sides: [first, second], next: 0, is_cut: false };
-        let (checksum, bulk_streams) = (how & 16 != 0, [0, 1, 2, 4][usize::from(how >> 6)]);
+        let checksum = how & 16 != 0;
+        let bulk_streams = [0, 1, 2, 4][usize::from(how >> 6)];
         // Sometimes there are calls before there is a connection.
         if how & 32 != 0 {
             (0..8).for_each(|how| world.call(0, how * 31));
@@ -233,7 +234,8 @@ impl World {
 
     /// Does something with a stream that one side sends to the other.
     fn stream(&mut self, from: usize, what: u8, how: u8) {
-        let (now, is_cut) = (self.now, self.is_cut);
+        let now = self.now;
+        let is_cut = self.is_cut;
         let [first, second] = &mut self.sides;
         let (from, to) = if from == 0 { (first, second) } else { (second, first) };
         if what == 0 {
@@ -259,7 +261,8 @@ impl World {
 
     /// Ends all streams, and reads what is left of them.
     fn finish_streams(&mut self) {
-        let (now, is_cut) = (self.now, self.is_cut);
+        let now = self.now;
+        let is_cut = self.is_cut;
         for at in [0, 1] {
             let [first, second] = &mut self.sides;
             let (from, to) = if at == 0 { (first, second) } else { (second, first) };
@@ -286,7 +289,8 @@ impl World {
         if self.is_cut {
             return;
         }
-        let (mut out, mut bulk) = (VecDeque::new(), vec![VecDeque::new(); self.sides[from].wires.len() - 1]);
+        let mut out = VecDeque::new();
+        let mut bulk = vec![VecDeque::new(); self.sides[from].wires.len() - 1];
         self.sides[from].session.transmit_all(self.now, budget, &mut out, &mut bulk);
         for (wire, out) in self.sides[1 - from].wires.iter_mut().zip(std::iter::once(out).chain(bulk)) {
             out.iter().for_each(|bytes| wire.extend_from_slice(bytes));

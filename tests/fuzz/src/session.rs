@@ -47,8 +47,11 @@ impl World {
         let now = Instant::now();
         let mut session = Session::new(limits());
         session.attach_to(now, agreed(), false, bulk_streams);
-        let (calls, inbound, casts) = (Vec::new(), Vec::new(), Vec::new());
-        let (input, bulk) = (BytesMut::new(), Default::default());
+        let calls = Vec::new();
+        let inbound = Vec::new();
+        let casts = Vec::new();
+        let input = BytesMut::new();
+        let bulk = Default::default();
         Self { now, session, input, bulk, is_broken: false, calls, inbound, casts }
     }
 
@@ -98,7 +101,8 @@ impl World {
                 self.is_broken |= self.session.handle_timeout(self.now).is_err();
             }
             _ => {
-                let (mut out, mut bulk) = (VecDeque::new(), <[_; BULK_STREAMS]>::default());
+                let mut out = VecDeque::new();
+                let mut bulk = <[_; BULK_STREAMS]>::default();
                 self.session.transmit_all(self.now, usize::from(how) * 64, &mut out, &mut bulk);
             }
         }

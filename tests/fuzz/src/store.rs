@@ -22,7 +22,8 @@ const IS_UNCONFIRMED: u8 = 8;
 /// Opens, salvages and compacts a folder that is made of the input.
 pub fn store(data: &[u8]) {
     let folder = new_folder();
-    let (own, copy) = (folder.join("store"), folder.join("copy"));
+    let own = folder.join("store");
+    let copy = folder.join("copy");
     write_store(&own, data);
     let salvaged = FileStore::salvage(&own, &copy).expect("every store can be salvaged");
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
@@ -63,7 +64,9 @@ fn new_folder() -> PathBuf {
 }
 
 fn write_store(folder: &Path, mut data: &[u8]) {
-    let (mut segments, mut position, mut confirmed) = (vec![(0, Vec::new())], 0_u64, 0_u64);
+    let mut segments = vec![(0, Vec::new())];
+    let mut position = 0_u64;
+    let mut confirmed = 0_u64;
     while let [flags, length, rest @ ..] = data {
         let content;
         (content, data) = rest.split_at(rest.len().min(usize::from(*length)));

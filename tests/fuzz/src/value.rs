@@ -123,7 +123,8 @@ fn another_version(bytes: &[u8]) {
     let ours = Probe::METHODS[1].types().schema(&world().context);
     let _ = ours.results_of(&theirs);
     let Ok(written) = ours.accept(&theirs) else { return };
-    let (context, mut input) = (&world().context, Bytes::copy_from_slice(arguments));
+    let context = &world().context;
+    let mut input = Bytes::copy_from_slice(arguments);
     let context = |index: usize| context.clone().with_written(written[index].clone());
     let order: Result<Order, _> = Postcard::decode(&mut input, &context(0));
     if order.is_ok() {

@@ -261,7 +261,8 @@ async fn links_are_said_by_the_node_of_the_actor_alone() {
         Postcard::encode(&(scene.victim.id().instance(), from, signal), &mut body).unwrap();
         body.into_bytes()
     };
-    let (own, foreign) = (ActorId::new(NodeId::from_bits(10), 1), ActorId::new(NodeId::from_bits(11), 1));
+    let own = ActorId::new(NodeId::from_bits(10), 1);
+    let foreign = ActorId::new(NodeId::from_bits(11), 1);
     let ended = |text: &str| LinkSignal::Ended(ExitReason::new(Exit::Failed, text));
     let sound = encoded(own, LinkSignal::Link);
     let mut longer = sound.to_vec();

@@ -15,7 +15,8 @@ fn nested_snapshot(depth: usize) -> Vec<u8> {
     Postcard::encode(&NodeSnapshot::default(), &mut empty).unwrap();
     let empty = empty.into_bytes();
     // The supervisors are the fifth list from the end.
-    let (before, after) = (&empty[..empty.len() - 5], &empty[empty.len() - 4..]);
+    let before = &empty[..empty.len() - 5];
+    let after = &empty[empty.len() - 4..];
     // Two texts, one child with three texts, a number and a text, and its supervisor.
     let level = [0, 0, 1, 0, 0, 0, 0, 0, 1];
     [before, &[1], &level.repeat(depth), &[0, 0, 0], after].concat()

@@ -59,7 +59,8 @@ async fn a_panic_fails_only_its_own_call() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_run_at_once_up_to_the_limit_and_the_others_follow() {
-    let (node, (server, shared)) = (Node::builder().unbounded_mailboxes().start().await.unwrap(), server());
+    let node = Node::builder().unbounded_mailboxes().start().await.unwrap();
+    let (server, shared) = server();
     let server = node.spawn_cloned(server);
     (0..65_540).for_each(|_| server.add_later(1).send().unwrap());
     sleep(SECOND).await;
@@ -123,7 +124,8 @@ async fn calls_that_block_run_at_the_same_time_and_leave_a_thread_free() {
     let node = Node::builder().start().await.unwrap();
     for (kind, calls, at_once) in [("plain", 300, 128), ("shared", 6, 6), ("pool", 6, 6), ("behind conditions", 3, 4)] {
         let hall = Hall::default();
-        let (plain, shared) = (node.spawn_cloned(hall.clone()), SharedHall(hall.clone()));
+        let plain = node.spawn_cloned(hall.clone());
+        let shared = SharedHall(hall.clone());
         let shared =
             if kind == "pool" { node.spawn_pool(6, move || shared.clone()) } else { node.spawn_cloned(shared) };
         for _ in 0..calls {

@@ -8,7 +8,8 @@ use tokio::time::{sleep, timeout};
 use super::{SECOND, Server, Shared, server};
 
 async fn started() -> (Node, ActorRef<Server>, Arc<Shared>) {
-    let (node, (server, shared)) = (Node::builder().start().await.unwrap(), server());
+    let node = Node::builder().start().await.unwrap();
+    let (server, shared) = server();
     let server = node.spawn_cloned(server);
     (node, server, shared)
 }

@@ -14,11 +14,15 @@ async fn run(seed: u64) {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (state >> 33) % end
     };
-    let (node, (server, shared)) = (Node::builder().start().await.unwrap(), server());
-    let (server, end, count) = (node.spawn_cloned(server), below(5), 1 + below(300));
+    let node = Node::builder().start().await.unwrap();
+    let (server, shared) = server();
+    let server = node.spawn_cloned(server);
+    let end = below(5);
+    let count = 1 + below(300);
     let mut calls = Vec::new();
     for number in 1..=count {
-        let (server, number) = (server.clone(), if below(10) == 0 { 0 } else { number });
+        let server = server.clone();
+        let number = if below(10) == 0 { 0 } else { number };
         calls.push(tokio::spawn(async move { (number, server.add_later(number).await) }));
         if below(8) == 0 {
             shared.gate.add_permits(usize::try_from(below(12)).unwrap());

@@ -70,7 +70,8 @@ async fn callers_read_why_an_actor_could_not_start() {
 #[tokio::test(start_paused = true)]
 async fn a_call_right_after_the_node_was_dropped_names_the_node() {
     let node = Node::builder().start().await.unwrap();
-    let (notebook, starter) = (node.spawn(Notebook::default()), node.spawn(Starter::Starts));
+    let notebook = node.spawn(Notebook::default());
+    let starter = node.spawn(Starter::Starts);
     drop(node);
     let cause = "its node was dropped";
     assert_names(notebook.note(1).send().unwrap_err(), cause);

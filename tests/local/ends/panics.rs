@@ -160,7 +160,8 @@ async fn calls_queued_behind_a_panic_are_told_that_they_did_not_run() {
     let (node, actor, seen) = mortal().await;
     let mut broken = actor.break_after_await_if(true).into_future();
     assert!(poll!(&mut broken).is_pending());
-    let (mut one, mut two) = (actor.run().into_future(), actor.gated().into_future());
+    let mut one = actor.run().into_future();
+    let mut two = actor.gated().into_future();
     assert!(poll!(&mut one).is_pending() && poll!(&mut two).is_pending());
     actor.run().cast().await.unwrap();
     seen.gate.add_permits(1);

@@ -9,7 +9,9 @@ use crate::ends::mortal::{Mortal, current_task, mortal};
 #[tokio::test(start_paused = true)]
 async fn an_actor_ends_with_its_last_reference_on_a_task_of_its_own() {
     let (node, actor, seen) = mortal().await;
-    let (copy, weak, ended) = (actor.clone(), actor.downgrade(), actor.terminated());
+    let copy = actor.clone();
+    let weak = actor.downgrade();
+    let ended = actor.terminated();
     drop(actor);
     assert_eq!(copy.run().await.unwrap(), 1);
     assert_eq!(weak.upgrade().unwrap(), copy);
@@ -41,7 +43,8 @@ async fn a_queued_or_running_call_keeps_its_actor() {
 #[tokio::test(start_paused = true)]
 async fn a_retained_or_registered_actor_lives_without_references() {
     let (node, actor, seen) = mortal().await;
-    let (weak, ended) = (actor.downgrade(), actor.terminated());
+    let weak = actor.downgrade();
+    let ended = actor.terminated();
     node.retain(&actor).unwrap();
     drop(actor);
     assert_eq!(weak.upgrade().unwrap().run().await.unwrap(), 1);
@@ -59,7 +62,8 @@ async fn a_retained_or_registered_actor_lives_without_references() {
 async fn a_child_ends_with_its_parent_unless_others_refer_to_it() {
     let (node, actor, _) = mortal().await;
     let child = actor.bear(false).await.unwrap();
-    let (weak, ended) = (child.downgrade(), child.terminated());
+    let weak = child.downgrade();
+    let ended = child.terminated();
     drop(child);
     tokio::time::sleep(Duration::from_secs(1)).await;
     assert_eq!(weak.upgrade().unwrap().run().await.unwrap(), 1);

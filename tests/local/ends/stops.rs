@@ -32,7 +32,8 @@ async fn a_busy_actor_ends_its_method_first_and_refuses_what_is_queued() {
         tokio::task::yield_now().await;
         let mut queued = actor.run().into_future();
         assert!(poll!(&mut queued).is_pending());
-        let (one, two) = (actor.stop(), actor.stop());
+        let one = actor.stop();
+        let two = actor.stop();
         let mut late = actor.run().into_future();
         assert!(poll!(&mut late).is_pending());
         seen.gate.add_permits(1);
@@ -68,7 +69,8 @@ async fn an_actor_may_stop_itself() {
 #[tokio::test(start_paused = true)]
 async fn the_end_of_the_node_gives_the_running_method_up() {
     let (node, actor, seen) = mortal().await;
-    let (mut running, mut queued) = (actor.gated().into_future(), actor.run().into_future());
+    let mut running = actor.gated().into_future();
+    let mut queued = actor.run().into_future();
     assert!(poll!(&mut running).is_pending() && poll!(&mut queued).is_pending());
     tokio::task::yield_now().await;
     let ended = actor.terminated();
@@ -100,7 +102,8 @@ async fn every_waiter_is_notified_once_when_an_actor_terminates() {
 fn when_its_runtime_is_gone_calls_are_answered_and_the_actor_ends() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (node, running_actor, _) = runtime.block_on(mortal());
-    let ((idle, idle_seen), (stopping, stopping_seen)) = (another(&node), another(&node));
+    let (idle, idle_seen) = another(&node);
+    let (stopping, stopping_seen) = another(&node);
     runtime.block_on(async { running_actor.gated().cast().await }).unwrap();
     let mut running = running_actor.gated().into_future();
     runtime.block_on(async { assert!(poll!(&mut running).is_pending()) });

@@ -15,7 +15,8 @@ async fn a_call_that_comes_back_goes_ahead_of_what_is_queued() {
     for _ in 0..3 {
         let held = begin!(a.wait(7));
         settled().await;
-        let (path, alone) = (vec![b.clone(), a.clone()], vec![a.clone()]);
+        let path = vec![b.clone(), a.clone()];
+        let alone = vec![a.clone()];
         let go = begin!(a.go(1, path, Last::Wait));
         settled().await;
         let queued = (begin!(a.change(8)), begin!(a.note(9)));
@@ -38,7 +39,8 @@ async fn a_call_that_comes_back_over_two_nodes_runs() {
     let network = Network::seeded(1);
     let [one, two] = network.nodes().await;
     let hub = Hub::default();
-    let (a, b) = (one.spawn(hub.sibling()), two.spawn(hub.sibling()));
+    let a = one.spawn(hub.sibling());
+    let b = two.spawn(hub.sibling());
     let b_from_one: ActorRef<Hub> = one.resolve(b.id()).unwrap();
     let a_from_two: ActorRef<Hub> = two.resolve(a.id()).unwrap();
     for _ in 0..3 {

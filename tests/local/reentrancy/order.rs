@@ -12,7 +12,9 @@ async fn shared_methods_interleave_at_their_awaits() {
     let (_node, actor, hub) = hub().await;
     // From the second round on they are inlined.
     for _ in 0..3 {
-        let (one, two, three) = (begin!(actor.wait(1)), begin!(actor.wait(2)), begin!(actor.note(3)));
+        let one = begin!(actor.wait(1));
+        let two = begin!(actor.wait(2));
+        let three = begin!(actor.note(3));
         assert_eq!(hub.written().await, [1, 2, 3]);
         three.await.unwrap().unwrap();
         hub.open(2);
@@ -219,9 +221,11 @@ async fn an_actor_without_the_switch_is_not_reentrant() {
 async fn each_interleaved_method_sees_the_surroundings_of_its_own_call() {
     let (node, actor, hub) = hub().await;
     let [one, two] = [1, 2].map(|_| node.spawn(hub.sibling()));
-    let (of, seconds) = (actor.clone(), Duration::from_secs);
+    let of = actor.clone();
+    let seconds = Duration::from_secs;
     for _ in 0..3 {
-        let (target, other) = (of.clone(), of.clone());
+        let target = of.clone();
+        let other = of.clone();
         let first = begin!(one.ask_for_caller(target, 1).timeout(seconds(1)));
         let second = begin!(two.ask_for_caller(other, 2).timeout(seconds(2)));
         let third = begin!(of.caller(3).timeout(seconds(3)));

@@ -33,8 +33,10 @@ fn publishes_and_blocks() {
         let stage = Stage::new(4, route);
         for (kind, awaits_first) in [(Kind::Plain, false), (Kind::Async, false), (Kind::Async, true)] {
             let scene = stage.scene(Way { kind, age: Age::New, route, caller: Caller::Worker });
-            let (publisher, (tell, told)) = (Publisher::<u32>::new(), mpsc::channel());
-            let (mut items, is_waiting) = (publisher.subscribe(), tell.clone());
+            let publisher = Publisher::<u32>::new();
+            let (tell, told) = mpsc::channel();
+            let mut items = publisher.subscribe();
+            let is_waiting = tell.clone();
             stage.runtime.spawn(poll_fn(move |cx| match items.poll_next_unpin(cx) {
                 Poll::Ready(item) => {
                     tell.send(item).unwrap();
@@ -85,7 +87,8 @@ fn a_method_that_blocks_is_listed_as_stuck_by_the_first_snapshot() {
     let idle = stage.scene(Way { age: Age::Warm, ..scenes[0].way });
     let (tell, begun) = mpsc::channel();
     let releases = Vec::from_iter(scenes.iter().map(|scene| {
-        let (tell, (release, released)) = (tell.clone(), mpsc::channel::<()>());
+        let tell = tell.clone();
+        let (release, released) = mpsc::channel::<()>();
         stage.runtime.spawn(scene.callee.call(Script::of(async move {
             tell.send(()).unwrap();
             block_in_place(|| released.recv().unwrap_err());
@@ -94,7 +97,8 @@ fn a_method_that_blocks_is_listed_as_stuck_by_the_first_snapshot() {
         release
     }));
     // A method counts as stuck after 1 s. The watchdog, which keeps that time, can be late on a busy machine.
-    let (began, stuck) = (Instant::now(), || stage.node.snapshot(&SnapshotRequest::default()).stuck);
+    let began = Instant::now();
+    let stuck = || stage.node.snapshot(&SnapshotRequest::default()).stuck;
     thread::sleep(Duration::from_millis(1300));
     let mut listed = stuck();
     while listed.len() < scenes.len() && began.elapsed() < LONG {

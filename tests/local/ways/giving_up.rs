@@ -46,7 +46,8 @@ async fn a_method_chooses_before_its_actor_and_that_before_its_node() {
         [(|builder| builder, None), (NodeBuilder::complete, Some(true)), (NodeBuilder::cancellable, Some(false))];
     for (word, of_node) in words {
         let network = Network::seeded(53);
-        let (node, client) = (network.node_with(word).await, network.node_with(|builder| builder).await);
+        let node = network.node_with(word).await;
+        let client = network.node_with(|builder| builder).await;
         let actors = (node.spawn(Probe::default()), node.spawn(Hooked::default()), node.spawn(Loose));
         for (caller, is_local) in [(&node, true), (&client, false)] {
             let probe: ActorRef<Probe> = caller.resolve(actors.0.id()).unwrap();
@@ -93,7 +94,8 @@ fn a_method_that_is_cut_short_without_having_chosen_is_reported_once() {
 
 /// A calls B, and B calls A back after 2 s. A waits for B for this long, and then goes on for 5 s.
 async fn call_back(nodes: [&Node; 2], is_warm: bool, patience: Duration) -> Vec<String> {
-    let (near, log) = (nodes.map(|node| node.spawn(Probe::default())), Log::default());
+    let near = nodes.map(|node| node.spawn(Probe::default()));
+    let log = Log::default();
     let a: ActorRef<Probe> = nodes[1].resolve(near[0].id()).unwrap();
     let b: ActorRef<Probe> = nodes[0].resolve(near[1].id()).unwrap();
     if is_warm {
@@ -130,11 +132,13 @@ async fn a_call_with_metadata_learns_that_an_earlier_caller_has_given_up() {
     const MS: Duration = Duration::from_millis(1);
     let node = Node::builder().start().await.unwrap();
     for (is_warm, awaits_first) in [(false, false), (true, false), (true, true)] {
-        let ([a, b, c], log) = ([(); 3].map(|()| node.spawn(Probe::default())), Log::default());
+        let [a, b, c] = [(); 3].map(|()| node.spawn(Probe::default()));
+        let log = Log::default();
         if is_warm {
             b.whole(Script::default()).await.unwrap();
         }
-        let (first, seen) = (a.clone(), log.clone());
+        let first = a.clone();
+        let seen = log.clone();
         let calls_back = Script::of(async move {
             sleep(5 * MS).await;
             seen.note(format!("{:?}", first.plain(Script::default()).await));

@@ -13,7 +13,8 @@ use super::{
 
 #[tokio::test(start_paused = true)]
 async fn an_item_is_taken_when_the_call_before_has_ended_however_long_that_takes() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let taken = log.clone();
     let items = stream::iter(1..=3).inspect(move |item| taken.note(format!("take {item}")));
     let _rig = node.spawn(Rig::starting(&log, |ctx| {
@@ -26,7 +27,9 @@ async fn an_item_is_taken_when_the_call_before_has_ended_however_long_that_takes
 
 #[tokio::test(start_paused = true)]
 async fn the_end_is_reported_to_a_late_listener_and_not_after_a_cancel() {
-    let (node, log, (give, given)) = (node().await, Log::default(), oneshot::channel());
+    let node = node().await;
+    let log = Log::default();
+    let (give, given) = oneshot::channel();
     let (sender, items) = mpsc::unbounded();
     let _rig = node.spawn(Rig::starting(&log, |ctx| {
         let [empty, open] =
@@ -44,7 +47,9 @@ async fn the_end_is_reported_to_a_late_listener_and_not_after_a_cancel() {
 
 #[tokio::test(start_paused = true)]
 async fn no_input_keeps_its_actor_alive_and_each_is_dropped_with_it() {
-    let (node, log, held) = (node().await, Log::default(), Arc::new(()));
+    let node = node().await;
+    let log = Log::default();
+    let held = Arc::new(());
     let [of_stream, of_future, of_period, of_delay] = [(); 4].map(|()| held.clone());
     let rig = node.spawn(Rig::starting(&log, move |ctx| {
         ctx.attach(stream::repeat(of_stream), |me, _| me.takes(1, 1));
@@ -63,7 +68,9 @@ async fn no_input_keeps_its_actor_alive_and_each_is_dropped_with_it() {
 
 #[tokio::test(start_paused = true)]
 async fn timers_skip_missed_calls_and_can_be_cancelled() {
-    let (node, log, (give, given)) = (node().await, Log::default(), oneshot::channel());
+    let node = node().await;
+    let log = Log::default();
+    let (give, given) = oneshot::channel();
     let _rig = node.spawn(Rig::starting(&log, |ctx| {
         ctx.call_after(SECOND, |me| me.takes(1, 0));
         ctx.call_after(SECOND, |me| me.takes(2, 0)).cancel();
@@ -79,7 +86,8 @@ async fn timers_skip_missed_calls_and_can_be_cancelled() {
 
 #[tokio::test(start_paused = true)]
 async fn a_full_mailbox_loses_no_item_but_a_timeout_of_the_call_does() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let rig = Rig::starting(&log, |ctx| {
         ctx.attach(stream::iter([1, 2]), |me, item| me.takes(item, 5));
         ctx.attach(stream::iter([3]), |me, item| me.takes(item, 0));
@@ -93,7 +101,8 @@ async fn a_full_mailbox_loses_no_item_but_a_timeout_of_the_call_does() {
 
 #[tokio::test(start_paused = true)]
 async fn the_inputs_of_a_state_that_has_crashed_do_not_reach_the_next_one() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let taken = log.clone();
     let items = stream::iter([13, 14]).inspect(move |item| taken.note(format!("take {item}")));
     let first = Rig::starting(&log, |ctx| {
@@ -113,7 +122,8 @@ async fn the_inputs_of_a_state_that_has_crashed_do_not_reach_the_next_one() {
 #[tokio::test(start_paused = true)]
 async fn an_endless_stream_holds_up_neither_a_stop_after_the_queue_nor_a_shutdown() {
     for is_shutdown in [false, true] {
-        let (node, log) = (node().await, Log::default());
+        let node = node().await;
+        let log = Log::default();
         let rig =
             node.spawn(Rig::starting(&log, |ctx| drop(ctx.attach(stream::repeat(1), |me, item| me.takes(item, 0)))));
         rig.takes(2, 0).await.unwrap();
@@ -129,7 +139,8 @@ async fn an_endless_stream_holds_up_neither_a_stop_after_the_queue_nor_a_shutdow
 
 #[tokio::test(start_paused = true)]
 async fn an_input_that_panics_makes_its_actor_fail() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let rig =
         node.spawn(Rig::starting(&log, |ctx| drop(ctx.pipe(async { panic!("expected") }, |me, ()| me.takes(1, 0)))));
     let reason = ExitReason::from(&rig.terminated().await);

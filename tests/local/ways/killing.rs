@@ -39,7 +39,8 @@ async fn a_kill_fails_the_queue_and_skips_the_hook_here_and_there() {
 
 #[tokio::test(start_paused = true)]
 async fn a_kill_ends_all_methods_that_interleave_an_idle_pool_and_a_stop_hook() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let shared = node.spawn(Shared);
     let kill = async {
         sleep(SECOND).await;
@@ -62,7 +63,8 @@ async fn a_kill_ends_all_methods_that_interleave_an_idle_pool_and_a_stop_hook() 
 
 #[tokio::test(start_paused = true)]
 async fn a_kill_reaches_the_holder_of_a_service_and_its_links_but_no_actor_that_is_closed_to_peers() {
-    let ([node, client], log) = (Network::seeded(70).nodes().await, Log::default());
+    let [node, client] = Network::seeded(70).nodes().await;
+    let log = Log::default();
     let held = node.spawn(Shared);
     node.register("held", &held).unwrap();
     let linked = node.spawn(Rig::starting(&log, move |ctx| ctx.link(&held)));
@@ -78,7 +80,8 @@ async fn a_kill_reaches_the_holder_of_a_service_and_its_links_but_no_actor_that_
 
 #[tokio::test(start_paused = true)]
 async fn a_kill_between_two_states_does_not_reach_the_next_one() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let mut actor = RestartableActor::of(&node, Shared, SpawnOptions::new());
     let shared: ActorRef<dyn Scripted> = actor.actor_ref().into();
     shared.waits_too(hangs()).send().unwrap();

@@ -138,7 +138,8 @@ async fn a_stop_after_the_queue_runs_the_messages_that_are_ready() {
 #[tokio::test(start_paused = true)]
 async fn calls_that_a_timer_makes_ready_run_on_all_workers_that_may_run_them() {
     for (first_key, seconds, end) in [(0, 3, "queue"), (3, 9, "queue"), (0, 3, "drop"), (2, 5, "shutdown")] {
-        let (node, began) = (node().await, Instant::now());
+        let node = node().await;
+        let began = Instant::now();
         let (pool, hall) = pool(&node, first_key).await;
         (0..8).for_each(|_| pool.enter(1).send().unwrap());
         pool.open_later().await.unwrap();
@@ -160,7 +161,8 @@ async fn calls_that_a_timer_makes_ready_run_on_all_workers_that_may_run_them() {
 
 #[tokio::test(start_paused = true)]
 async fn a_waiting_call_survives_the_restarts_of_its_worker_and_of_the_pool() {
-    let (node, hall) = (node().await, Arc::default());
+    let node = node().await;
+    let hall = Arc::default();
     let factory = WorkerFactory::new(2, ushers(&hall, 0));
     let mut supervised = RestartableActor::start_pool(&node, &factory, SpawnOptions::new()).await.unwrap();
     let pool = supervised.actor_ref();
@@ -175,7 +177,8 @@ async fn a_waiting_call_survives_the_restarts_of_its_worker_and_of_the_pool() {
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_still_wait_are_reported_when_the_last_reference_is_dropped() {
-    let (node, hall) = (node().await, Arc::default());
+    let node = node().await;
+    let hall = Arc::default();
     for actor in [node.spawn_pool(2, ushers(&hall, 0)), node.spawn(ushers(&hall, 0)())] {
         actor.enter(0).send().unwrap();
         let ended = actor.terminated();

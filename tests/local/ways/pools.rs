@@ -40,7 +40,8 @@ async fn a_slow_call_holds_up_no_other_while_a_worker_is_free() {
 
 #[tokio::test(start_paused = true)]
 async fn no_call_waits_behind_the_own_work_of_a_worker() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let pool = rigs(&node, 2, &log);
     let worker: ActorRef<Rig> = node.resolve(&pool.takes(0, 0).await.unwrap()).unwrap();
     worker.takes(1, 9).send().unwrap();
@@ -51,11 +52,14 @@ async fn no_call_waits_behind_the_own_work_of_a_worker() {
 #[test]
 fn all_workers_compute_at_the_same_time() {
     let stage = Stage::new(6, Route::Local);
-    let (plain, shared) = (stage.node.spawn_pool(3, Probe::default), stage.node.spawn_pool(3, || Shared));
+    let plain = stage.node.spawn_pool(3, Probe::default);
+    let shared = stage.node.spawn_pool(3, || Shared);
     for round in 0..20 {
         let barrier = Arc::new(Barrier::new(3));
         let calls = [(); 3].map(|()| {
-            let (barrier, plain, shared) = (barrier.clone(), plain.clone(), shared.clone());
+            let barrier = barrier.clone();
+            let plain = plain.clone();
+            let shared = shared.clone();
             let meets = Script::of(async move { _ = barrier.wait() });
             stage.runtime.spawn(async move {
                 if round % 2 == 0 { plain.plain(meets).await.is_ok() } else { shared.shares(meets).await.is_ok() }
@@ -67,11 +71,13 @@ fn all_workers_compute_at_the_same_time() {
 
 #[test]
 fn each_of_many_calls_from_many_threads_runs_once_while_workers_panic() {
-    let (stage, ran) = (Stage::new(4, Route::Local), Arc::new(AtomicU32::new(0)));
+    let stage = Stage::new(4, Route::Local);
+    let ran = Arc::new(AtomicU32::new(0));
     let pools: [ActorRef<dyn Scripted>; 2] =
         [stage.node.spawn_pool(3, Probe::default).into(), stage.node.spawn_pool(1, Probe::default).into()];
     let callers = Vec::from_iter((0..8).map(|caller| {
-        let (pool, ran) = (pools[caller % 2].clone(), ran.clone());
+        let pool = pools[caller % 2].clone();
+        let ran = ran.clone();
         stage.runtime.spawn(async move {
             for number in 0..200 {
                 let ran = ran.clone();
@@ -96,7 +102,8 @@ fn each_of_many_calls_from_many_threads_runs_once_while_workers_panic() {
 
 #[tokio::test(start_paused = true)]
 async fn reentrant_workers_share_the_calls_that_wait() {
-    let (node, began) = (node().await, Instant::now());
+    let node = node().await;
+    let began = Instant::now();
     let pool = node.spawn_pool(3, || Shared);
     let workers = join_all((0..30).map(|_| pool.shares(Script::of(sleep(SECOND))))).await;
     assert!(began.elapsed() < 2 * SECOND);
@@ -112,7 +119,8 @@ async fn reentrant_workers_share_the_calls_that_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn a_worker_that_panics_is_replaced_and_only_its_call_fails() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let of_workers = log.clone();
     let pool = node.spawn_pool(2, move || {
         of_workers.note("made");
@@ -129,7 +137,8 @@ async fn a_worker_that_cannot_start_ends_the_pool_with_the_cause() {
     for (cause, works) in
         [("no database", 0), ("no database", 2), ("the factory panicked", 0), ("the factory panicked", 2)]
     {
-        let (node, made) = (node().await, AtomicU32::new(0));
+        let node = node().await;
+        let made = AtomicU32::new(0);
         let pool = node.spawn_pool(2, move || {
             let works = made.fetch_add(1, SeqCst) < works;
             assert!(works || cause == "no database", "expected");
@@ -145,7 +154,8 @@ async fn a_worker_that_cannot_start_ends_the_pool_with_the_cause() {
 
 #[tokio::test(start_paused = true)]
 async fn workers_that_stop_themselves_at_once_are_replaced_after_a_pause() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let of_workers = log.clone();
     let _pool = node.spawn_pool(1, move || Rig::starting(&of_workers, Context::stop));
     // The hook takes 1 s, and the pause 100 ms.
@@ -156,7 +166,8 @@ async fn workers_that_stop_themselves_at_once_are_replaced_after_a_pause() {
 #[tokio::test(start_paused = true)]
 async fn a_full_queue_refuses_a_send_and_lets_a_cast_wait() {
     let limits = distributed_actor::Limits::default();
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let pool = rigs(&node, 2, &log);
     (0..2).for_each(|_| pool.takes(0, 5).send().unwrap());
     sleep(SECOND).await;
@@ -172,8 +183,11 @@ async fn a_full_queue_refuses_a_send_and_lets_a_cast_wait() {
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_waits_for_its_condition_frees_its_worker_and_sees_what_another_one_changes() {
-    let (node, log, is_open) = (node().await, Log::default(), Arc::new(AtomicBool::new(false)));
-    let (of_workers, shared) = (log.clone(), is_open.clone());
+    let node = node().await;
+    let log = Log::default();
+    let is_open = Arc::new(AtomicBool::new(false));
+    let of_workers = log.clone();
+    let shared = is_open.clone();
     let pool = node.spawn_pool(2, move || Rig { is_open: shared.clone(), ..Rig::new(&of_workers) });
     let opens = Script::of(async move {
         sleep(3 * SECOND).await;
@@ -187,7 +201,8 @@ async fn a_call_that_waits_for_its_condition_frees_its_worker_and_sees_what_anot
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_ends_the_running_calls_and_the_hooks_and_fails_the_queue() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let pool = rigs(&node, 2, &log);
     let stop = async {
         sleep(SECOND).await;
@@ -202,7 +217,8 @@ async fn a_stop_ends_the_running_calls_and_the_hooks_and_fails_the_queue() {
 #[tokio::test(start_paused = true)]
 async fn accepted_messages_run_before_the_hooks_however_the_pool_ends() {
     for end in ["drop", "queue", "shutdown"] {
-        let (node, log) = (node().await, Log::default());
+        let node = node().await;
+        let log = Log::default();
         let pool = rigs(&node, 3, &log);
         [(0, 5), (0, 1), (0, 1), (0, 1), (0, 1)]
             .into_iter()
@@ -220,8 +236,10 @@ async fn accepted_messages_run_before_the_hooks_however_the_pool_ends() {
 
 #[tokio::test(start_paused = true)]
 async fn a_pool_without_hooks_serves_the_hooks_of_others_during_a_shutdown() {
-    let (node, log) = (node().await, Log::default());
-    let (pool, served) = (node.spawn_pool(2, Probe::default), log.noting("served"));
+    let node = node().await;
+    let log = Log::default();
+    let pool = node.spawn_pool(2, Probe::default);
+    let served = log.noting("served");
     let at_stop = Script::of(async move {
         sleep(SECOND).await;
         pool.plain(served).await.unwrap();

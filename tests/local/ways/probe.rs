@@ -181,7 +181,8 @@ impl Log {
 
     /// Returns a script that notes `entry`.
     pub(super) fn noting(&self, entry: impl ToString) -> Script {
-        let (log, entry) = (self.clone(), entry.to_string());
+        let log = self.clone();
+        let entry = entry.to_string();
         Script::of(async move { log.note(entry) })
     }
 

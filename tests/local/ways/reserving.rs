@@ -11,7 +11,8 @@ use super::{
 
 #[tokio::test(start_paused = true)]
 async fn calls_wait_for_the_actor_and_run_in_order_after_its_hook() {
-    let ([node, client], log) = (Network::seeded(70).nodes().await, Log::default());
+    let [node, client] = Network::seeded(70).nodes().await;
+    let log = Log::default();
     let (near, reserved) = node.reserve::<Rig>();
     node.register("rig", &near).unwrap();
     let far: ActorRef<Rig> = client.lookup(node.address(), "rig").await.unwrap();
@@ -29,7 +30,8 @@ async fn calls_wait_for_the_actor_and_run_in_order_after_its_hook() {
 
 #[tokio::test(start_paused = true)]
 async fn a_dropped_reservation_fails_waiting_and_later_calls_with_the_cause() {
-    let ([node, client], log) = (Network::seeded(70).nodes().await, Log::default());
+    let [node, client] = Network::seeded(70).nodes().await;
+    let log = Log::default();
     let (near, reserved) = node.reserve::<Probe>();
     let far: ActorRef<Probe> = client.resolve(near.id()).unwrap();
     let call = async |probe: &ActorRef<Probe>| probe.plain(log.noting("ran")).await.unwrap_err();
@@ -53,7 +55,9 @@ async fn a_dropped_reservation_fails_waiting_and_later_calls_with_the_cause() {
 #[tokio::test(start_paused = true)]
 async fn a_stop_a_kill_and_a_shutdown_end_a_reservation_at_once() {
     for end in ["stop", "kill", "shutdown"] {
-        let (node, log, began) = (node().await, Log::default(), Instant::now());
+        let node = node().await;
+        let log = Log::default();
+        let began = Instant::now();
         let (rig, reserved) = node.reserve::<Rig>();
         let ending = async {
             match end {

@@ -53,7 +53,8 @@ fn a_method_has_the_runtime_and_the_stack_of_its_program() {
 #[test]
 fn a_cast_returns_before_its_method_runs() {
     in_all_ways(KINDS, CALLERS, "Ok(Ok(()))", |scene| {
-        let ((release, released), (tell, told)) = (mpsc::channel(), mpsc::channel());
+        let (release, released) = mpsc::channel();
+        let (tell, told) = mpsc::channel();
         let cast = scene.callee.cast(Script::of(async move { tell.send(released.recv_timeout(LONG)).unwrap() }));
         scene.as_caller(cast);
         let _ = release.send(());
@@ -104,7 +105,9 @@ fn no_method_fails_or_starves_because_its_caller_or_other_methods_have_spent_the
 /// The method sends a message, and then blocks until a third party has called that message's receiver.
 pub(super) fn sends_and_blocks(scene: &Scene<'_>, awaits_first: bool, is_in_place: bool, is_cast: bool) -> String {
     let progress = scene.stage.node.spawn(Probe::default());
-    let (receiver, (tell, has_sent), (release, released)) = (progress.clone(), mpsc::channel(), mpsc::channel());
+    let receiver = progress.clone();
+    let (tell, has_sent) = mpsc::channel();
+    let (release, released) = mpsc::channel();
     let job = Script::of(async move {
         if awaits_first {
             yield_now().await;
@@ -165,7 +168,8 @@ fn a_method_can_block_on_a_call_of_another_actor() {
 
 /// Drops a call whose method waits. The method goes on after `pause`, unless it was cancelled.
 fn gives_up(scene: &Scene<'_>, pause: Duration) -> String {
-    let (log, (tell, begun)) = (Log::default(), oneshot::channel());
+    let log = Log::default();
+    let (tell, begun) = oneshot::channel();
     let sold = log.clone();
     let call = scene.callee.call(Script::of(async move {
         tell.send(()).unwrap();
@@ -195,7 +199,8 @@ fn a_kill_ends_a_method_that_hangs() {
     let stopped = CallError::<()>::System(SystemError::ActorStopped { outcome: Outcome::Unknown });
     let expected = format!("{:?}", (Err::<(), _>(stopped), Ok::<(), ()>(())));
     in_all_ways(&[Kind::Async, Kind::Complete], &[Caller::Worker, Caller::PlainThread], &expected, |scene| {
-        let ((tell, begun), probe) = (oneshot::channel(), scene.callee.probe.clone());
+        let (tell, begun) = oneshot::channel();
+        let probe = scene.callee.probe.clone();
         let call = scene.callee.call(Script::of(async move {
             tell.send(()).unwrap();
             std::future::pending::<()>().await;
@@ -210,7 +215,8 @@ fn a_kill_ends_a_method_that_hangs() {
 
 /// Returns a script that notes `entry` after a moment.
 pub(super) fn slowly(log: &Log, entry: impl ToString) -> Script {
-    let (log, entry) = (log.clone(), entry.to_string());
+    let log = log.clone();
+    let entry = entry.to_string();
     Script::of(async move {
         sleep(Duration::from_millis(1)).await;
         log.note(entry);
@@ -225,7 +231,8 @@ pub(super) fn numbers(count: u32) -> Vec<String> {
 fn a_shutdown_runs_all_accepted_messages() {
     for route in ROUTES.into_iter().filter(|route| !route.is_remote()) {
         for (age, caller) in [(Age::New, Caller::Main), (Age::Warm, Caller::Worker), (Age::Busy, Caller::PlainThread)] {
-            let (stage, log) = (Stage::new(2, route), Log::default());
+            let stage = Stage::new(2, route);
+            let log = Log::default();
             let scene = stage.scene(Way { kind: Kind::Async, age, route, caller });
             let casts = Vec::from_iter((0..20).map(|number| scene.callee.cast(slowly(&log, number))));
             let node = stage.node.clone();

@@ -46,7 +46,9 @@ fn spans_of_methods(scene: &Scene<'_>, of_remote: &str) -> String {
     if scene.way.route.is_remote() {
         return of_remote.into();
     }
-    let (log, callee, awaits) = (Log::default(), scene.callee.clone(), scene.way.kind == Kind::Async);
+    let log = Log::default();
+    let callee = scene.callee.clone();
+    let awaits = scene.way.kind == Kind::Async;
     let fails = |log: Log| {
         Script::new(async move {
             log.note(current_spans());
@@ -57,7 +59,8 @@ fn spans_of_methods(scene: &Scene<'_>, of_remote: &str) -> String {
             Err("handled by the caller".into())
         })
     };
-    let (called, sent) = (fails(log.clone()), fails(log.clone()));
+    let called = fails(log.clone());
+    let sent = fails(log.clone());
     let request = async move {
         callee.call(called).await.unwrap_err();
         callee.cast(sent).await;

@@ -29,7 +29,8 @@ fn passes_on(probes: &[ActorRef<Probe>], last: Script) -> Script {
 
 #[tokio::test(start_paused = true)]
 async fn a_shutdown_runs_what_accepted_messages_send_on() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let probes = Vec::from_iter((0..500).map(|_| node.spawn(Probe::default())));
     for number in 0..3 {
         probes[0].waits(passes_on(&probes[1..], slowly(&log, number))).send().unwrap();
@@ -40,7 +41,8 @@ async fn a_shutdown_runs_what_accepted_messages_send_on() {
 
 #[tokio::test(start_paused = true)]
 async fn an_actor_that_lives_only_by_its_queue_runs_it_and_its_hook() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let actor: ActorRef<dyn Scripted> = node.spawn(Hooked { at_stop: slowly(&log, 100), _next: None }).into();
     (0..100).for_each(|number| actor.waits_too(slowly(&log, number)).send().unwrap());
     drop(actor);
@@ -50,9 +52,10 @@ async fn an_actor_that_lives_only_by_its_queue_runs_it_and_its_hook() {
 
 #[tokio::test(start_paused = true)]
 async fn neither_steady_calls_nor_a_method_that_waits_for_its_stop_use_up_the_drain_time() {
-    let (node, log) = (node().await, Log::default());
-    let (called, worker) =
-        (node.spawn(Probe::default()), node.spawn(Hooked { at_stop: log.noting("stop"), _next: None }));
+    let node = node().await;
+    let log = Log::default();
+    let called = node.spawn(Probe::default());
+    let worker = node.spawn(Hooked { at_stop: log.noting("stop"), _next: None });
     tokio::spawn(async move { while called.waits(Script::of(sleep(MILLI))).await.is_ok() {} });
     worker.begin(Begin::WorkUntilStopped).send().unwrap();
     sleep(SECOND).await;
@@ -71,8 +74,10 @@ fn hook() -> (Script, tokio::sync::oneshot::Sender<futures::future::BoxFuture<'s
 #[tokio::test(start_paused = true)]
 async fn parents_stop_first_and_what_their_hooks_send_is_served() {
     for is_spawned_by_method in [false, true] {
-        let (node, log) = (node().await, Log::default());
-        let ((of_parent, parent_does), (of_child, child_does)) = (hook(), hook());
+        let node = node().await;
+        let log = Log::default();
+        let (of_parent, parent_does) = hook();
+        let (of_child, child_does) = hook();
         let mut child = None;
         let parent = node.try_spawn(|ctx| {
             child = (!is_spawned_by_method).then(|| ctx.spawn(Hooked { at_stop: of_child, _next: None }));
@@ -86,7 +91,9 @@ async fn parents_stop_first_and_what_their_hooks_send_is_served() {
         let grandchild = child.begin(Begin::Child(log.noting("grandchild stops"))).await.unwrap().unwrap();
         let other = node.spawn(Probe::default());
         for (name, does, below) in [("parent", parent_does, child), ("child", child_does, grandchild)] {
-            let (log, below, other) = (log.clone(), ActorRef::<dyn Scripted>::from(below), other.clone());
+            let log = log.clone();
+            let below = ActorRef::<dyn Scripted>::from(below);
+            let other = other.clone();
             let stops = async move {
                 sleep(SECOND).await;
                 below.plain_too(log.noting(format!("{name} calls"))).await.unwrap();
@@ -109,7 +116,8 @@ async fn parents_stop_first_and_what_their_hooks_send_is_served() {
 
 #[tokio::test(start_paused = true)]
 async fn a_parent_that_hangs_does_not_cost_its_child_the_hook() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let parent = node.spawn(Hooked::default());
     parent.begin(Begin::Child(slowly(&log, "child stops"))).await.unwrap();
     ActorRef::<dyn Scripted>::from(&parent).waits_too(Script::of(std::future::pending())).send().unwrap();
@@ -120,10 +128,12 @@ async fn a_parent_that_hangs_does_not_cost_its_child_the_hook() {
 #[tokio::test(start_paused = true)]
 async fn a_method_that_shuts_its_node_down_does_not_wait_for_itself() {
     for is_remote in [false, true] {
-        let ([node, client], log) = (Network::seeded(53).nodes().await, Log::default());
+        let [node, client] = Network::seeded(53).nodes().await;
+        let log = Log::default();
         let actor = node.spawn(Hooked { at_stop: slowly(&log, "stop"), _next: None });
         let called: ActorRef<dyn Scripted> = if is_remote { &client } else { &node }.resolve(actor.id()).unwrap();
-        let (own, began) = (node.clone(), Instant::now());
+        let own = node.clone();
+        let began = Instant::now();
         called.waits_too(Script::of(async move { own.shutdown().await })).await.unwrap();
         assert!(!node.is_running());
         node.all_actors_ended().await;
@@ -160,7 +170,8 @@ async fn an_actor_can_finish_its_queue_before_it_stops() {
 
 #[tokio::test(start_paused = true)]
 async fn what_comes_after_the_request_to_stop_does_not_run() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let probe = node.spawn(Probe::default());
     probe.waits(slowly(&log, "before")).send().unwrap();
     let stopped = ActorRef::stop_after_queue(&probe);
@@ -176,7 +187,8 @@ async fn what_comes_after_the_request_to_stop_does_not_run() {
 
 #[tokio::test(start_paused = true)]
 async fn what_comes_after_the_request_to_stop_evicts_nothing() {
-    let (node, log) = (node().await, Log::default());
+    let node = node().await;
+    let log = Log::default();
     let options = SpawnOptions::new().mailbox(4).overflow(Overflow::DropOldest);
     let probe = node.spawn_with(Probe::default(), options);
     // The first one has found the actor idle, and takes no room.

@@ -18,10 +18,12 @@ use super::{
 
 #[test]
 fn a_warm_method_does_not_run_in_a_runtime_that_its_caller_has_entered() {
-    let (stage, other) = (Stage::new(4, Route::Local), Builder::new_multi_thread().worker_threads(1).build().unwrap());
+    let stage = Stage::new(4, Route::Local);
+    let other = Builder::new_multi_thread().worker_threads(1).build().unwrap();
     for &kind in KINDS {
         let scene = stage.scene(Way { kind, age: Age::Warm, route: Route::Local, caller: Caller::Worker });
-        let (callee, other) = (scene.callee.clone(), other.handle().clone());
+        let callee = scene.callee.clone();
+        let other = other.handle().clone();
         let seen = scene.as_caller(async move {
             callee.warm_up().await;
             let mut call = callee.call(Script::new(async { Ok(Handle::current().id().to_string()) }));
@@ -70,7 +72,8 @@ fn a_caller_that_has_used_up_its_stack_does_not_run_the_method() {
 
 #[tokio::test(start_paused = true)]
 async fn no_message_fails_or_starves_because_others_have_spent_the_budget() {
-    let (node, log) = (Node::builder().start().await.unwrap(), Log::default());
+    let node = Node::builder().start().await.unwrap();
+    let log = Log::default();
     let probe = node.spawn(Probe::default());
     for number in 0..400 {
         let log = log.clone();
@@ -89,7 +92,9 @@ async fn no_message_fails_or_starves_because_others_have_spent_the_budget() {
 #[tokio::test]
 async fn a_method_that_spends_every_budget_starves_neither_other_methods_nor_their_timers() {
     let node = Node::builder().start().await.unwrap();
-    let (greedy, other, log) = (node.spawn(Probe::default()), node.spawn(Probe::default()), Log::default());
+    let greedy = node.spawn(Probe::default());
+    let other = node.spawn(Probe::default());
+    let log = Log::default();
     let seen = log.clone();
     let spins = greedy.waits(Script::of(async move {
         while seen.entries().is_empty() {
@@ -131,14 +136,16 @@ tokio::task_local! {
 #[tokio::test(start_paused = true)]
 async fn one_setting_keeps_all_methods_off_their_callers_tasks() {
     for is_allowed in [true, false] {
-        let (node, log) = (Node::builder().run_on_callers(is_allowed).start().await.unwrap(), Log::default());
-        let (dispatcher, peeks) =
-            (Dispatcher::new(), || Script::new(async { Ok(OF_CALLER.try_with(|()| ()).is_ok().to_string()) }));
+        let node = Node::builder().run_on_callers(is_allowed).start().await.unwrap();
+        let log = Log::default();
+        let dispatcher = Dispatcher::new();
+        let peeks = || Script::new(async { Ok(OF_CALLER.try_with(|()| ()).is_ok().to_string()) });
         let bound = || node.spawn_with(Probe::default(), SpawnOptions::new().dispatcher(&dispatcher));
         for [outer, inner] in [[(); 2].map(|()| node.spawn(Probe::default())), [bound(), bound()]] {
             let log = log.clone();
             let calls = move || {
-                let (inner, log) = (inner.clone(), log.clone());
+                let inner = inner.clone();
+                let log = log.clone();
                 OF_CALLER.scope((), async move {
                     for _ in 0..3 {
                         log.note(inner.plain(peeks()).await.unwrap());

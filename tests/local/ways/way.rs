@@ -95,7 +95,8 @@ pub(super) const CALLERS: &[Caller] = &[
 /// Runs a scenario for all ages and routes, and demands that it observes `expected` each time.
 pub(super) fn in_all_ways(kinds: &[Kind], callers: &[Caller], expected: &str, scenario: fn(&Scene<'_>) -> String) {
     let by = |route| {
-        let (stage, mut wrong) = (Stage::new(4, route), Vec::new());
+        let stage = Stage::new(4, route);
+        let mut wrong = Vec::new();
         for age in [Age::New, Age::Warm, Age::Busy] {
             for (&kind, &caller) in kinds.iter().flat_map(|kind| callers.iter().map(move |caller| (kind, caller))) {
                 let way = Way { kind, age, route, caller };
@@ -147,7 +148,8 @@ impl Stage {
         };
         let scene = Scene { stage: self, way, callee, near };
         if way.age != Age::New {
-            let (callee, near) = (scene.callee.clone(), scene.near.clone());
+            let callee = scene.callee.clone();
+            let near = scene.near.clone();
             // Local calls do this best: without optimization, sending a reply takes longer than a short method may.
             let warm_up = async move {
                 callee.call(Script::default()).await.unwrap();
@@ -169,10 +171,12 @@ pub(super) struct Callee {
 
 macro_rules! with_call {
     ($callee:expr, $script:expr, |$call:ident| $then:expr) => {{
-        let (Callee { probe, kind, route }, script) = ($callee.clone(), $script);
+        let Callee { probe, kind, route } = $callee.clone();
+        let script = $script;
         async move {
             let protocol = ActorRef::<dyn Scripted>::from(&probe);
-            let (is_protocol, is_local) = (route == Route::Protocol, route == Route::LocalMethod);
+            let is_protocol = route == Route::Protocol;
+            let is_local = route == Route::LocalMethod;
             match kind {
                 Kind::Plain if is_protocol => with_call!($call = protocol.plain_too(script), $then),
                 Kind::Async if is_protocol => with_call!($call = protocol.waits_too(script), $then),
@@ -232,7 +236,9 @@ impl Scene<'_> {
     }
 
     fn run(&self, work: BoxFuture<'static, ()>) {
-        let (runtime, near, age) = (&self.stage.runtime, self.near.clone(), self.way.age);
+        let runtime = &self.stage.runtime;
+        let near = self.near.clone();
+        let age = self.way.age;
         let probe = near.probe.clone();
         let work = async move {
             if age == Age::Busy {

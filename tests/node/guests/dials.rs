@@ -114,7 +114,8 @@ async fn two_dials_share_a_connection_only_if_neither_has_a_login() {
         let scene = Scene::begin().await;
         let client = Node::builder().start().await.unwrap();
         let shop = |way: usize| client.service::<Shelf>(dial(&scene.server, ways[way]), "shop").unwrap();
-        let (one, other) = (shop(first), shop(second));
+        let one = shop(first);
+        let other = shop(second);
         assert_eq!(one.bump().await, Ok(1));
         let result = other.bump().await;
         if [(0, 0), (3, 3)].contains(&(first, second)) {

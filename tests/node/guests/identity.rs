@@ -20,9 +20,11 @@ use super::{Line, Scene, Shelf, is_unauthorized, is_unknown, settle, through};
 async fn an_impostor_is_refused_while_anything_of_a_guest_is_left() {
     let scene = Scene::begin().await;
     let (anna, shop) = scene.guest().await;
-    let (cart, screen) = (shop.open().await.unwrap(), anna.spawn(Shelf::default()));
+    let cart = shop.open().await.unwrap();
+    let screen = anna.spawn(Shelf::default());
     shop.keep(screen.clone()).await.unwrap();
-    let (callback, (_impostor, attempt)) = (scene.shop.last().await.unwrap(), scene.impostor(&anna).await);
+    let callback = scene.shop.last().await.unwrap();
+    let (_impostor, attempt) = scene.impostor(&anna).await;
     let is_refused = async || attempt.bump().timeout(Duration::from_secs(1)).await.is_err();
     assert!(is_refused().await);
     // First within the time for a reconnect, and then after it.
@@ -41,12 +43,15 @@ async fn an_impostor_is_refused_while_anything_of_a_guest_is_left() {
 async fn a_dismissed_guest_comes_back_without_its_references_and_its_callbacks() {
     let scene = Scene::begin().await;
     let (anna, shop) = scene.guest().await;
-    let (cart, screen) = (shop.open().await.unwrap(), anna.spawn(Shelf::default()));
+    let cart = shop.open().await.unwrap();
+    let screen = anna.spawn(Shelf::default());
     shop.keep(screen.clone()).await.unwrap();
-    let (callback, group) = (scene.shop.last().await.unwrap(), Group::new());
+    let callback = scene.shop.last().await.unwrap();
+    let group = Group::new();
     group.join(&callback).unwrap();
     let (ben, bens_shop) = scene.guest().await;
-    let (weak, passed_on) = (callback.downgrade(), bens_shop.last().await.unwrap());
+    let weak = callback.downgrade();
+    let passed_on = bens_shop.last().await.unwrap();
     assert!(scene.server.dismiss(anna.id()) && !scene.server.dismiss(scene.server.id()));
     settle().await;
     shop.keep(screen.clone()).await.unwrap();
@@ -84,21 +89,24 @@ async fn a_guest_gets_nothing_that_is_meant_for_the_node_whose_id_it_claims() {
 #[tokio::test(start_paused = true)]
 async fn the_reference_of_a_guest_that_claims_an_id_does_not_lead_a_third_node_to_the_real_one() {
     let scene = Scene::begin().await;
-    let (backend, database) = (scene.network.node().await, Node::builder().start().await.unwrap());
+    let backend = scene.network.node().await;
+    let database = Node::builder().start().await.unwrap();
     let vault = database.spawn(Shelf::default());
     let _line = Line::open(&backend, &database, |accept| accept).await.unwrap();
     backend.register("worker", &backend.spawn(Shelf::default())).unwrap();
     scene.shop.keep(scene.server.lookup(backend.address(), "worker").await.unwrap()).await.unwrap();
 
     let impostor = Node::builder().id(database.id()).start().await.unwrap();
-    let (line, fake) = (Line::of_guest(&scene.server, &impostor).await.unwrap(), impostor.spawn(Shelf::default()));
+    let line = Line::of_guest(&scene.server, &impostor).await.unwrap();
+    let fake = impostor.spawn(Shelf::default());
     assert_eq!(fake.id(), vault.id());
     assert_eq!((line.shop.pass_on(fake).await, vault.bump().await), (Ok(false), Ok(1)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_guest_cannot_take_the_id_of_a_client_that_is_away() {
-    let (scene, admin) = (Scene::begin().await, Node::builder().start().await.unwrap());
+    let scene = Scene::begin().await;
+    let admin = Node::builder().start().await.unwrap();
     let line = Line::open(&scene.server, &admin, |accept| accept).await.unwrap();
     line.shop.keep(admin.spawn(Shelf::default())).await.unwrap();
     line.cut();
@@ -112,7 +120,8 @@ async fn a_guest_cannot_take_the_id_of_a_client_that_is_away() {
 #[tokio::test]
 async fn a_guest_cannot_answer_a_lookup_with_an_actor_of_the_node() {
     let server = Node::builder().start().await.unwrap();
-    let (secret, (near, far)) = (server.spawn(Shelf::default()), tokio::io::duplex(4096));
+    let secret = server.spawn(Shelf::default());
+    let (near, far) = tokio::io::duplex(4096);
     tokio::spawn(answer_each_call_with(*secret.id(), near));
     let peer = server.accept(far).as_guest().await.unwrap();
     let found = server.lookup::<Shelf>(&peer, "screen").await;
@@ -123,7 +132,8 @@ async fn a_guest_cannot_answer_a_lookup_with_an_actor_of_the_node() {
 async fn answer_each_call_with(id: ActorId, mut stream: DuplexStream) {
     let mut handshake = Handshake::dial(HelloConfig::new(NodeId::from_bits(77), Limits::default()));
     stream.write_all(&handshake.transmit().unwrap()).await.unwrap();
-    let (mut input, mut session) = (BytesMut::new(), Session::new(Limits::default()));
+    let mut input = BytesMut::new();
+    let mut session = Session::new(Limits::default());
     loop {
         stream.read_buf(&mut input).await.unwrap();
         if let Some(Progress::Accepted(agreed)) = handshake.receive(&mut input).unwrap() {
@@ -151,7 +161,8 @@ async fn answer_each_call_with(id: ActorId, mut stream: DuplexStream) {
 
 #[tokio::test(start_paused = true)]
 async fn the_program_reaches_a_guest_by_its_connection() {
-    let (server, guest) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let server = Node::builder().start().await.unwrap();
+    let guest = Node::builder().start().await.unwrap();
     guest.register("screen", &guest.spawn(Shelf::default())).unwrap();
     let (near, far) = tokio::io::duplex(4096);
     let (peer, _) = tokio::try_join!(server.accept(far).as_guest(), guest.connect_over(near)).unwrap();

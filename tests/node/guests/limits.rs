@@ -7,7 +7,8 @@ use distributed_actor::{Limits, Node, SystemError, transport::PeerConnection};
 use super::{Line, Scene, settle};
 
 async fn accept(server: &Node, is_guest: bool) -> Result<(Node, PeerConnection), SystemError> {
-    let (client, (near, far)) = (Node::builder().start().await?, tokio::io::duplex(4096));
+    let client = Node::builder().start().await?;
+    let (near, far) = tokio::io::duplex(4096);
     let accept = server.accept(far);
     let (peer, dialed) = tokio::join!(if is_guest { accept.as_guest() } else { accept }, client.connect_over(near));
     assert_eq!(peer.is_ok(), dialed.is_ok());
@@ -45,7 +46,8 @@ async fn a_greedy_guest_leaves_references_for_the_others() {
     let scene = Scene::with(|builder| builder.limits(limits)).await;
     let mut kept = Vec::new();
     for expected in [50, 3, 3] {
-        let ((guest, shop), mut carts) = (scene.guest().await, Vec::new());
+        let (guest, shop) = scene.guest().await;
+        let mut carts = Vec::new();
         let refusal = loop {
             match shop.open().await {
                 Ok(cart) => carts.push(cart),

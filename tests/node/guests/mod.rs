@@ -156,7 +156,8 @@ impl Line {
     }
 
     async fn open(server: &Node, client: &Node, prepare: fn(Accept) -> Accept) -> Result<Self, SystemError> {
-        let ((near, mut one), (mut other, far)) = (duplex(4096), duplex(4096));
+        let (near, mut one) = duplex(4096);
+        let (mut other, far) = duplex(4096);
         let copying = tokio::spawn(async move { drop(tokio::io::copy_bidirectional(&mut one, &mut other).await) });
         let (_, dialed) = tokio::try_join!(prepare(server.accept(far)), client.connect_over(near))?;
         Ok(Self { shop: client.service(&dialed, "shop")?, copying })
@@ -210,7 +211,8 @@ async fn an_actor_is_out_of_reach_once_its_name_or_its_reference_is_gone() {
     let (guest, shop) = scene.guest().await;
     let cart = shop.open().await.unwrap();
     let _kept: ActorRef<Shelf> = scene.server.resolve(cart.id()).unwrap();
-    let (cart_id, by_id) = (*cart.id(), guest.resolve::<Shelf>(scene.shop.id()).unwrap());
+    let cart_id = *cart.id();
+    let by_id = guest.resolve::<Shelf>(scene.shop.id()).unwrap();
     assert_eq!((cart.bump().await, by_id.bump().await), (Ok(1), Ok(1)));
     drop(cart);
     scene.server.unregister("shop");
@@ -221,8 +223,10 @@ async fn an_actor_is_out_of_reach_once_its_name_or_its_reference_is_gone() {
 #[tokio::test(start_paused = true)]
 async fn a_guessed_reference_in_an_argument_leads_nowhere_and_equals_no_other() {
     let scene = Scene::begin().await;
-    let ((anna, annas_shop), (guest, shop)) = (scene.guest().await, scene.guest().await);
-    let (cart, screen) = (annas_shop.open().await.unwrap(), anna.spawn(Shelf::default()));
+    let (anna, annas_shop) = scene.guest().await;
+    let (guest, shop) = scene.guest().await;
+    let cart = annas_shop.open().await.unwrap();
+    let screen = anna.spawn(Shelf::default());
     let backend = scene.network.node().await;
     let secret = backend.spawn(Shelf::default());
     backend.register("secret", &secret).unwrap();
@@ -247,9 +251,11 @@ async fn a_guessed_reference_in_an_argument_leads_nowhere_and_equals_no_other() 
 #[tokio::test(start_paused = true)]
 async fn a_guest_can_pass_back_what_it_was_sent_but_reaches_no_third_node_through_the_server() {
     let scene = Scene::begin().await;
-    let ((anna, annas_shop), (guest, shop)) = (scene.guest().await, scene.guest().await);
+    let (anna, annas_shop) = scene.guest().await;
+    let (guest, shop) = scene.guest().await;
     annas_shop.keep(anna.spawn(Shelf::default())).await.unwrap();
-    let (cart, annas) = (shop.open().await.unwrap(), shop.last().await.unwrap());
+    let cart = shop.open().await.unwrap();
+    let annas = shop.last().await.unwrap();
     for given in [cart, annas, guest.resolve(scene.shop.id()).unwrap(), guest.spawn(Shelf::default())] {
         assert_eq!(shop.keep(given.clone()).await, Ok(given.id().node() == anna.id()));
         assert_eq!(scene.shop.last().await.unwrap().bump().await, Ok(1));
@@ -270,7 +276,8 @@ async fn a_guest_can_pass_back_what_it_was_sent_but_reaches_no_third_node_throug
 async fn no_hook_gives_a_guest_the_operations_of_the_node() {
     let scene = Scene::with(|builder| builder.authorize(|_, _| true).admit(|call| Ok::<_, String>(call))).await;
     let (guest, shop) = scene.guest().await;
-    let (cart, own) = (shop.open().await.unwrap(), guest.spawn(Shelf::default()));
+    let cart = shop.open().await.unwrap();
+    let own = guest.spawn(Shelf::default());
     drop((cart.stop(), ActorRef::stop_after_queue(&cart)));
     assert!(is_unauthorized(ActorRef::kill(&cart).await));
     own.link(cart.clone()).await.unwrap();
@@ -302,8 +309,10 @@ async fn hooks_restrict_a_guest_further_and_see_no_user_that_it_claims() {
 #[tokio::test(start_paused = true)]
 async fn the_node_dials_no_address_of_a_guest() {
     let scene = Scene::begin().await;
-    let ((guest, shop), elsewhere) = (scene.guest().await, scene.network.node().await);
-    let (own, third) = (guest.spawn(Shelf::default()), elsewhere.spawn(Shelf::default()));
+    let (guest, shop) = scene.guest().await;
+    let elsewhere = scene.network.node().await;
+    let own = guest.spawn(Shelf::default());
+    let third = elsewhere.spawn(Shelf::default());
     elsewhere.register("third", &third).unwrap();
     assert!(is_unknown(through(&shop, guest.resolve(third.id()).unwrap()).await));
     assert!(is_unknown(through(&shop, guest.service(elsewhere.address(), "third").unwrap()).await));
@@ -325,7 +334,8 @@ async fn a_later_listener_is_an_ordinary_one_and_each_peer_learns_only_its_own()
         (&server, "mem://guests-rear", false),
         (&alone, "mem://guests-alone", true),
     ] {
-        let (actor, client) = (server.spawn(Shelf::default()), Node::builder().start().await.unwrap());
+        let actor = server.spawn(Shelf::default());
+        let client = Node::builder().start().await.unwrap();
         client.connect(address).await.unwrap();
         assert_eq!(client.peers()[0].addresses, [address.parse().unwrap()]);
         assert_eq!(is_unknown(client.resolve::<Shelf>(actor.id()).unwrap().bump().await), is_guest, "{address}");

@@ -26,7 +26,8 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
         let mut rounds = super::rounds::Rounds::begin(&scene, &guests, seed).await;
         for step in 0..60 {
             let random = split_mix(seed.wrapping_mul(1000).wrapping_add(step)) as usize;
-            let (number, place) = (random % 3, (random >> 8) % carts.len().max(1));
+            let number = random % 3;
+            let place = (random >> 8) % carts.len().max(1);
             let (guest, shop) = &guests[number];
             match (random >> 16) % 6 {
                 0 | 1 => {
@@ -51,8 +52,8 @@ async fn each_guest_reaches_exactly_the_carts_that_it_holds() {
             settle().await;
             rounds.step(seed).await;
             for (cart, holder) in &carts {
-                let (id, holds): (ActorId, _) =
-                    (*cart.id(), holder.as_ref().is_some_and(|(holder, _)| *holder == number));
+                let id: ActorId = *cart.id();
+                let holds = holder.as_ref().is_some_and(|(holder, _)| *holder == number);
                 let guessed: ActorRef<Shelf> = guest.resolve(&id).unwrap();
                 assert_eq!(is_unknown(through(shop, guessed.clone()).await), !holds, "seed {seed}, step {step}");
                 assert_eq!(is_unknown(guessed.bump().await), !holds, "seed {seed}, step {step}");

@@ -12,7 +12,8 @@ use super::{Line, Scene, Shelf, is_unknown, settle};
 async fn large_messages_can_use_references_that_were_dropped_after_they_were_sent() {
     let scene = Scene::begin().await;
     let (guest, shop) = scene.guest().await;
-    let (cart, other) = (shop.open().await.unwrap(), shop.open().await.unwrap());
+    let cart = shop.open().await.unwrap();
+    let other = shop.open().await.unwrap();
     let [cart_here, other_here] = [&cart, &other].map(|actor| scene.server.resolve::<Shelf>(actor.id()).unwrap());
     scene.network.bandwidth(&guest, &scene.server, Some(2 << 20));
     queue_messages(&cart).await;
@@ -41,7 +42,8 @@ async fn dropping_a_reference_from_before_a_long_absence_leaves_a_new_one_alone(
 
 #[tokio::test(start_paused = true)]
 async fn each_absence_has_the_whole_time_for_a_reconnect() {
-    let (scene, guest) = (Scene::begin().await, Node::builder().start().await.unwrap());
+    let scene = Scene::begin().await;
+    let guest = Node::builder().start().await.unwrap();
     let mut line = Line::of_guest(&scene.server, &guest).await.unwrap();
     let cart = line.shop.open().await.unwrap();
     for round in 1..4 {
@@ -57,7 +59,8 @@ async fn the_node_can_link_an_actor_to_that_of_a_guest() {
     for guest_fails in [true, false] {
         let scene = Scene::begin().await;
         let (guest, shop) = scene.guest().await;
-        let (screen, seat) = (guest.spawn(Shelf::default()), scene.server.spawn(Shelf::default()));
+        let screen = guest.spawn(Shelf::default());
+        let seat = scene.server.spawn(Shelf::default());
         for other in [guest.spawn(Shelf::default()), screen.clone()] {
             shop.keep(other).await.unwrap();
             seat.keep(scene.shop.last().await.unwrap()).await.unwrap();
@@ -74,7 +77,8 @@ async fn the_node_can_link_an_actor_to_that_of_a_guest() {
 #[tokio::test(start_paused = true)]
 async fn a_reference_that_a_stream_only_serializes_is_not_given() {
     let scene = Scene::begin().await;
-    let ((guest, shop), secret) = (scene.guest().await, scene.server.spawn(Shelf::default()));
+    let (guest, shop) = scene.guest().await;
+    let secret = scene.server.spawn(Shelf::default());
     scene.shop.keep(secret.clone()).await.unwrap();
     shop.sizes().await.unwrap().next().await.unwrap().unwrap();
     assert!(is_unknown(guest.resolve::<Shelf>(secret.id()).unwrap().bump().await));
@@ -83,7 +87,9 @@ async fn a_reference_that_a_stream_only_serializes_is_not_given() {
 #[tokio::test(start_paused = true)]
 async fn without_guests_a_link_leads_from_the_node_of_its_actor_and_not_from_that_of_its_reference() {
     let network = Network::seeded(1);
-    let (home, other, far) = (network.node().await, network.node().await, network.node().await);
+    let home = network.node().await;
+    let other = network.node().await;
+    let far = network.node().await;
     let target = far.spawn(Shelf::default());
     home.connect(far.address()).await.unwrap();
     let linking = home.spawn(Shelf::default());
@@ -103,7 +109,8 @@ async fn queue_messages(cart: &ActorRef<Shelf>) {
 
 /// Returns a guest with its shop and a cart, on a slow line. The shop gives the returned actor of the server to each caller.
 async fn guest_on_slow_line(scene: &Scene) -> (Node, [ActorRef<Shelf>; 3]) {
-    let ((guest, shop), seat_here) = (scene.guest().await, scene.server.spawn(Shelf::default()));
+    let (guest, shop) = scene.guest().await;
+    let seat_here = scene.server.spawn(Shelf::default());
     scene.shop.keep(seat_here.clone()).await.unwrap();
     let cart = shop.open().await.unwrap();
     scene.network.bandwidth(&guest, &scene.server, Some(2 << 20));
@@ -132,7 +139,9 @@ async fn a_reference_that_is_given_and_dropped_again_during_an_upload_holds_for_
 async fn a_reference_that_is_given_and_dropped_again_during_an_upload_leaves_no_right() {
     let scene = Scene::begin().await;
     let (guest, [shop, cart, seat_here]) = guest_on_slow_line(&scene).await;
-    let (seat, first, other) = (shop.last().await.unwrap(), shop.open().await.unwrap(), shop.open().await.unwrap());
+    let seat = shop.last().await.unwrap();
+    let first = shop.open().await.unwrap();
+    let other = shop.open().await.unwrap();
     drop(first);
     // While the server asks about the first, the next releases wait, and the seat is given again.
     sleep(Duration::from_millis(50)).await;

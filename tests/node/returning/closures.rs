@@ -41,7 +41,8 @@ pub(super) async fn agent() -> Node {
 
 #[tokio::test(start_paused = true)]
 async fn each_connection_of_a_closure_begins_a_session_also_after_a_restart() {
-    let (switch, (sender, mut ends)) = (Switch::default(), mpsc::unbounded_channel::<DuplexStream>());
+    let switch = Switch::default();
+    let (sender, mut ends) = mpsc::unbounded_channel::<DuplexStream>();
     let lines = switch.clone();
     let line = Dial::with(move || {
         let [near, far] = lines.line("agent");
@@ -68,7 +69,8 @@ async fn each_connection_of_a_closure_begins_a_session_also_after_a_restart() {
 #[tokio::test(start_paused = true)]
 async fn services_and_their_references_share_the_one_connection_of_a_closure() {
     let switch = Switch::default();
-    let ((server, local), client) = (switch.server("switch://a").await, Node::builder().start().await.unwrap());
+    let (server, local) = switch.server("switch://a").await;
+    let client = Node::builder().start().await.unwrap();
     server.register("twin", &local).unwrap();
     let line = dial(&switch, "switch://a");
     let [worker, twin, unknown] =
@@ -111,10 +113,13 @@ async fn a_closure_is_not_called_while_its_server_shuts_down() {
 
 #[tokio::test(start_paused = true)]
 async fn a_closure_that_fails_panics_or_hangs_is_called_again_and_its_error_is_reported() {
-    let (switch, calls) = (Switch::default(), Arc::new(AtomicUsize::new(0)));
-    let (_server, mode) = (switch.server("switch://a").await, calls.clone());
+    let switch = Switch::default();
+    let calls = Arc::new(AtomicUsize::new(0));
+    let _server = switch.server("switch://a").await;
+    let mode = calls.clone();
     let line = Dial::with(move || {
-        let (switch, mode) = (switch.clone(), mode.load(Ordering::Relaxed));
+        let switch = switch.clone();
+        let mode = mode.load(Ordering::Relaxed);
         assert_ne!(mode, 1, "on purpose");
         async move {
             match mode {
@@ -141,7 +146,8 @@ async fn a_closure_that_fails_panics_or_hangs_is_called_again_and_its_error_is_r
 #[tokio::test(start_paused = true)]
 async fn a_copy_of_such_a_service_works_only_on_its_own_node() {
     let switch = Switch::default();
-    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
+    let _server = switch.server("switch://a").await;
+    let client = switch.client().await;
     let worker: ActorRef<Worker> = client.service(dial(&switch, "switch://a"), "worker").unwrap();
     assert_eq!(worker.same(worker.clone()).await.unwrap().halve(2).await, Ok(1));
     let error = worker.ask(worker.clone()).await.unwrap_err().to_string();
@@ -150,8 +156,10 @@ async fn a_copy_of_such_a_service_works_only_on_its_own_node() {
 
 #[tokio::test(start_paused = true)]
 async fn a_patient_closure_keeps_its_connection_through_a_long_stall() {
-    let (switch, server) = (Switch::default(), agent().await);
-    let (lines, agent) = (switch.clone(), server.clone());
+    let switch = Switch::default();
+    let server = agent().await;
+    let lines = switch.clone();
+    let agent = server.clone();
     let line = Dial::with(move || {
         let [near, far] = lines.line("agent");
         tokio::spawn(agent.accept(far).silence_max(Duration::MAX));
@@ -177,8 +185,10 @@ async fn a_patient_closure_keeps_its_connection_through_a_long_stall() {
 #[tokio::test(start_paused = true)]
 async fn a_closure_and_its_connection_last_as_long_as_something_needs_them() {
     let switch = Switch::default();
-    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
-    let (lines, is_open) = (switch.clone(), Arc::new(AtomicUsize::new(1)));
+    let _server = switch.server("switch://a").await;
+    let client = switch.client().await;
+    let lines = switch.clone();
+    let is_open = Arc::new(AtomicUsize::new(1));
     let gate = is_open.clone();
     let line = Dial::with(move || lines.clone().open(["switch://dead", "switch://a"][gate.load(Ordering::Relaxed)]));
     let child = client.service::<Worker>(line, "worker").unwrap().child().await.unwrap();
@@ -200,7 +210,8 @@ async fn a_closure_and_its_connection_last_as_long_as_something_needs_them() {
 #[tokio::test(start_paused = true)]
 async fn a_connection_outlasts_services_that_are_made_for_each_message_until_that_has_arrived() {
     let switch = Switch::default();
-    let ((_server, local), client) = (switch.server("switch://a").await, switch.client().await);
+    let (_server, local) = switch.server("switch://a").await;
+    let client = switch.client().await;
     let line = dial(&switch, "switch://a");
     for number in 0..20 {
         sleep(300 * MS).await;
@@ -284,7 +295,8 @@ async fn a_patient_client_finds_an_agent_that_has_rebooted_on_a_serial_line() {
 #[tokio::test(start_paused = true)]
 async fn a_serial_line_recovers_from_what_a_stall_has_left_in_it() {
     for latency in [0, 2, 30] {
-        let (switch, agent) = (Switch::default(), agent().await);
+        let switch = Switch::default();
+        let agent = agent().await;
         switch.wiring().latency = latency * MS;
         let [near, far] = switch.line("tty").map(Port::new);
         let serving = serve(agent, far);

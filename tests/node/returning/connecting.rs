@@ -30,7 +30,8 @@ impl Transport for FewThreads {
     }
 
     async fn sockets_of(&self, address: &Address) -> Result<Vec<SocketAddr>, TransportError> {
-        let (threads, name) = (self.1.clone(), address.rest().to_owned());
+        let threads = self.1.clone();
+        let name = address.rest().to_owned();
         let looking = tokio::spawn(async move {
             let _thread = threads.acquire().await;
             if name.starts_with("silent") {
@@ -112,7 +113,8 @@ async fn nodes_that_look_each_other_up_at_once_keep_one_connection_and_lose_no_c
                 node.register("worker", &node.spawn(Worker::default())).unwrap();
                 node
             };
-            let (a, b) = (start(ids[0], "switch://a").await, start(ids[1], "switch://b").await);
+            let a = start(ids[0], "switch://a").await;
+            let b = start(ids[1], "switch://b").await;
             let call = async |from: &Node, to: &Node, is_introduced| {
                 let worker: ActorRef<Worker> = if is_introduced {
                     from.introduce(to.id(), to.addresses());
@@ -154,12 +156,14 @@ async fn join(
 
 #[tokio::test(start_paused = true)]
 async fn a_given_connection_carries_calls_both_ways_until_it_is_closed_and_another_one_takes_over() {
-    let (host, plugin) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let host = Node::builder().start().await.unwrap();
+    let plugin = Node::builder().start().await.unwrap();
     for node in [&host, &plugin] {
         node.register("worker", &node.spawn(Worker::default())).unwrap();
     }
     let (to_plugin, to_host) = join(&host, &plugin).await;
-    let (to_plugin, to_host) = (to_plugin.unwrap(), to_host.unwrap());
+    let to_plugin = to_plugin.unwrap();
+    let to_host = to_host.unwrap();
     assert_eq!((to_plugin.node(), to_host.node()), (plugin.id(), host.id()));
     let tool: ActorRef<Worker> = host.lookup(&to_plugin, "worker").await.unwrap();
     let back: ActorRef<Worker> = plugin.service(&to_host, "worker").unwrap();
@@ -187,7 +191,8 @@ async fn a_given_connection_carries_calls_both_ways_until_it_is_closed_and_anoth
 #[tokio::test(start_paused = true)]
 async fn a_given_connection_without_a_fitting_node_at_its_end_fails_with_the_reason() {
     let node = Node::builder().start().await.unwrap();
-    let ([near, _silent], [far, _mute]) = (pipe(), pipe());
+    let [near, _silent] = pipe();
+    let [far, _mute] = pipe();
     assert!(node.connect_over(near).await.unwrap_err().to_string().contains("no reply within 5000 ms"));
     assert!(node.accept(far).await.unwrap_err().to_string().contains("no handshake in time"));
     let other = Node::builder().cluster_name("other").start().await.unwrap();
@@ -224,7 +229,8 @@ async fn the_value_of_an_accepted_connection_reaches_only_the_methods_that_its_p
     server.register("desk", &local).unwrap();
     let mut desks = Vec::new();
     for name in ["Ada", "Bob"] {
-        let (client, [near, far]) = (start().await, pipe());
+        let client = start().await;
+        let [near, far] = pipe();
         let accepted = tokio::spawn(server.accept(far).with(User("replaced")).with(7_u8).with(User(name)));
         let connection = client.connect_over(near).await.unwrap();
         accepted.await.unwrap().unwrap();

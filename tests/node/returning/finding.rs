@@ -37,7 +37,8 @@ async fn a_search_outlives_its_call() {
 async fn a_dial_outlives_a_lookup_that_is_dropped() {
     let switch = Switch::default();
     switch.wiring().latency = 70 * MS;
-    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
+    let _server = switch.server("switch://a").await;
+    let client = switch.client().await;
     for expected in [false, true] {
         let found = tokio::time::timeout(200 * MS, client.lookup::<Worker>("switch://a", "worker")).await;
         assert_eq!(found.is_ok(), expected);
@@ -50,7 +51,8 @@ async fn a_dial_outlives_a_lookup_that_is_dropped() {
 
 #[tokio::test(start_paused = true)]
 async fn a_server_of_a_host_is_dialed_first_where_it_has_answered() {
-    let (switch, [a, b, c]) = (Switch::default(), SERVERS);
+    let switch = Switch::default();
+    let [a, b, c] = SERVERS;
     (switch.wiring().latency, switch.wiring().host) = (10 * MS, SERVERS.into());
     let _servers = (switch.server(a).await, switch.server(b).await, ledger_at(&switch, c, &Numbers::default()).await);
     let ledger: ActorRef<Ledger> = switch.client().await.service(HOST, "ledger").unwrap();
@@ -63,11 +65,12 @@ async fn a_server_of_a_host_is_dialed_first_where_it_has_answered() {
 async fn each_server_of_a_host_name_is_asked() {
     let [a, b, c] = SERVERS;
     for host in [vec![a, b], vec![a, SILENT, "switch://dead", b], vec![c, b], vec!["switch://client", b]] {
-        let (switch, numbers) = (Switch::default(), Numbers::default());
+        let switch = Switch::default();
+        let numbers = Numbers::default();
         (switch.wiring().latency, switch.wiring().host) = (200 * MS, host.clone());
         // The first server lacks the name, and the third has it for another type.
-        let (_servers, other) =
-            ((switch.server(a).await, ledger_at(&switch, b, &numbers).await), switch.server(c).await);
+        let _servers = (switch.server(a).await, ledger_at(&switch, b, &numbers).await);
+        let other = switch.server(c).await;
         other.0.register("ledger", &other.1).unwrap();
         let (client, _) = switch.server("switch://client").await;
         let ledger: ActorRef<Ledger> = client.service(HOST, "ledger").unwrap();
@@ -92,7 +95,8 @@ async fn a_search_ends_although_a_server_of_its_host_stays_silent() {
 async fn a_host_whose_only_server_has_another_type_fails_at_once() {
     let switch = Switch::default();
     switch.wiring().host = vec!["switch://dead", "switch://a"];
-    let (_server, begun) = (switch.server("switch://a").await, Instant::now());
+    let _server = switch.server("switch://a").await;
+    let begun = Instant::now();
     let ledger: ActorRef<Ledger> = switch.client().await.service(HOST, "worker").unwrap();
     assert!(matches!(system(ledger.add(1, MS).await), SystemError::WrongType { .. }));
     assert!(begun.elapsed() < 10 * MS, "{:?}", begun.elapsed());
@@ -101,7 +105,8 @@ async fn a_host_whose_only_server_has_another_type_fails_at_once() {
 #[tokio::test(start_paused = true)]
 async fn a_name_is_found_that_comes_with_a_change_of_the_host_or_behind_a_load_balancer() {
     for address in [HOST, BALANCER] {
-        let (switch, numbers) = (Switch::default(), Numbers::default());
+        let switch = Switch::default();
+        let numbers = Numbers::default();
         switch.wiring().host = vec!["switch://a"];
         let _without_name = switch.server("switch://a").await;
         let ledger: ActorRef<Ledger> = switch.client().await.service(address, "ledger").unwrap();
@@ -137,7 +142,8 @@ async fn a_host_with_two_servers_is_not_taken_for_a_load_balancer() {
 async fn services_share_the_dials_to_an_address() {
     for (address, attempts_max) in [("switch://dead", 20), (SILENT, 1), ("switch://a", 1), (PROXY, 3)] {
         let switch = Switch::default();
-        let (_server, client) = (switch.server("switch://a").await, &switch.client().await);
+        let _server = switch.server("switch://a").await;
+        let client = &switch.client().await;
         let calls = (0..200).map(|number| async move {
             sleep(number * MS).await;
             let worker: ActorRef<Worker> = client.service(address, &format!("worker {number}")).unwrap();
@@ -195,12 +201,14 @@ fn the_error_and_the_log_say_that_a_registered_actor_has_ended() {
 
 #[tokio::main(flavor = "current_thread", start_paused = true)]
 async fn reports_the_end() {
-    let (log, switch) = (CapturedLog::start(), Switch::default());
+    let log = CapturedLog::start();
+    let switch = Switch::default();
     let (server, local) = switch.server("switch://a").await;
     let without_name = switch.builder().listen("switch://b").start().await.unwrap();
     switch.wiring().host = vec!["switch://b", "switch://a"];
     let service = |node: &Node, addresses: &[&str]| node.service::<Worker>(addresses, "worker").unwrap();
-    let (client, both) = (switch.client().await, [without_name.address().as_str(), "switch://a"]);
+    let client = switch.client().await;
+    let both = [without_name.address().as_str(), "switch://a"];
     let workers = [service(&client, &both), service(&client, &[HOST]), service(&server, &["switch://a"])];
     let says = async |text: &str| {
         for worker in &workers {

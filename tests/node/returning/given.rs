@@ -56,13 +56,15 @@ async fn works(client: &Node, peer: &PeerConnection) -> bool {
 #[tokio::test]
 async fn any_stream_is_a_connection_whatever_the_other_end_has() {
     let [server, client] = nodes().await;
-    let ((near_in, far_out), (far_in, near_out)) = (duplex(64), duplex(64));
+    let (near_in, far_out) = duplex(64);
+    let (far_in, near_out) = duplex(64);
     tokio::spawn(server.accept(join(far_in, far_out)));
     assert!(works(&client, &client.connect_over(join(near_in, near_out)).await.unwrap()).await);
 
     // One end says that the line needs no checksums.
     for is_server_wrapped in [false, true] {
-        let ([server, client], (plain, other)) = (nodes().await, duplex(4096));
+        let [server, client] = nodes().await;
+        let (plain, other) = duplex(4096);
         let (reader, writer) = split(other);
         let wrapped = stream_connection(reader, writer, "other", true);
         let (_, peer) = if is_server_wrapped {
@@ -80,7 +82,8 @@ async fn any_stream_is_a_connection_whatever_the_other_end_has() {
 
 #[tokio::test(start_paused = true)]
 async fn a_patient_connection_survives_any_stall_while_calls_keep_their_deadlines() {
-    let (switch, [server, client]) = (Switch::default(), nodes().await);
+    let switch = Switch::default();
+    let [server, client] = nodes().await;
     let ((_, peer), ()) = tokio::join!(
         connect(&switch, LINE, [&server, &client], Duration::MAX).map(Result::unwrap),
         stall(&switch, 60 * SECOND)
@@ -101,7 +104,8 @@ async fn a_patient_connection_survives_any_stall_while_calls_keep_their_deadline
 #[tokio::test(start_paused = true)]
 async fn a_connection_ends_after_the_silence_that_was_chosen_for_it() {
     for silence_max in [300 * MS, 20 * SECOND] {
-        let (switch, [server, client]) = (Switch::default(), nodes().await);
+        let switch = Switch::default();
+        let [server, client] = nodes().await;
         let (_, peer) = connect(&switch, LINE, [&server, &client], silence_max).await.unwrap();
         sleep(60 * SECOND).await;
         assert!(works(&client, &peer).await);
@@ -117,7 +121,8 @@ async fn a_connection_ends_after_the_silence_that_was_chosen_for_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_quiet_given_connection_survives_an_outage_of_almost_four_seconds() {
-    let (switch, [server, client]) = (Switch::default(), nodes().await);
+    let switch = Switch::default();
+    let [server, client] = nodes().await;
     let [near, far] = switch.line(LINE);
     let (_, peer) = tokio::try_join!(server.accept(far), client.connect_over(near)).unwrap();
     let worker: ActorRef<Worker> = client.service(&peer, "worker").unwrap();
@@ -131,7 +136,8 @@ async fn a_quiet_given_connection_survives_an_outage_of_almost_four_seconds() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_connection_takes_over_from_one_that_the_client_has_closed() {
-    let (switch, client) = (Switch::default(), Node::builder().start().await.unwrap());
+    let switch = Switch::default();
+    let client = Node::builder().start().await.unwrap();
     let mut pairs = Vec::new();
     for _ in 0..40 {
         let [server, _] = nodes().await;
@@ -154,7 +160,8 @@ async fn a_new_connection_takes_over_from_one_that_the_client_has_closed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_client_whose_hello_got_no_answer_is_not_locked_out() {
-    let (switch, [server, client]) = (Switch::default(), nodes().await);
+    let switch = Switch::default();
+    let [server, client] = nodes().await;
     switch.wiring().latency = 10 * MS;
     let [near, far] = switch.line(LINE);
     let accept = async {
@@ -167,7 +174,8 @@ async fn a_client_whose_hello_got_no_answer_is_not_locked_out() {
 
 #[tokio::test(start_paused = true)]
 async fn a_patient_accept_reports_a_refusal_although_the_line_stays_open() {
-    let (server, (mut near, far)) = (Node::builder().start().await.unwrap(), duplex(4096));
+    let server = Node::builder().start().await.unwrap();
+    let (mut near, far) = duplex(4096);
     near.write_all(b"login: ").await.unwrap();
     let refused = server.accept(far).silence_max(Duration::MAX).now_or_never().unwrap().unwrap_err();
     assert!(refused.to_string().contains("it began with `logi`"), "{refused}");
@@ -180,7 +188,8 @@ async fn a_peer_that_claims_the_id_of_another_does_not_throw_it_out() {
     server.register("worker", &server.spawn(Worker::default())).unwrap();
     // Each of the two has lost sessions with the node that it tries to deceive.
     let like = async |node: &Node| Node::builder().id(node.id()).start().await.unwrap();
-    let (other_client, other_server) = (like(&client).await, like(&server).await);
+    let other_client = like(&client).await;
+    let other_server = like(&server).await;
     for pair in [[&server, &other_client], [&other_server, &client]] {
         connect(&switch, "earlier", pair, Duration::MAX).await.unwrap().1.close();
         sleep(MS).await;

@@ -24,7 +24,8 @@ async fn down_and_up(switch: &Switch, address: &str, call_time_max: Duration, la
         assert!(begun.elapsed() <= call_time_max, "{:?}", begun.elapsed());
         sleep(100 * MS).await;
     }
-    let (_server, restarted) = (switch.server(address).await, Instant::now());
+    let _server = switch.server(address).await;
+    let restarted = Instant::now();
     let error = loop {
         match system(worker.seen().await) {
             SystemError::Connect { .. } => sleep(10 * MS).await,
@@ -120,9 +121,11 @@ async fn a_worker_that_waits_for_callbacks_dials_again_however_long_the_network_
 async fn a_guest_of_the_chat_hears_the_room_after_a_reset_and_after_a_restart() {
     let switch = Switch::default();
     let ((server, _), guest) = (room(&switch).await, switch.client().await);
-    let (remote, screen) = (guest.service::<Room>("switch://room", "room").unwrap(), guest.spawn(Worker::default()));
+    let remote = guest.service::<Room>("switch://room", "room").unwrap();
+    let screen = guest.spawn(Worker::default());
     tokio::spawn({
-        let (room, screen) = (remote.clone(), screen.clone());
+        let room = remote.clone();
+        let screen = screen.clone();
         async move {
             loop {
                 let lost = room.terminated();

@@ -107,7 +107,8 @@ async fn a_monitor_reports_the_end_of_the_present_actor_and_the_reference_goes_o
 #[tokio::test(start_paused = true)]
 async fn a_link_ties_an_actor_to_the_one_that_has_the_name() {
     let switch = Switch::default();
-    let ((_server, local), client) = (switch.server("switch://a").await, switch.client().await);
+    let (_server, local) = switch.server("switch://a").await;
+    let client = switch.client().await;
     let shop = client.spawn(Shop);
     shop.follow(client.service("switch://a", "worker").unwrap()).await.unwrap();
     sleep(Duration::from_secs(1)).await;
@@ -128,7 +129,8 @@ async fn a_service_of_the_node_itself_returns_errors_and_references() {
 #[tokio::test(start_paused = true)]
 async fn a_weak_reference_to_a_service_outlives_the_strong_ones() {
     let switch = Switch::default();
-    let (_server, client) = (switch.server("switch://a").await, switch.client().await);
+    let _server = switch.server("switch://a").await;
+    let client = switch.client().await;
     let weak = client.service::<Worker>("switch://a", "worker").unwrap().downgrade();
     for weak in [weak.clone(), weak] {
         sleep(Duration::from_secs(60)).await;

@@ -83,7 +83,8 @@ async fn callers_on_several_threads_see_no_error_while_servers_restart_over_tcp(
     let ledger: ActorRef<Ledger> = client.service(&addresses, "ledger").unwrap();
     let (stop, stopped) = tokio::sync::watch::channel(false);
     let callers = [0, 1, 2, 3].map(|caller| {
-        let (ledger, stopped) = (ledger.clone(), stopped.clone());
+        let ledger = ledger.clone();
+        let stopped = stopped.clone();
         tokio::spawn(async move {
             let mut sent = Vec::new();
             for number in (caller..).step_by(4).take_while(|_| !*stopped.borrow()) {
@@ -125,7 +126,8 @@ async fn a_service_sends_nothing_before_its_first_call_which_waits_for_the_serve
 #[tokio::test(start_paused = true)]
 async fn a_call_that_finds_no_service_names_the_cause_at_its_deadline_and_the_search_ends() {
     let switch = Switch::default();
-    let (client, _server) = (switch.client().await, switch.server("switch://c").await);
+    let client = switch.client().await;
+    let _server = switch.server("switch://c").await;
     let nowhere: ActorRef<Worker> = client.service(["switch://a", "switch://b"], "worker").unwrap();
     let begun = Instant::now();
     let error = system(nowhere.seen().timeout(2000 * MS).await);
@@ -150,7 +152,8 @@ async fn a_call_that_finds_no_service_names_the_cause_at_its_deadline_and_the_se
 #[tokio::test(start_paused = true)]
 async fn what_cannot_pass_fails_at_once() {
     let switch = Switch::default();
-    let (client, _server) = (switch.client().await, switch.server("switch://a").await);
+    let client = switch.client().await;
+    let _server = switch.server("switch://a").await;
     for addresses in [vec![], vec!["a:1"], vec!["switch://a", "moon://a"], vec!["switch://a"; 65]] {
         assert!(matches!(client.service::<Worker>(addresses, "worker"), Err(SystemError::BadAddress { .. })));
     }
@@ -170,15 +173,18 @@ async fn what_cannot_pass_fails_at_once() {
 #[tokio::test(start_paused = true)]
 async fn a_silent_address_holds_up_the_next_one_for_a_moment() {
     let switch = Switch::default();
-    let (client, _server) = (switch.client().await, switch.server("switch://b").await);
+    let client = switch.client().await;
+    let _server = switch.server("switch://b").await;
     let worker: ActorRef<Worker> = client.service(["switch://a", "switch://silent", "switch://b"], "worker").unwrap();
     assert_eq!(worker.halve(2).timeout(600 * MS).await, Ok(1));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_server_that_drains_for_long_does_not_keep_the_clients_of_a_load_balancer() {
-    let (switch, numbers) = (Switch::default(), Numbers::default());
-    let (client, first) = (switch.client().await, ledger_at(&switch, "switch://a", &numbers).await);
+    let switch = Switch::default();
+    let numbers = Numbers::default();
+    let client = switch.client().await;
+    let first = ledger_at(&switch, "switch://a", &numbers).await;
     let ledger: ActorRef<Ledger> = client.service(BALANCER, "ledger").unwrap();
     let (slow, (), fast) = tokio::join!(
         ledger.add(1, 8000 * MS).into_future(),
@@ -197,7 +203,8 @@ async fn a_server_that_drains_for_long_does_not_keep_the_clients_of_a_load_balan
 
 #[tokio::test(start_paused = true)]
 async fn a_call_that_may_have_run_is_not_repeated() {
-    let (switch, numbers) = (Switch::default(), Numbers::default());
+    let switch = Switch::default();
+    let numbers = Numbers::default();
     let _server = ledger_at(&switch, "switch://a", &numbers).await;
     let ledger: ActorRef<Ledger> = switch.client().await.service("switch://a", "ledger").unwrap();
     let (lost, ()) = tokio::join!(ledger.add(1, 1000 * MS).into_future(), async {
@@ -252,7 +259,8 @@ async fn a_new_registration_on_a_server_of_an_earlier_release_is_found_within_50
 
 #[tokio::test(start_paused = true)]
 async fn calls_that_cross_a_gap_in_the_registration_keep_their_order() {
-    let (switch, numbers) = (Switch::default(), Numbers::default());
+    let switch = Switch::default();
+    let numbers = Numbers::default();
     switch.wiring().latency = 20 * MS;
     let server = ledger_at(&switch, "switch://a", &numbers).await;
     let ledger: &ActorRef<Ledger> = &switch.client().await.service("switch://a", "ledger").unwrap();
@@ -272,7 +280,8 @@ async fn calls_that_cross_a_gap_in_the_registration_keep_their_order() {
 
 #[tokio::test(start_paused = true)]
 async fn waiting_requests_are_limited_and_those_that_were_dropped_are_not_sent() {
-    let (switch, mut limits) = (Switch::default(), Limits::default());
+    let switch = Switch::default();
+    let mut limits = Limits::default();
     limits.calls_waiting_max = 2;
     let client = switch.builder().limits(limits).start().await.unwrap();
     let worker: ActorRef<Worker> = client.service("switch://a", "worker").unwrap();
@@ -309,7 +318,8 @@ async fn a_client_that_ends_delivers_or_reports_the_messages_that_wait() {
 #[tokio::test(start_paused = true)]
 async fn a_message_that_has_waited_for_refusals_is_not_sent_on_an_outdated_promise() {
     for leaves_after in [900, 1100, 1300, 1500, 1900, 2100] {
-        let (network, numbers) = (Network::seeded(1), Numbers::default());
+        let network = Network::seeded(1);
+        let numbers = Numbers::default();
         network.latency(MS);
         let [far, leaving, staying, client] = network.nodes().await;
         let _ledgers = [&far, &leaving, &staying].map(|node| {
@@ -342,7 +352,8 @@ async fn a_message_that_has_waited_for_refusals_is_not_sent_on_an_outdated_promi
 #[tokio::test(start_paused = true)]
 async fn the_first_message_is_not_sent_on_the_look_up_of_a_call() {
     for leaves_after in (20..400).step_by(20) {
-        let (network, numbers) = (Network::seeded(1), Numbers::default());
+        let network = Network::seeded(1);
+        let numbers = Numbers::default();
         network.latency(20 * MS);
         let [leaving, staying, client] = network.nodes().await;
         for node in [&leaving, &staying] {

@@ -74,7 +74,8 @@ async fn backlog(switch: Switch, count: u32, time: Duration, length: usize, is_c
     let numbers = Numbers::default();
     let servers = join_all(SERVERS[..2].iter().map(|address| ledger_at(&switch, address, &numbers))).await;
     let client = switch.client().await;
-    let (ledger, load) = (client.service::<Ledger>(&SERVERS[..2], "ledger").unwrap(), Bytes::from(vec![7; length]));
+    let ledger = client.service::<Ledger>(&SERVERS[..2], "ledger").unwrap();
+    let load = Bytes::from(vec![7; length]);
     let mut calls = Vec::new();
     for number in 0..count {
         let request = ledger.work(number, time, load.clone());
@@ -152,7 +153,8 @@ async fn a_shutdown_waits_for_a_message_that_follows_a_late_answer() {
 #[tokio::test(start_paused = true)]
 async fn messages_outlast_a_stall_during_a_shutdown_and_a_late_successor() {
     for stalls_after in (0..1000).step_by(125) {
-        let (switch, numbers) = (Switch::default(), Numbers::default());
+        let switch = Switch::default();
+        let numbers = Numbers::default();
         switch.wiring().latency = 5 * MS;
         let server = switch.builder().call_timeout(200 * MS).listen(SERVERS[0]).start().await.unwrap();
         server.register("ledger", &server.spawn(Ledger(numbers.clone()))).unwrap();
@@ -183,7 +185,8 @@ async fn messages_outlast_a_stall_during_a_shutdown_and_a_late_successor() {
 
 #[tokio::test(start_paused = true)]
 async fn a_server_whose_connection_has_no_room_for_a_look_up_is_not_left() {
-    let (switch, mut limits) = (Switch::default(), Limits::default());
+    let switch = Switch::default();
+    let mut limits = Limits::default();
     limits.calls_in_flight_max = 2;
     let (_servers, numbers) = two_servers(&switch).await;
     let client = switch.builder().limits(limits).start().await.unwrap();
@@ -202,7 +205,8 @@ async fn only_a_client_with_earlier_requests_waits_for_a_server_that_shuts_down(
     let switch = Switch::default();
     let ([first, _second], _) = two_servers(&switch).await;
     let service = async || switch.client().await.service::<Ledger>(&SERVERS[..2], "ledger").unwrap();
-    let (done, busy) = (service().await, service().await);
+    let done = service().await;
+    let busy = service().await;
     done.add(0, MS).send().unwrap();
     done.add(1, MS).await.unwrap();
     busy.work(2, 8 * SECOND, Bytes::new()).cast().await.unwrap();
@@ -221,14 +225,16 @@ async fn a_former_sender_that_is_silent_does_not_delay_the_stop_of_actors() {
     worker.seen().cast().await.unwrap();
     sleep(60 * SECOND).await;
     switch.wiring().stalled.insert(SERVERS[0].into());
-    let (hooked, begun) = (server.spawn(Hooked), Instant::now());
+    let hooked = server.spawn(Hooked);
+    let begun = Instant::now();
     let stopped = hooked.terminated().map(|_| begun.elapsed());
     assert!(tokio::join!(server.shutdown(), stopped).1 < 100 * MS);
 }
 
 #[tokio::test(start_paused = true)]
 async fn messages_to_a_service_of_the_own_node_are_limited() {
-    let (switch, mut limits) = (Switch::default(), Limits::default());
+    let switch = Switch::default();
+    let mut limits = Limits::default();
     (limits.calls_waiting_max, limits.mailbox_length_max) = (100, 10);
     let server = switch.builder().limits(limits).listen(SERVERS[0]).start().await.unwrap();
     server.register("worker", &server.spawn(Worker::default())).unwrap();
@@ -240,7 +246,8 @@ async fn messages_to_a_service_of_the_own_node_are_limited() {
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_after_the_queue_does_not_overtake_a_large_message() {
-    let (switch, numbers) = (Switch::default(), Numbers::default());
+    let switch = Switch::default();
+    let numbers = Numbers::default();
     switch.wiring().bandwidth = Some(2_000_000);
     let _server = ledger_at(&switch, SERVERS[0], &numbers).await;
     let ledger: ActorRef<Ledger> = switch.client().await.lookup(SERVERS[0], "ledger").await.unwrap();
@@ -251,7 +258,8 @@ async fn a_stop_after_the_queue_does_not_overtake_a_large_message() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cast_through_a_service_of_the_own_node_waits_for_room() {
-    let (server, numbers) = (Switch::default().server(SERVERS[0]).await.0, Numbers::default());
+    let server = Switch::default().server(SERVERS[0]).await.0;
+    let numbers = Numbers::default();
     let local = server.spawn_with(Ledger(numbers.clone()), SpawnOptions::new().mailbox(8));
     server.register("ledger", &local).unwrap();
     let ledger: ActorRef<Ledger> = server.service(SERVERS[0], "ledger").unwrap();
@@ -269,7 +277,8 @@ async fn a_cast_through_a_service_of_the_own_node_waits_for_room() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn messages_that_wait_for_a_service_are_reported_before_the_shutdown_returns() {
-    let (switch, mut limits) = (Switch::default(), Limits::default());
+    let switch = Switch::default();
+    let mut limits = Limits::default();
     limits.drain_time_max = 10 * MS;
     let _without_name = switch.server(SERVERS[0]).await;
     for address in ["switch://dead", "switch://silent", SERVERS[0]] {

@@ -18,7 +18,8 @@ async fn a_call_that_blocks_holds_up_only_its_actor_whose_calls_keep_their_order
     let scene = Scene::new(|builder| builder).await;
     let Scene { slow, other, .. } = &scene;
     // All of these leave in one write. The first one is queued, and waits for a task of the thread that blocks.
-    let (before, blocking) = (other.remote.line(0, Bytes::new()), slow.remote.work(true).timeout(LONG));
+    let before = other.remote.line(0, Bytes::new());
+    let blocking = slow.remote.work(true).timeout(LONG);
     let behind = join_all((0..100).map(|number| slow.remote.line(number, Bytes::new()).timeout(LONG)));
     let others = async {
         other.remote.line(1, Bytes::new()).await.unwrap();
@@ -50,7 +51,8 @@ async fn a_queued_method_that_blocks_holds_up_no_actor_that_is_ready_on_its_thre
 #[tokio::test]
 async fn an_async_fn_that_blocks_holds_up_no_other_actor_and_is_cancelled_afterwards() {
     let scene = Scene::new(|builder| builder).await;
-    let (remote, latch) = (&scene.slow.remote, &scene.slow.shared.latch);
+    let remote = &scene.slow.remote;
+    let latch = &scene.slow.shared.latch;
     remote.work_and_wait(false).await.unwrap();
     prove_short(latch, || scene.slow.local.work_and_wait(false)).await;
     tokio::select! {
@@ -75,7 +77,8 @@ async fn a_constructor_that_blocks_holds_up_no_other_actor() {
 async fn a_method_that_blocks_its_callers_task_holds_up_no_connection() {
     let scene = Scene::new(|builder| builder).await;
     let listener = place(&scene.client, &scene.server);
-    let (local, remote) = (scene.slow.local.clone(), listener.remote.clone());
+    let local = scene.slow.local.clone();
+    let remote = listener.remote.clone();
     let caller = scene.runtime.as_ref().unwrap().spawn(async move {
         // The thread that was woken by a timer has left the sockets, and it keeps the writer that the cast wakes.
         sleep(Duration::from_millis(20)).await;

@@ -15,8 +15,10 @@ async fn clients_that_have_passed_a_reference_are_forgotten_when_they_have_left(
     for round in 0..8 {
         let builder = if round % 2 == 0 { Node::builder() } else { Node::builder().listen(TCP) };
         let client = builder.start().await.unwrap();
-        let (room, member) = (client.lookup::<Part>(server.address(), "room").await.unwrap(), Part::default());
-        let (shared, member) = (member.shared.clone(), client.spawn(member));
+        let room = client.lookup::<Part>(server.address(), "room").await.unwrap();
+        let member = Part::default();
+        let shared = member.shared.clone();
+        let member = client.spawn(member);
         room.join(member.clone()).await.unwrap();
         room.say(round).await.unwrap();
         eventually(|| shared.lines() == [round]).await;

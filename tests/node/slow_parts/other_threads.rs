@@ -33,7 +33,8 @@ fn block_on<T>(future: impl Future<Output = T>) -> T {
         }
     }
 
-    let (mut future, waker) = (pin!(future), Arc::new(Unpark(thread::current())).into());
+    let mut future = pin!(future);
+    let waker = Arc::new(Unpark(thread::current())).into();
     loop {
         match future.as_mut().poll(&mut Context::from_waker(&waker)) {
             Poll::Ready(output) => return output,
@@ -55,13 +56,15 @@ fn in_time(test: impl FnOnce() + Send + 'static) {
 #[test]
 fn calls_keep_their_deadlines_while_the_runtime_of_their_node_is_not_driven() {
     in_time(|| {
-        let (elsewhere, own) = (with_workers(), without_workers());
+        let elsewhere = with_workers();
+        let own = without_workers();
         let server = elsewhere.block_on(Node::builder().listen(TCP).start()).unwrap();
         let unknown = elsewhere.block_on(Node::builder().listen(TCP).start()).unwrap();
         let mut limits = Limits::default();
         limits.call_deadline = 2 * SHORT;
         let client = own.block_on(Node::builder().limits(limits).start()).unwrap();
-        let (connected, unconnected) = (place(&server, &client), place(&unknown, &client));
+        let connected = place(&server, &client);
+        let unconnected = place(&unknown, &client);
         let local = client.spawn(Part::default());
         own.block_on(connected.remote.work(false).timeout(LONG)).unwrap();
         let all_are_late = || async {
@@ -89,7 +92,8 @@ fn a_local_call_keeps_its_deadline_while_all_workers_are_blocked() {
         let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let node = runtime.block_on(Node::builder().start()).unwrap();
         let part = Part::default();
-        let (shared, part) = (part.shared.clone(), node.spawn(part));
+        let shared = part.shared.clone();
+        let part = node.spawn(part);
         part.work(true).send().unwrap();
         let late = runtime.block_on(part.nap().timeout(SHORT));
         assert_eq!(system(late), SystemError::Deadline { after: SHORT, outcome: Outcome::NotExecuted });

@@ -228,7 +228,8 @@ pub(super) struct Placed {
 
 pub(super) fn place(server: &Node, client: &Node) -> Placed {
     let part = Part::default();
-    let (shared, local) = (part.shared.clone(), server.spawn(part));
+    let shared = part.shared.clone();
+    let local = server.spawn(part);
     client.introduce(server.id(), server.addresses());
     Placed { remote: client.resolve(local.id()).unwrap(), local, shared }
 }

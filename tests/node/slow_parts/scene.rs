@@ -30,7 +30,8 @@ impl Scene {
         let builder = Node::builder().listen(TCP).limits(limits.clone());
         let server = runtime.spawn(configure(builder).start()).await.unwrap().unwrap();
         let client = Node::builder().limits(limits).start().await.unwrap();
-        let (slow, other) = (place(&server, &client), place(&server, &client));
+        let slow = place(&server, &client);
+        let other = place(&server, &client);
         slow.remote.work(false).await.unwrap();
         prove_short(&slow.shared.latch, || slow.local.work(false)).await;
         Self { server, client, slow, other, runtime: Some(runtime) }

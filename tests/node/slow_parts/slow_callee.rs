@@ -12,7 +12,9 @@ async fn a_healthy_actor_answers_while_more_calls_wait_for_slow_ones_than_may_be
     let network = Network::seeded(1);
     let [server, client] = network.nodes().await;
     let (_local, healthy) = worker(&server, &client).await;
-    let (gate, mut calls, mut slow) = (Arc::new(Semaphore::new(0)), JoinSet::new(), Vec::new());
+    let gate = Arc::new(Semaphore::new(0));
+    let mut calls = JoinSet::new();
+    let mut slow = Vec::new();
     for count in [1500, 100, 100] {
         let (local, remote) = place(&server, &client, Worker::gated(&gate)).await;
         for number in 0..count {

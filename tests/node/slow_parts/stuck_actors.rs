@@ -29,7 +29,8 @@ async fn a_healthy_subscriber_gets_all_lines_beside_a_stuck_one_which_gets_them_
     let (server, client) = pair(TCP).await;
     let room = place(&server, &client);
     room.remote.work(false).await.unwrap();
-    let (stuck, healthy) = (stuck(&client, &server).await, place(&client, &server));
+    let stuck = stuck(&client, &server).await;
+    let healthy = place(&client, &server);
     for member in [&stuck, &healthy] {
         room.remote.join(member.local.clone()).await.unwrap();
     }
@@ -51,7 +52,8 @@ async fn stuck_actors_take_neither_all_casts_nor_all_bytes_of_a_connection() {
     (limits.casts_in_flight_max, limits.message_length_max, limits.inbound_bytes_max) = (16, 64 << 10, 512 << 10);
     for (actors, casts, length) in [(1, 100, 0), (5, 100, 0), (100, 3, 0), (1, 40, 60_000), (20, 1, 30_000)] {
         let (server, client) = pair_with(TCP, limits.clone()).await;
-        let (ballast, healthy) = (Bytes::from(vec![0; length]), place(&server, &client));
+        let ballast = Bytes::from(vec![0; length]);
+        let healthy = place(&server, &client);
         let mut all = Vec::new();
         for _ in 0..actors {
             let part = stuck(&server, &client).await;
@@ -83,8 +85,10 @@ async fn the_sender_to_a_stuck_actor_waits_and_is_refused_in_the_end_while_other
     (limits.casts_in_flight_max, limits.calls_waiting_max, limits.calls_waiting_bytes_max) = (8, 100, 1 << 20);
     for length in [0, 50_000] {
         let (server, client) = pair_with(TCP, limits.clone()).await;
-        let (stuck, healthy) = (stuck(&server, &client).await, place(&server, &client));
-        let (ballast, mut sent) = (Bytes::from(vec![0; length]), 0);
+        let stuck = stuck(&server, &client).await;
+        let healthy = place(&server, &client);
+        let ballast = Bytes::from(vec![0; length]);
+        let mut sent = 0;
         let refused = loop {
             match stuck.remote.line(sent, ballast.clone()).send() {
                 Ok(()) => sent += 1,
@@ -112,7 +116,8 @@ async fn calls_of_a_stuck_actor_give_their_slots_back_at_their_deadline() {
     let mut limits = Limits::default();
     limits.calls_in_flight_max = 4;
     let (server, client) = pair_with(TCP, limits).await;
-    let (stuck, healthy) = (stuck(&server, &client).await, place(&server, &client));
+    let stuck = stuck(&server, &client).await;
+    let healthy = place(&server, &client);
     for number in 0..10 {
         stuck.remote.line(number, Bytes::new()).timeout(Duration::from_millis(10)).await.unwrap_err();
         healthy.remote.work(false).await.unwrap();
@@ -144,7 +149,8 @@ async fn casts_that_wait_keep_their_actor_alive() {
 #[tokio::test]
 async fn casts_that_wait_for_a_stuck_actor_are_dead_letters_when_its_node_is_lost() {
     let (server, client) = pair(TCP).await;
-    let (stuck, other) = (stuck(&server, &client).await, place(&server, &client));
+    let stuck = stuck(&server, &client).await;
+    let other = place(&server, &client);
     (0..3000).for_each(|number| stuck.remote.line(number, Bytes::new()).send().unwrap());
     other.remote.work(false).await.unwrap();
     let unsent = waiting(&client) as u64;

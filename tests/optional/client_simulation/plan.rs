@@ -98,7 +98,8 @@ impl Plan {
             ),
         };
         // Most rules need runs with one kind of event.
-        let (short_stall, long_stall) = (Stall(3000 * MS), Stall(8000 * MS));
+        let short_stall = Stall(3000 * MS);
+        let long_stall = Stall(8000 * MS);
         let kinds: &[Event] = match random.below(6) {
             0 | 1 => &[Restart],
             2 => &[Reset],

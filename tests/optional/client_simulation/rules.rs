@@ -80,7 +80,8 @@ fn messages_run_or_are_reported(history: &History, ran: &BTreeSet<usize>) -> Ver
             series.remove(position);
         }
     }
-    let (lost, letters) = (series.concat().len(), &history.records.dead_letters);
+    let lost = series.concat().len();
+    let letters = &history.records.dead_letters;
     holds(lost <= letters.len(), || format!("{lost} messages did not run, and {} were reported", letters.len()))?;
     let [at_shutdown, in_the_end] = history.client_letters;
     holds(at_shutdown == in_the_end, || {

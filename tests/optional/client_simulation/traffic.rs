@@ -60,7 +60,8 @@ pub(super) struct History {
 }
 
 pub(super) async fn run(world: &World) -> History {
-    let (plan, begun) = (&world.plan, Instant::now());
+    let plan = &world.plan;
+    let begun = Instant::now();
     let mut limits = world.limits_of_client.clone();
     if plan.has_few_slots {
         limits.calls_in_flight_max = 64;
@@ -70,7 +71,8 @@ pub(super) async fn run(world: &World) -> History {
     if plan.has_credential {
         clerk = ActorRef::with_credential(&clerk, CREDENTIAL);
     }
-    let (is_over, mut breaks) = (Cell::new(false), Vec::new());
+    let is_over = Cell::new(false);
+    let mut breaks = Vec::new();
     let events = async {
         for (pause, event) in &plan.events {
             sleep(*pause).await;
@@ -93,7 +95,8 @@ pub(super) async fn run(world: &World) -> History {
     }
     let attempts = world.switch.wiring().attempts;
     let time = begun.elapsed();
-    let (mut idle_attempts, mut idle_open) = (0, 0);
+    let mut idle_attempts = 0;
+    let mut idle_open = 0;
     if !plan.leaves_early {
         sleep(RECOVERY_TIME).await;
         let before = world.switch.wiring().attempts;
@@ -120,7 +123,8 @@ pub(super) async fn run(world: &World) -> History {
 }
 
 async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
-    let (switch, [a, b]) = (world.switch.clone(), SERVERS);
+    let switch = world.switch.clone();
+    let [a, b] = SERVERS;
     let service = match world.plan.way {
         Way::Listed => client.service(SERVERS, "clerk"),
         Way::BehindDead => client.service(["switch://dead", a, b], "clerk"),
@@ -130,7 +134,8 @@ async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
         Way::Closure => client.service(Dial::with(move || switch.clone().open(a)), "clerk"),
         Way::Given => {
             let mut peer = client.connect_over(switch.clone().open(a).await.unwrap()).await.unwrap();
-            let (service, client) = (client.service(&peer, "clerk"), client.clone());
+            let service = client.service(&peer, "clerk");
+            let client = client.clone();
             tokio::spawn(async move {
                 while client.is_running() {
                     peer.closed().await;
@@ -170,7 +175,8 @@ async fn reference(world: &World, client: &Node) -> ActorRef<Clerk> {
 }
 
 async fn count_connections(world: &World, is_over: &Cell<bool>) -> [usize; 2] {
-    let (mut all, mut lasting) = (0, 0);
+    let mut all = 0;
+    let mut lasting = 0;
     while !is_over.get() {
         let ages = world.switch.held_connections();
         all = ages.len().max(all);
@@ -185,8 +191,10 @@ type Pending = tokio::task::JoinHandle<(Kind, Instant, Result<(), SystemError>)>
 /// Begins requests in the order of their numbers, and waits for none of them.
 async fn make_requests(world: &World, clerk: &ActorRef<Clerk>, is_over: &Cell<bool>) -> Vec<Pending> {
     use Kind::*;
-    let (plan, mut pending) = (&world.plan, Vec::new());
-    let (random, begun) = (&mut Random::seeded(!plan.seed), Instant::now());
+    let plan = &world.plan;
+    let mut pending = Vec::new();
+    let random = &mut Random::seeded(!plan.seed);
+    let begun = Instant::now();
     let large = Bytes::from(vec![7; 300_000]);
     let mut flood = match plan.traffic {
         Traffic::Flood => Some((Send, 3000, 2 * MS, Bytes::new())),
@@ -195,7 +203,8 @@ async fn make_requests(world: &World, clerk: &ActorRef<Clerk>, is_over: &Cell<bo
         Traffic::HastyCalls | Traffic::Mixed => None,
     };
     let mut begin = |kind, time, load| {
-        let (at, timeout) = (Instant::now(), if kind == HastyCall { plan.short_timeout() } else { LONG_TIMEOUT });
+        let at = Instant::now();
+        let timeout = if kind == HastyCall { plan.short_timeout() } else { LONG_TIMEOUT };
         let request = request(clerk.clone(), kind, pending.len(), time, load, timeout);
         let mut request = tokio::task::unconstrained(request).boxed();
         let ended = (&mut request).now_or_never();
@@ -249,7 +258,9 @@ async fn request(
 
 /// Returns `true` if three hasty calls in a row succeed. Each comes after the one before has ended.
 async fn recovers(world: &World, clerk: &ActorRef<Clerk>, first_number: usize) -> bool {
-    let (begun, timeout, mut successes) = (Instant::now(), world.plan.short_timeout(), 0);
+    let begun = Instant::now();
+    let timeout = world.plan.short_timeout();
+    let mut successes = 0;
     for number in (first_number..).take_while(|_| begun.elapsed() < RECOVERY_TIME) {
         let result = clerk.work(number, Duration::ZERO, Bytes::new()).timeout(timeout).await;
         successes = if result.is_ok() { successes + 1 } else { 0 };

@@ -83,7 +83,8 @@ impl World {
         switch.wiring().latencies = SERVERS.map(String::from).into_iter().zip(plan.latencies).collect();
         switch.wiring().bandwidth = plan.is_slow_line.then_some(4_000_000);
         switch.wiring().host = SERVERS.into_iter().chain((plan.way == Way::HostWithSilent).then_some(SILENT)).collect();
-        let (plan, store) = (plan.clone(), MemoryStore::new());
+        let plan = plan.clone();
+        let store = MemoryStore::new();
         let world = Self {
             plan,
             limits_of_client,
@@ -135,7 +136,8 @@ impl World {
 
     pub(super) async fn cause(&self, event: Event) {
         let place = self.records.lock().unwrap().runs.last().map_or(0, |run| run.server);
-        let (address, server) = (SERVERS[place], self.servers.lock().unwrap()[place].clone());
+        let address = SERVERS[place];
+        let server = self.servers.lock().unwrap()[place].clone();
         match event {
             Event::Reset => self.switch.reset_at(address),
             Event::Stall(time) => {

@@ -48,7 +48,8 @@ pub(super) async fn run(plan: Plan) -> Rules {
 }
 
 async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
-    let (plan, of_hook) = (books.plan, books.clone());
+    let plan = books.plan;
+    let of_hook = books.clone();
     let mut builder = Node::builder().provide(books.clone()).on_dead_letter(move |letter| {
         of_hook.counts().reported += usize::from(letter.method.contains("work"));
     });
@@ -57,7 +58,8 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
         builder = builder.entities::<A>(Entities::new(MemoryStore::new()).idle(idle));
     }
     let node = builder.start().await.unwrap();
-    let (other, monitor) = (node.spawn(Other::default()), node.spawn(Other::default()));
+    let other = node.spawn(Other::default());
+    let monitor = node.spawn(Other::default());
     let Some((actor, _tree)) = spawn::<A>(&node, books).await else {
         books.expect_dropped(usize::MAX, "the supervisor reported the failed start");
         return Ok(());
@@ -81,9 +83,11 @@ async fn run_with<A: Subject>(books: &Arc<Books>) -> Rules {
     send_backlog(books, &actor);
     let waiting_call = plan.has_no_timeout.then(|| tokio::spawn(A::ping(actor.clone())));
 
-    let (began, time_max) = (Instant::now(), time_max(books));
+    let began = Instant::now();
+    let time_max = time_max(books);
     let lives = books.counts().lives.len();
-    let (mut node, mut actor) = (Some(node), Some(actor));
+    let mut node = Some(node);
+    let mut actor = Some(actor);
     let ends = async {
         end(books, &mut node, &mut actor, &other).await;
         match &mut ended {
@@ -187,7 +191,8 @@ async fn end<A: Subject>(
     actor: &mut Option<ActorRef<A>>,
     other: &ActorRef<Other>,
 ) {
-    let (me, lives) = (actor.as_ref().unwrap(), books.counts().lives.len());
+    let me = actor.as_ref().unwrap();
+    let lives = books.counts().lives.len();
     let have_begun_to_end =
         || books.counts().lives.iter_mut().take(lives).for_each(|life| _ = life.taken_late.get_or_insert(0));
     match books.plan.end {
@@ -217,7 +222,8 @@ async fn end<A: Subject>(
 
 /// Returns how long the work takes that has been accepted by now, with one more call of each input and the stop hooks.
 fn time_max(books: &Books) -> Duration {
-    let (plan, counts) = (books.plan, books.counts());
+    let plan = books.plan;
+    let counts = books.counts();
     let calls = counts.accepted.saturating_sub(counts.finished + counts.reported) + plan.inputs();
     let until_idle = if plan.kind == Kind::Entity && plan.end == End::LastReference { 60 } else { 0 };
     plan.time(u32::try_from(calls).unwrap() * plan.method_time + 4 + until_idle)

@@ -77,7 +77,8 @@ macro_rules! subject {
             #[on_start]
             fn start(&mut self, #[ctx] ctx: &Context<Self>) -> Result<(), &'static str> {
                 let books = &*self.books.get_or_insert_with(|| ctx.get::<Arc<Books>>().clone());
-                let (plan, owned) = (books.plan, &*self.owned.insert(books.start(*ctx.id())));
+                let plan = books.plan;
+                let owned = &*self.owned.insert(books.start(*ctx.id()));
                 for _ in 0..plan.streams {
                     // In virtual time, an endless stream of calls that do not wait would stop the clock.
                     let length = if plan.method_time == 0 || plan.method == Method::Delegated { 40 } else { usize::MAX };

@@ -57,7 +57,8 @@ macro_rules! fields {
         /// Returns for each field the errors and the log of the run that exceeds it.
         async fn refusals(log: &CapturedLog) -> Vec<(&'static str, String)> {
             vec![$({
-                let (mut limits, known) = (Limits::default(), log.lines(&[]).len());
+                let mut limits = Limits::default();
+                let known = log.lines(&[]).len();
                 limits.$field = $low;
                 let error = Box::pin($exceed(limits)).await;
                 (stringify!($field), format!("{error} {:?}", &log.lines(&[])[known..]))

@@ -71,7 +71,8 @@ async fn far_extra(limits: Limits) -> (ActorRef<Extra>, (Node, Node)) {
 }
 
 async fn on_network(limits: [Limits; 2]) -> (Network, [Node; 2], [ActorRef<Worker>; 2]) {
-    let (network, [of_server, of_client]) = (Network::seeded(1), limits);
+    let network = Network::seeded(1);
+    let [of_server, of_client] = limits;
     let server = network.node_with(|builder| builder.limits(of_server)).await;
     let client = network.node_with(|builder| builder.limits(of_client)).await;
     let (local, remote) = worker(&server, &client).await;
@@ -84,7 +85,8 @@ pub(super) async fn start(limits: Limits) -> String {
 }
 
 pub(super) async fn stay_silent(limits: Limits) -> String {
-    let (node, (_near, far)) = (node(limits).await, tokio::io::duplex(64));
+    let node = node(limits).await;
+    let (_near, far) = tokio::io::duplex(64);
     error(node.accept(far).await)
 }
 
@@ -112,7 +114,8 @@ pub(super) async fn send_long_values(limits: Limits) -> String {
 }
 
 pub(super) async fn flood(limits: Limits) -> String {
-    let ((worker, (server, _client, _kept)), other) = (far_worker(limits).await, node(Limits::default()).await);
+    let (worker, (server, _client, _kept)) = far_worker(limits).await;
+    let other = node(Limits::default()).await;
     other.introduce(server.id(), server.addresses());
     let references = [other.resolve(worker.id()).unwrap(), worker];
     references[1].hang().cast().await.unwrap();
@@ -155,7 +158,8 @@ pub(super) async fn pass_a_reference(limits: Limits) -> String {
 }
 
 pub(super) async fn call_through_a_relay(limits: Limits) -> String {
-    let ((extra, (server, client)), other) = (far_extra(limits).await, node(Limits::default()).await);
+    let (extra, (server, client)) = far_extra(limits).await;
+    let other = node(Limits::default()).await;
     extra.swap(Some(client.spawn(Worker::default()))).await.unwrap();
     let extra: ActorRef<Extra> = other.lookup(server.address(), "extra").await.unwrap();
     error(extra.swap(None).await.unwrap().unwrap().seen().await)
@@ -169,7 +173,8 @@ pub(super) async fn fill_a_mailbox(limits: Limits) -> String {
 
 pub(super) async fn link(limits: Limits) -> String {
     let node = node(limits).await;
-    let (extra, worker) = (node.spawn(Extra(None)), node.spawn(Worker::default()));
+    let extra = node.spawn(Extra(None));
+    let worker = node.spawn(Worker::default());
     extra.tie(worker.clone()).await.unwrap();
     extra.terminated().await.to_string()
 }

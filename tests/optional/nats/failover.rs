@@ -34,7 +34,8 @@ async fn find(client: &Node, address: String) -> ActorRef<Store> {
 async fn no_call_fails_while_a_server_retires() {
     let [mut first, second, _third] = Server::cluster("");
     let _node = serve(NatsTransport::new(), &first, "node0").await.unwrap();
-    let (near, far) = (client().start().await.unwrap(), client().start().await.unwrap());
+    let near = client().start().await.unwrap();
+    let far = client().start().await.unwrap();
     let stores = [find(&near, address(&first, "node0")).await, find(&far, address(&second, "node0")).await];
     first.retire();
     let began = Instant::now();
@@ -83,7 +84,8 @@ async fn nodes_start_while_the_server_in_their_address_is_down_if_they_know_its_
 /// Lets a server retire, and calls until it has ended.
 async fn call_through_retirement(store: &ActorRef<Store>, server: &mut Server) {
     server.retire();
-    let (began, mut rounds_after) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut rounds_after = 0;
     while rounds_after < 10 {
         let bytes = Bytes::from(format!("{:?}", began.elapsed()));
         assert_eq!(store.echo(bytes.clone()).await.unwrap(), bytes);
@@ -137,7 +139,8 @@ async fn no_call_fails_while_a_server_retires_behind_a_load_balancer() {
     });
     let node = client().listen(&*at).start().await.unwrap();
     node.register("store", &node.spawn(Store)).unwrap();
-    let (near, far) = (client().start().await.unwrap(), client().start().await.unwrap());
+    let near = client().start().await.unwrap();
+    let far = client().start().await.unwrap();
     // The servers have found each other.
     find(&far, address(&second, "node0")).await;
     call_through_retirement(&find(&near, at).await, &mut first).await;
@@ -146,9 +149,10 @@ async fn no_call_fails_while_a_server_retires_behind_a_load_balancer() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs a NATS server: see .ci/servers"]
 async fn a_server_that_is_announced_by_its_ip_is_checked_by_the_name_of_the_first() {
-    let (issued, folder) =
-        (rcgen::generate_simple_self_signed(["localhost".into()]).unwrap(), tempfile::tempdir().unwrap());
-    let (certificate, key) = (folder.path().join("server.pem"), folder.path().join("server.key"));
+    let issued = rcgen::generate_simple_self_signed(["localhost".into()]).unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let certificate = folder.path().join("server.pem");
+    let key = folder.path().join("server.key");
     std::fs::write(&certificate, issued.cert.pem()).unwrap();
     std::fs::write(&key, issued.signing_key.serialize_pem()).unwrap();
     let [mut first, second, _third] =

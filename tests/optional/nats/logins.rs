@@ -53,7 +53,9 @@ async fn a_node_logs_in_with_an_nkey() {
 #[tokio::test]
 #[ignore = "needs a NATS server: see .ci/servers"]
 async fn a_node_logs_in_with_a_credentials_file() {
-    let (operator, account, user) = (KeyPair::new_operator(), KeyPair::new_account(), KeyPair::new_user());
+    let operator = KeyPair::new_operator();
+    let account = KeyPair::new_account();
+    let user = KeyPair::new_user();
     let limits = json!({ "subs": -1, "data": -1, "payload": -1, "conn": -1, "wildcards": true });
     let server = Server::with(&format!(
         "operator: {:?}\nresolver: MEMORY\nresolver_preload: {{ {}: {:?} }}",
@@ -88,10 +90,12 @@ async fn a_login_cannot_add_fields_or_operations() {
 #[tokio::test]
 #[ignore = "needs a NATS server: see .ci/servers"]
 async fn a_server_that_expects_tls_first_is_reached_with_it() {
-    let (server, ca) = (Server::start(), DevelopmentCa::new().unwrap());
+    let server = Server::start();
+    let ca = DevelopmentCa::new().unwrap();
     // Debian's server is too old for `handshake_first`. A proxy that ends TLS looks the same to a client.
     let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (authority, behind) = (proxy.local_addr().unwrap().to_string(), server.authority());
+    let authority = proxy.local_addr().unwrap().to_string();
+    let behind = server.authority();
     let config = ca.tls("broker").unwrap().server_config(Alpn::Node).unwrap();
     tokio::spawn(async move {
         while let Ok((stream, _)) = proxy.accept().await {
@@ -109,7 +113,8 @@ async fn a_server_that_expects_tls_first_is_reached_with_it() {
 #[tokio::test]
 #[ignore = "needs a NATS server: see .ci/servers"]
 async fn a_server_without_tls_is_refused_by_a_node_that_requires_it() {
-    let (server, ca) = (Server::start(), DevelopmentCa::new().unwrap());
+    let server = Server::start();
+    let ca = DevelopmentCa::new().unwrap();
     let refused = refusal(NatsTransport::new().server_tls(ca.tls("client").unwrap()), &server).await;
     assert!(refused.contains("does not offer TLS"), "{refused}");
 }

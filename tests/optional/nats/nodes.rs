@@ -162,7 +162,8 @@ async fn a_server_that_requires_tls_is_reached_with_it() {
 #[tokio::test]
 #[ignore = "needs a NATS server: see .ci/servers"]
 async fn a_node_whose_certificate_lacks_the_subject_is_refused() {
-    let (server, ca) = (Server::start(), DevelopmentCa::new().unwrap());
+    let server = Server::start();
+    let ca = DevelopmentCa::new().unwrap();
     let secure = |name: &str| NatsTransport::secure(ca.tls(name).unwrap());
     let _impostor = serve(secure("node1"), &server, "node0").await.unwrap();
     let client = Node::builder().transport(secure("client")).start().await.unwrap();

@@ -38,11 +38,13 @@ async fn the_other_process() {
         return drop(told.await);
     }
     node.cluster().wait_until(|view| view.alive() == 2, LONG).await.unwrap();
-    let (room, member) = (node.lookup::<Part>(&contact, "room").await.unwrap(), node.spawn(Part::default()));
+    let room = node.lookup::<Part>(&contact, "room").await.unwrap();
+    let member = node.spawn(Part::default());
     room.join(member.clone()).await.unwrap();
     member.link(room.clone()).await.unwrap();
     let mut numbers = room.numbers().await.unwrap();
-    let (mut events, lost) = (node.cluster().events(), node.watch_node(room.id().node()));
+    let mut events = node.cluster().events();
+    let lost = node.watch_node(room.id().node());
     assert!(matches!(events.next().await, Some(ClusterEvent::Snapshot(_))));
     println!("\nready -");
     let reading = async {

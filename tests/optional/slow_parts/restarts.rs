@@ -16,7 +16,8 @@ async fn no_timer_task_monitor_or_link_of_the_old_state_reaches_the_new_one() {
     let child = Child::new("part", move || Part { shared: of_child.clone(), ..Part::default() });
     let supervisor = Supervisor::builder(Strategy::OneForOne).intensity(9, Duration::from_secs(60));
     let tree = supervisor.child(child).start(&node).await.unwrap();
-    let (part, other) = (tree.child::<Part>("part").unwrap(), client.spawn(Part::default()));
+    let part = tree.child::<Part>("part").unwrap();
+    let other = client.spawn(Part::default());
     node.introduce(client.id(), client.addresses());
     let (crashed, ()) = tokio::join!(part.plan_and_crash(node.resolve(other.id()).unwrap()), async {
         sleep(Duration::from_secs(1)).await;

@@ -106,7 +106,8 @@ async fn entities_are_saved_and_the_cluster_is_left_although_one_entity_hangs() 
 async fn messages_to_a_paused_entity_keep_their_order_when_it_moves() {
     let mut limits = Limits::default();
     limits.casts_in_flight_max = 4;
-    let (network, store) = (actor_testkit::Network::seeded(1), MemoryStore::new());
+    let network = actor_testkit::Network::seeded(1);
+    let store = MemoryStore::new();
     network.latency(Duration::from_millis(2));
     let host =
         |builder: distributed_actor::NodeBuilder| builder.limits(limits.clone()).entities::<Tally>(store.clone());

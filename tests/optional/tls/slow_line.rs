@@ -34,8 +34,10 @@ async fn carry(mut from: impl AsyncRead + Unpin, mut to: impl AsyncWrite + Unpin
 
 #[tokio::test(start_paused = true)]
 async fn a_call_on_a_slow_line_takes_as_long_as_its_bytes() {
-    let ((dialed, near), (far, accepted)) = (duplex(16 * 1024), duplex(16 * 1024));
-    let ((from_near, to_near), (from_far, to_far)) = (split(near), split(far));
+    let (dialed, near) = duplex(16 * 1024);
+    let (far, accepted) = duplex(16 * 1024);
+    let (from_near, to_near) = split(near);
+    let (from_far, to_far) = split(far);
     tokio::spawn(carry(from_near, to_far));
     tokio::spawn(carry(from_far, to_near));
     let tls = DevelopmentCa::new().unwrap().tls("server").unwrap();
@@ -44,7 +46,8 @@ async fn a_call_on_a_slow_line_takes_as_long_as_its_bytes() {
     let [dialed, accepted] =
         <[_; 2]>::from(streams).map(split).map(|(reader, writer)| stream_connection(reader, writer, "peer", true));
 
-    let (client, server) = (Node::builder().start().await.unwrap(), Node::builder().start().await.unwrap());
+    let client = Node::builder().start().await.unwrap();
+    let server = Node::builder().start().await.unwrap();
     server.register("scale", &server.spawn(Scale)).unwrap();
     let (peer, _) = tokio::try_join!(client.connect_over(dialed), server.accept(accepted)).unwrap();
     let scale: ActorRef<Scale> = client.lookup(&peer, "scale").await.unwrap();

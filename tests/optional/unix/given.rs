@@ -87,7 +87,8 @@ async fn a_client_does_not_take_the_maker_of_a_listener_or_of_a_pair_for_its_pee
     assert_eq!(mirror.caller().await.unwrap().1, Some(std::process::id()));
     assert_eq!(mirror.call_back(client.spawn(Mirror)).await, Ok((None, None)));
 
-    let (other, (one_end, other_end)) = (Node::builder().start().await.unwrap(), UnixStream::pair().unwrap());
+    let other = Node::builder().start().await.unwrap();
+    let (one_end, other_end) = UnixStream::pair().unwrap();
     let [one_end, other_end] = [one_end, other_end]
         .map(UnixStream::into_split)
         .map(|(reader, writer)| stream_connection(reader, writer, "pair", true));
@@ -102,7 +103,8 @@ const ADDRESS: &str = "MIRROR_ADDRESS";
 
 /// Runs the current test in another process, which is started through `wrapper`.
 fn again(wrapper: &str, address: &str) -> Command {
-    let (mut words, test) = (wrapper.split(' '), std::thread::current().name().unwrap().to_owned());
+    let mut words = wrapper.split(' ');
+    let test = std::thread::current().name().unwrap().to_owned();
     let mut command = Command::new(words.next().unwrap());
     // A relative path, because other users may not be able to enter the folders above.
     let program = std::env::current_exe().unwrap();

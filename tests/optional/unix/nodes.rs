@@ -75,7 +75,8 @@ async fn calls_to_a_daemon_that_is_down_do_not_wait_for_the_next_dial() {
         assert!(is_down().await);
     }
 
-    let (_server, restarted) = (serve(Node::builder().listen(&address)).await, Instant::now());
+    let _server = serve(Node::builder().listen(&address)).await;
+    let restarted = Instant::now();
     service.ping().await.unwrap();
     while is_down().await {
         assert!(restarted.elapsed() < Duration::from_secs(20));
@@ -104,7 +105,8 @@ async fn the_hook_and_the_method_learn_the_user_and_the_process_of_a_client() {
     let user = std::os::unix::fs::MetadataExt::uid(&directory.path().metadata().unwrap());
     let builder = Node::builder().listen(&address);
     let builder = builder.admit(move |call| if call.peer().user_id() == Some(user) { Ok(call) } else { Err("who?") });
-    let (_server, client) = (serve(builder).await, Node::builder().start().await.unwrap());
+    let _server = serve(builder).await;
+    let client = Node::builder().start().await.unwrap();
     let daemon: ActorRef<Daemon> = client.service(&address, "daemon").unwrap();
     assert_eq!(daemon.caller().await.unwrap(), (Some(user), Some(std::process::id()), false));
 }

@@ -46,9 +46,11 @@ async fn on_one_machine_unix_comes_before_tcp() {
         .await
         .unwrap();
     let echo = server.spawn(Echo);
-    let (both, tcp) = (server.addresses(), &server.addresses()[..1]);
+    let both = server.addresses();
+    let tcp = &server.addresses()[..1];
     assert_eq!(tcp[0].scheme(), "tcp");
-    let (near, far) = (builder().start().await.unwrap(), builder().start().await.unwrap());
+    let near = builder().start().await.unwrap();
+    let far = builder().start().await.unwrap();
     assert_eq!(call(&near, &server, both, &echo).await + call(&far, &server, tcp, &echo).await, 14);
     let seen = seen.lock().unwrap();
     assert!(seen[0].contains("process") && seen[1] == "127.0.0.1", "{seen:?}");

@@ -133,8 +133,10 @@ async fn a_page_without_a_login_is_refused_once_for_each_call_and_gets_in_as_soo
 #[tokio::test]
 async fn a_logout_while_the_hook_runs_has_it_asked_again_only_for_that_user() {
     let site = Site::start().await;
-    let (annas_page, berts_page) = (page().await, page().await);
-    let (annas, berts) = (site.desk(&annas_page, "a"), site.desk(&berts_page, "b"));
+    let annas_page = page().await;
+    let berts_page = page().await;
+    let annas = site.desk(&annas_page, "a");
+    let berts = site.desk(&berts_page, "b");
     let held_back = site.sessions.answers.write().await;
     let log_out = async {
         site.sessions.asked.subscribe().wait_for(|count| *count == 2).await.unwrap();
@@ -150,7 +152,8 @@ async fn a_logout_while_the_hook_runs_has_it_asked_again_only_for_that_user() {
 async fn a_url_never_uses_the_login_of_another_one() {
     let site = Site::start().await;
     let page = page().await;
-    let (annas, berts) = (site.desk(&page, "a"), site.desk(&page, "b"));
+    let annas = site.desk(&page, "a");
+    let berts = site.desk(&page, "b");
     assert_eq!(login_at(&annas).await.unwrap().0, "anna");
     assert!(login_at(&berts).await.unwrap_err().contains("as another user"));
     let lost = page.watch_node(site.server.id());

@@ -26,7 +26,8 @@ impl Desk {
 
 pub(super) async fn serve(pages: Pages) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, app) = (listener.local_addr().unwrap(), Router::new().nest_service("/actors", pages));
+    let address = listener.local_addr().unwrap();
+    let app = Router::new().nest_service("/actors", pages);
     tokio::spawn(axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).into_future());
     address
 }
@@ -72,7 +73,8 @@ async fn pages_of_other_origins_are_refused() {
 #[allow(deprecated, reason = "`admit` has to keep working")]
 async fn a_cookie_becomes_the_user_of_a_guest_that_knows_no_secret() {
     let server = Node::builder().shared_secret([7; 32]).cluster_name("shop").start().await.unwrap();
-    let (desk, hidden) = (server.spawn(Desk), server.spawn(Desk));
+    let desk = server.spawn(Desk);
+    let hidden = server.spawn(Desk);
     server.register("desk", &desk).unwrap();
     let pages = Pages::new(&server).admit(|request| Some(User(request.headers().get(COOKIE)?.to_str().ok()?.into())));
     let address = serve(pages).await;

@@ -34,7 +34,8 @@ async fn calls_over_the_pipes_of_a_child_need_no_ping() {
         .kill_on_drop(true)
         .spawn()
         .unwrap();
-    let (mut output, mut printed) = (BufReader::new(child.stdout.take().unwrap()), String::new());
+    let mut output = BufReader::new(child.stdout.take().unwrap());
+    let mut printed = String::new();
     while !printed.ends_with(READY) {
         assert!(output.read_line(&mut printed).await.unwrap() > 0, "{printed}");
     }

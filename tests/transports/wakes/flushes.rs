@@ -56,7 +56,8 @@ impl Valve {
 
     /// Returns the end of a connection whose writer this controls, and the other end.
     fn connection(&self) -> (Box<dyn Connection>, Box<dyn Connection>) {
-        let ((writer, other_reader), (other_writer, reader)) = (duplex(1 << 16), duplex(1 << 16));
+        let (writer, other_reader) = duplex(1 << 16);
+        let (other_writer, reader) = duplex(1 << 16);
         let writer = Held { valve: self.clone(), writer: BufWriter::new(writer) };
         (stream_connection(reader, writer, "other", true), stream_connection(other_reader, other_writer, "held", true))
     }
@@ -111,7 +112,9 @@ struct Pair {
 
 impl Pair {
     async fn new() -> Self {
-        let (client, server, valve) = (node().await, node().await, Valve::default());
+        let client = node().await;
+        let server = node().await;
+        let valve = Valve::default();
         server.register("echo", &server.spawn(Echo)).unwrap();
         let (held, other) = valve.connection();
         let (of_client, of_server) = tokio::try_join!(client.connect_over(held), server.accept(other)).unwrap();
@@ -126,7 +129,8 @@ async fn a_flush_goes_on_after_the_task_that_began_it_has_ended() {
     let Pair { valve, echo, of_server, .. } = &Pair::new().await;
     valve.state().holds_flush = true;
     let received = || echo.system().peers()[0].session.as_ref().unwrap().bytes_in;
-    let (before, caller) = (received(), echo.clone());
+    let before = received();
+    let caller = echo.clone();
     assert!(tokio::spawn(async move { timeout(MOMENT, caller.echo(vec![1])).await }).await.unwrap().is_err());
     sleep(MOMENT).await;
     valve.open();
@@ -189,7 +193,9 @@ async fn a_close_is_completed_unless_it_stalls() {
 
 #[tokio::test(start_paused = true)]
 async fn a_handshake_whose_answer_never_leaves_leaves_no_session() {
-    let (client, server, valve) = (node().await, node().await, Valve::default());
+    let client = node().await;
+    let server = node().await;
+    let valve = Valve::default();
     let (held, other) = valve.connection();
     valve.state().holds_flush = true;
     let (dialed, accepted) = tokio::join!(client.connect_over(other), server.accept(held));
@@ -202,7 +208,8 @@ async fn a_handshake_whose_answer_never_leaves_leaves_no_session() {
 async fn a_session_that_ends_during_its_handshake_closes_its_connection() {
     let mut limits = Limits::default();
     (limits.ping_interval, limits.silence_max) = (MOMENT * 10, MOMENT * 20);
-    let (client, server) = (node().await, Node::builder().limits(limits).start().await.unwrap());
+    let client = node().await;
+    let server = Node::builder().limits(limits).start().await.unwrap();
     let valve = Valve::default();
     let (held, other) = valve.connection();
     valve.state().holds_flush = true;

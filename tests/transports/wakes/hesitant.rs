@@ -53,7 +53,8 @@ impl<S: Unpin> Hesitant<S> {
                 return Poll::Ready(Pin::new(&mut self.stream));
             }
             self.has_paused = true;
-            let (turns, waiting) = (self.random.below(8), self.waiting.clone());
+            let turns = self.random.below(8);
+            let waiting = self.waiting.clone();
             self.runtime.spawn(async move {
                 for _ in 0..turns {
                     yield_now().await;

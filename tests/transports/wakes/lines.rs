@@ -63,13 +63,15 @@ impl Lines {
     fn one_way(&self) -> Halves {
         let state = &mut *self.state.lock().unwrap();
         let room = state.random.pick(&[1000, 8192, 1 << 20]);
-        let ((writer, from), (to, reader)) = (duplex(room), duplex(room));
+        let (writer, from) = duplex(room);
+        let (to, reader) = duplex(room);
         state.carriers.spawn(carry(from, to, self.latency));
         (Hesitant::new(reader, state.random.fork()), Hesitant::new(writer, state.random.fork()))
     }
 
     fn ends(&self) -> [Box<dyn Connection>; 2] {
-        let (there, back) = (self.one_way(), self.one_way());
+        let there = self.one_way();
+        let back = self.one_way();
         [(there.0, back.1), (back.0, there.1)].map(|(reader, writer)| match self.kind {
             Kind::Plain => stream_connection(reader, writer, "peer", true),
             Kind::Buffered | Kind::Parallel => stream_connection(reader, BufWriter::new(writer), "peer", true),

@@ -185,7 +185,8 @@ async fn simulate(kind: Kind, seed: u64) {
     // The second latency makes a long path, on which chunks are paced.
     let latency = Duration::from_millis(if seed % 4 == 3 { 5 } else { 0 });
     let time_max = Duration::from_millis(1) + latency * 10_000;
-    let (lines, limits) = (Lines::new(kind, latency, random.fork()), limits(&mut random));
+    let lines = Lines::new(kind, latency, random.fork());
+    let limits = limits(&mut random);
     let builder = || Node::builder().transport(lines.clone()).limits(limits.clone());
     let server = builder().listen("line://server").start().await.unwrap();
     let client = builder().start().await.unwrap();

@@ -156,7 +156,8 @@ impl Pages {
             return Err((StatusCode::FORBIDDEN, format!("the origin `{origin}` is not allowed (see `Pages::origin`)")));
         }
         let attach = self.attachment(request)?;
-        let (node, remote) = (self.node.clone(), remote.to_owned());
+        let node = self.node.clone();
+        let remote = remote.to_owned();
         tokio::spawn(async move {
             let Ok(stream) = upgrade.await else { return };
             // Nothing counts these buffers, so they hold no more than a node sends at once.

@@ -54,7 +54,8 @@ async fn members_with_certificates_for_their_host_names_find_each_other() {
     for scheme in SECURE {
         for way in ["contact", "discovery", "service as contact"] {
             port += 1;
-            let (service, mut nodes) = (format!("{scheme}://shop.test:{port}"), Vec::new());
+            let service = format!("{scheme}://shop.test:{port}");
+            let mut nodes = Vec::new();
             for (host, _) in hosts {
                 let builder = ca.node(&[host, "shop.test"]).listen(format!("{scheme}://{host}:{port}"));
                 let builder = match way {
@@ -72,7 +73,8 @@ async fn members_with_certificates_for_their_host_names_find_each_other() {
 #[tokio::test]
 #[ignore = "needs network namespaces: see .ci/hosts"]
 async fn the_next_address_of_a_name_is_tried_if_the_first_is_silent() {
-    let (ca, hosts) = (Authority::new(), Hosts::start(1).await);
+    let ca = Authority::new();
+    let hosts = Hosts::start(1).await;
     name("two.test", &["127.0.2.1", "127.0.2.2"]);
     let [silent, good] = &addresses_of("two.test").await[..] else { panic!("the name has two addresses") };
     let mut port = 5500;

@@ -93,8 +93,12 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     /// Describes the mailbox, with at most `waiting_max` jobs. If no method waits for something, the one that began last
     /// is looked up in `if_busy`, which returns the actor's methods if it runs one.
     pub(crate) fn look<Id>(&self, waiting_max: usize, if_busy: &dyn Fn() -> Option<Methods>) -> ActorState<Id> {
-        let (latest, blocked) = (self.latest.load(Relaxed), self.blocked());
-        let (mut queue, mut oldest, mut jobs, mut runs) = (0, None, Vec::new(), Vec::new());
+        let latest = self.latest.load(Relaxed);
+        let blocked = self.blocked();
+        let mut queue = 0;
+        let mut oldest = None;
+        let mut jobs = Vec::new();
+        let mut runs = Vec::new();
         if let Some(backlog) = &self.lock().backlog {
             queue = backlog.queue.len() + backlog.aside.len();
             oldest = backlog.queue.front().map(|oldest| oldest.ticket);

@@ -57,11 +57,13 @@ async fn a_listener_can_be_an_actor_that_ends_one_group_and_starts_the_next() {
     async fn next(node: &Node, driver: ActorRef<Driver>, name: u32) -> ActorGroup<Node> {
         let log = Log::default();
         let told = move |notice: Notice| {
-            let (driver, is_registered) = (driver.clone(), notice.kind == NoticeKind::Registered);
+            let driver = driver.clone();
+            let is_registered = notice.kind == NoticeKind::Registered;
             async move { driver.told(name, is_registered).cast().await.unwrap() }
         };
         let make = move |_: &Members<Node>| {
-            let (name, log) = (String::new(), log.clone());
+            let name = String::new();
+            let log = log.clone();
             Ok::<_, String>(Member { name, log, begin: Begin::AtOnce, before: None, _resource: None })
         };
         let builder = ActorGroup::builder(name.to_string()).member_with("member", make).listener(told);
@@ -92,7 +94,8 @@ async fn a_listener_can_be_an_actor_on_another_node() {
     let network = Network::seeded(80);
     let [node, other] = network.nodes().await;
     let test = Test { node, log: Log::default() };
-    let (heard, expected) = (Log::default(), Log::default());
+    let heard = Log::default();
+    let expected = Log::default();
     let listener = other.spawn(Listener(heard.clone()));
     let also = expected.clone();
     test.node.introduce(other.id(), other.addresses());
@@ -120,10 +123,13 @@ async fn a_listener_can_be_an_actor_on_another_node() {
 #[tokio::test(start_paused = true)]
 async fn a_listener_that_is_stuck_misses_the_oldest_notices() {
     let test = Test::new().await;
-    let (heard, go) = (Log::default(), Arc::new(tokio::sync::Semaphore::new(0)));
-    let (noted, gate) = (heard.clone(), go.clone());
+    let heard = Log::default();
+    let go = Arc::new(tokio::sync::Semaphore::new(0));
+    let noted = heard.clone();
+    let gate = go.clone();
     let builder = ActorGroup::builder("group").listener(move |notice: Notice| {
-        let (noted, gate) = (noted.clone(), gate.clone());
+        let noted = noted.clone();
+        let gate = gate.clone();
         async move {
             drop(gate.acquire().await);
             noted.note(format!("{}", notice.kind == NoticeKind::Registered));

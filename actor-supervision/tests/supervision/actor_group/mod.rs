@@ -154,7 +154,8 @@ impl Test {
         name: &str,
         begin: Begin,
     ) -> impl Fn(&Members<Node>) -> Result<Member, String> + Send + Sync + use<> {
-        let (name, log) = (name.to_owned(), self.log.clone());
+        let name = name.to_owned();
+        let log = self.log.clone();
         move |_| {
             Ok(Member { name: name.clone(), log: log.clone(), begin: begin.clone(), before: None, _resource: None })
         }
@@ -196,11 +197,14 @@ async fn of_eleven_members_one_cannot_be_made_and_none_starts() {
     let mut builder = ActorGroup::builder("eleven").listener(test.log.listens());
     let (tell, mut told) = mpsc::unbounded_channel();
     for number in 1..=11 {
-        let (make, node, tell) = (test.make(&number.to_string(), Begin::AtOnce), test.node.clone(), tell.clone());
+        let make = test.make(&number.to_string(), Begin::AtOnce);
+        let node = test.node.clone();
+        let tell = tell.clone();
         builder = builder.member_with(number.to_string(), move |members| {
             // Call all members that have been created so far.
             for known in 1..number {
-                let (known, tell) = (members.get::<Member>(&known.to_string()).unwrap(), tell.clone());
+                let known = members.get::<Member>(&known.to_string()).unwrap();
+                let tell = tell.clone();
                 let _ = &node;
                 tokio::spawn(async move { tell.send(known.hears("too early".into()).await) });
             }
@@ -225,7 +229,8 @@ async fn of_eleven_members_one_cannot_start_and_none_runs_a_call() {
     let mut builder = ActorGroup::builder("eleven").listener(test.log.listens());
     for number in 1..=11 {
         let begin = if number == 6 { Begin::Fails } else { Begin::Slowly };
-        let (make, tell) = (test.make(&number.to_string(), begin), tell.clone());
+        let make = test.make(&number.to_string(), begin);
+        let tell = tell.clone();
         builder = builder.member_with(number.to_string(), move |members| {
             if let Ok(first) = members.get::<Member>("1") {
                 let tell = tell.clone();
@@ -252,10 +257,12 @@ async fn of_eleven_members_one_cannot_start_and_none_runs_a_call() {
 async fn nothing_is_lost_that_members_are_sent_while_they_start() {
     let test = Test::new().await;
     let (tell, mut told) = mpsc::unbounded_channel();
-    let (first, second) = (test.make("first", Begin::Slowly), test.make("second", Begin::Sends("from the second")));
+    let first = test.make("first", Begin::Slowly);
+    let second = test.make("second", Begin::Sends("from the second"));
     let builder = ActorGroup::builder("pair").member_with("first", first).member_with("second", move |members| {
         let before = members.get::<Member>("first").unwrap();
-        let (called, tell) = (before.clone(), tell.clone());
+        let called = before.clone();
+        let tell = tell.clone();
         tokio::spawn(async move { tell.send(called.hears("from outside".into()).await) });
         Ok::<_, String>(Member { before: Some(before), ..second(members)? })
     });
@@ -580,7 +587,8 @@ async fn a_member_that_waits_for_its_own_end_is_given_up() {
         }
     }
 
-    let (test, known) = (Test::new().await, Arc::new(Mutex::new(None)));
+    let test = Test::new().await;
+    let known = Arc::new(Mutex::new(None));
     let knows = known.clone();
     let builder = test.group("group", &["a"]).member_with("b", move |_| Ok::<_, String>(Suicidal(knows.clone())));
     let group = builder.start(&test.node).await.unwrap();
@@ -598,7 +606,8 @@ async fn a_member_that_waits_for_its_own_end_is_given_up() {
 #[test]
 fn the_end_of_a_runtime_is_the_end_of_its_groups() {
     let runtime = || tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    let (below, above) = (runtime(), runtime());
+    let below = runtime();
+    let above = runtime();
     let group = below.block_on(async {
         let node = Node::builder().start().await.unwrap();
         ActorGroup::builder("group").member("a", Alone::spawn_create()).start(&node).await.unwrap()

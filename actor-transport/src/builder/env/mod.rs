@@ -191,7 +191,10 @@ impl NodeBuilder {
             }
             Ok::<_, EnvError>(addresses)
         };
-        let (listen, advertise, join, discover) = (read(Listen)?, read(Advertise)?, read(Join)?, read(Discover)?);
+        let listen = read(Listen)?;
+        let advertise = read(Advertise)?;
+        let join = read(Join)?;
+        let discover = read(Discover)?;
         let unchecked = |addresses: Vec<Address>| addresses.into_iter().map(Ok).collect::<Vec<_>>();
         if let Some(listen) = listen {
             // The variable replaces the ordinary listeners. If there are only those for guests, it is for guests, too.

@@ -55,7 +55,8 @@ impl Node {
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/entity.md"))]
     #[must_use]
     pub fn entity<A: DistributedActor<System = Self>>(&self, key: impl AsRef<str>) -> ActorRef<A> {
-        let (key, hosts) = (key.as_ref(), Entities::of(&self.inner).hosts());
+        let key = key.as_ref();
+        let hosts = Entities::of(&self.inner).hosts();
         let hosted = hosts.iter().find(|hosted| hosted.ty == TypeId::of::<A>());
         let local = hosted.and_then(|hosted| hosted.host.entity(key)?.downcast());
         match local {

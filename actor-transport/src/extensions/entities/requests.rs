@@ -159,8 +159,11 @@ where
         key: &str,
         fields: A,
     ) -> Result<R, SystemError> {
-        let (id, arguments) = (EntityId::new(kind, key), (kind.to_owned(), key.to_owned(), fields));
-        let (end, mut pauses, mut attempts) = (later(now(), inner.settings.call_timeout), Pauses::OF_CALLS, 0);
+        let id = EntityId::new(kind, key);
+        let arguments = (kind.to_owned(), key.to_owned(), fields);
+        let end = later(now(), inner.settings.call_timeout);
+        let mut pauses = Pauses::OF_CALLS;
+        let mut attempts = 0;
         loop {
             let error = match self.attempt(inner, &id, &arguments, attempts).await {
                 Ok(answer) => return Ok(answer),
@@ -239,7 +242,8 @@ where
         };
         let answer = (self.run)(&*host, id.key(), fields).await?;
         if self.effect == Effect::Changes {
-            let (operation, entity) = (self.operation.name(), OneLine(id));
+            let operation = self.operation.name();
+            let entity = OneLine(id);
             tracing::info!(operation, %entity, %operator, "an operator has changed an entity");
         }
         Ok(Served::Here(answer))
@@ -274,7 +278,8 @@ impl Keys {
     async fn read(self, host: &dyn AnyHost<Node>) -> Result<KeyPage, SystemError> {
         let limit = self.limit.clamp(1, PAGE_COUNT_MAX) as usize;
         let range = KeyRange { kind: host.kind().into(), prefix: self.prefix, after: self.after };
-        let (ids, mut length) = (host.keys(range, limit).await?, 0);
+        let ids = host.keys(range, limit).await?;
+        let mut length = 0;
         let has_room = |id: &&EntityId| {
             let has_room = length < PAGE_LENGTH_MAX;
             length += id.key().len();

@@ -126,8 +126,8 @@ impl Route for Entities {
     }
 
     fn kill(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Killing> {
-        let (inner, entity) =
-            (inner.clone(), self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() }));
+        let inner = inner.clone();
+        let entity = self.id_of(id.node()).ok_or(SystemError::UnknownNode { node: id.node() });
         Some(Box::pin(async move {
             let entity = entity?;
             requests::KILL.send(&inner, entity.kind(), entity.key(), ()).await
@@ -152,7 +152,8 @@ pub(crate) async fn ask_at_entity<T: Send + 'static>(
     timeout: Duration,
     ask: impl Fn(Node, Option<ActorId>) -> BoxFuture<'static, Result<T, SystemError>> + Send + Sync + 'static,
 ) -> Result<T, SystemError> {
-    let (whereabouts, header) = (Entities::of(inner).route(id), Header::new(timeout));
+    let whereabouts = Entities::of(inner).route(id);
+    let header = Header::new(timeout);
     forward_call_with(inner, whereabouts, header, move |to| ask(to.node, Some(to.actor).filter(|id| !id.is_entity())))
         .await
 }
@@ -162,7 +163,8 @@ pub(crate) async fn deliver_messages(inner: &Arc<Inner>, id: &EntityId) {
     if !Entities::of(inner).existing(id).is_some_and(|route| route.forwarder().queue().is_searching) {
         return;
     }
-    let (entity, timeout) = (id.clone(), inner.settings.call_timeout);
+    let entity = id.clone();
+    let timeout = inner.settings.call_timeout;
     // A look-up follows the messages on their connection.
     let look_up = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
         let id = entity.clone();

@@ -149,7 +149,8 @@ impl Whereabouts {
     /// Returns the id that the entity has on its node, or its own id if it runs here. Returns `None` if its former node
     /// has to be asked again, or nothing waits for it.
     async fn find(&self, inner: &Arc<Inner>) -> Result<Option<ActorId>, SystemError> {
-        let (view, owner) = (board(inner).view(), owner_of(inner, &self.id));
+        let view = board(inner).view();
+        let owner = owner_of(inner, &self.id);
         let (messages, is_lost, misses) = {
             let queue = self.forwarder.queue();
             (queue.unconfirmed, queue.is_lost, queue.misses)
@@ -193,7 +194,8 @@ impl Whereabouts {
                 if clue.is_none() || (owner.is_none() && guesses.host(self.id.kind()).is_none()) {
                     guesses.found_through(self.id.kind(), first);
                 }
-                let (held, mut clues) = (inner.hold_from(node, &actor), lock(&self.clues));
+                let held = inner.hold_from(node, &actor);
+                let mut clues = lock(&self.clues);
                 (clues.found, clues.held) = (Some(Found { actor, asked_at, view, owner }), Some(held));
                 return Ok(Some(actor));
             }
@@ -230,7 +232,8 @@ impl Whereabouts {
             SystemError::NodeReplaced { new, .. } => Some(*new),
             _ => None,
         };
-        let (mut queue, is_late) = (self.forwarder.queue(), matches!(error, SystemError::Deadline { .. }));
+        let mut queue = self.forwarder.queue();
+        let is_late = matches!(error, SystemError::Deadline { .. });
         if is_late && queue.unconfirmed.is_some() {
             // The node is busy with the messages, so the entity is still there.
             queue.misses = queue.misses.saturating_add(1);
@@ -269,6 +272,7 @@ pub(crate) async fn ask_behind(
     id: &EntityId,
     timeout: Duration,
 ) -> Result<ActorId, SystemError> {
-    let (link, sought) = (inner.link_by_id(actor.node())?, Sought(look_up_name(id), None));
+    let link = inner.link_by_id(actor.node())?;
+    let sought = Sought(look_up_name(id), None);
     LOOK_UP.ask_behind(&link, Some(actor.instance()), &sought, &Header::new(timeout)).await
 }

@@ -58,7 +58,9 @@ pub(super) async fn call_in_json(
     forms: &'static JsonForms,
     mut handler: EncodedReply,
 ) {
-    let (inner, method, begun) = (handler.inner.clone(), handler.method, now());
+    let inner = handler.inner.clone();
+    let method = handler.method;
+    let begun = now();
     match pass_on(&actor, body.clone(), call.clone(), &handler).await {
         Ok(Some(result)) => handler.send(result),
         Err(error) => handler.on_failure(error),
@@ -77,17 +79,21 @@ fn pass_on(
     call: IncomingCall,
     handler: &EncodedReply,
 ) -> BoxFuture<'static, Result<Option<EncodedResult>, SystemError>> {
-    let (node, target, method) = (Node::without_guard(handler.inner.clone()), *actor.id(), handler.method);
+    let node = Node::without_guard(handler.inner.clone());
+    let target = *actor.id();
+    let method = handler.method;
     let Some((_, types)) = actor.methods().into_iter().find(|(info, _)| info.hash() == method.hash()) else {
         return Box::pin(std::future::ready(Ok(None)));
     };
     let mut arguments = NodeEncoder::default();
     arguments.body.put_bytes(body);
-    let (actor, judge) = (actor.clone(), handler.judge.as_deref().cloned());
+    let actor = actor.clone();
+    let judge = handler.judge.as_deref().cloned();
     let sending = call.pass_on(&node.clone(), &target, method, |mut header| {
         header.with_rare(|rare| (rare.credential, rare.is_json) = (actor.credential().cloned(), true));
         Box::pin(async move {
-            let (deadline, is_plain) = (header.end(), node.inner.extensions.route(&target).is_none());
+            let deadline = header.end();
+            let is_plain = node.inner.extensions.route(&target).is_none();
             let types = Some(types);
             let request = Request {
                 target,

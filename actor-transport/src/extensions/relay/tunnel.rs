@@ -96,7 +96,8 @@ impl TunnelSender {
 
     fn send(&mut self, bytes: Bytes) {
         let packet = Packet::Data { route: self.route.clone(), tunnel: self.end.number };
-        let (inner, end) = (self.link.inner.clone(), self.end.clone());
+        let inner = self.link.inner.clone();
+        let end = self.end.clone();
         let answer = send_packet(&self.link, packet, bytes);
         self.in_flight.push(self.link.inner.runtimes.serve(Box::pin(async move {
             if let Err(error) = answer.await {

@@ -149,7 +149,8 @@ impl<'a> Round<'a> {
             Ok(holder) => return Ok(holder),
             Err(error) => error,
         };
-        let (inner, address) = (&self.role.inner, &endpoint.address);
+        let inner = &self.role.inner;
+        let address = &endpoint.address;
         let node = link.map_or(inner.id, |link| link.peer());
         if link.is_some_and(|link| link.is_closed()) {
             inner.note_failed_dial(endpoint, &not_reached(address, &error.to_string()));
@@ -217,7 +218,8 @@ fn weight(error: &SystemError) -> u8 {
 
 /// Returns the most telling answer of a server, or else why none could be reached.
 fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
-    let (mut addresses, mut reasons) = (Vec::new(), Vec::new());
+    let mut addresses = Vec::new();
+    let mut reasons = Vec::new();
     for cause in causes.values() {
         let SystemError::Connect { address, why } = cause else {
             return causes.values().rev().max_by_key(|cause| weight(cause)).cloned();

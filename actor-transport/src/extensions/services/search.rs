@@ -103,7 +103,8 @@ impl Locator for Role {
         Box::pin(async move {
             let Some(link) = inner.peers.attached(former.node()) else { return };
             // An earlier release refuses this at once. Even that answer follows its other refusals.
-            let (number, header) = (former.instance(), Header::new(inner.settings.call_timeout_max));
+            let number = former.instance();
+            let header = Header::new(inner.settings.call_timeout_max);
             let _ = LEAVE_SERVICE.ask_behind(&link, Some(number), &number, &header).await;
         })
     }
@@ -156,7 +157,8 @@ impl Role {
     /// Dials a server again whose connection was lost. Earlier requests may still wait in its mailbox, so no other server
     /// is tried meanwhile. Returns an error only if the server refuses the login.
     async fn reconnect(&self, former: &Holder) -> Option<Result<Holder, SystemError>> {
-        let (inner, address) = (&self.inner, self.addresses.get(former.address)?);
+        let inner = &self.inner;
+        let address = self.addresses.get(former.address)?;
         let lost = former.link.as_ref().filter(|link| link.is_closed() && !link.has_peer_ended())?;
         if former.is_gone || inner.is_programs(address) || inner.is_denied_by(lost.peer()) {
             return None;
@@ -215,7 +217,8 @@ impl Role {
         };
         let (actor, promise) =
             found.map_err(|error| naming_type(error, expected.map_or("", |expected| expected.name)))?;
-        let (to, round_trip) = (Destination { actor, node }, now().saturating_duration_since(asked_at));
+        let to = Destination { actor, node };
+        let round_trip = now().saturating_duration_since(asked_at);
         Ok(Holder {
             to,
             link: link.cloned(),
@@ -229,7 +232,8 @@ impl Role {
     }
 
     async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
-        let (name, is_former) = (&self.name, link.state::<KnowsNoServices>());
+        let name = &self.name;
+        let is_former = link.state::<KnowsNoServices>();
         // A short timeout for calls does not mean that a slow answer is useless.
         let time = self.inner.settings.call_timeout.max(self.inner.limits.dial_time_max);
         if !is_former.0.load(Ordering::Relaxed) {

@@ -89,7 +89,9 @@ impl LentActors {
         link: &Link,
         references: impl Iterator<Item = (ActorId, KeepAlive<Node>)>,
     ) -> Result<(), Box<str>> {
-        let (limits, peer, is_guest) = (&link.inner.limits, link.peer(), link.guest.is_some());
+        let limits = &link.inner.limits;
+        let peer = link.peer();
+        let is_guest = link.guest.is_some();
         // Dropped without the lock.
         let mut replaced = Vec::new();
         let mut all = lock(&self.loans);
@@ -163,7 +165,8 @@ impl LentActors {
     /// Records that the peer has dropped references. Returns the actors to which a guest keeps its right for the moment.
     pub(crate) fn release(&self, link: &Link, released: ReferenceCounts) -> LoanVersions {
         // Dropped without the lock, because these may be the actors' last references.
-        let (mut gone, mut rights) = (Vec::new(), Vec::new());
+        let mut gone = Vec::new();
+        let mut rights = Vec::new();
         let mut all = lock(&self.loans);
         all.version += 1;
         let Loans { ref mut peers, ref mut count, version, .. } = *all;
@@ -240,7 +243,8 @@ impl LentActors {
 
     /// Returns the actors to ask each peer about. Returns `None` if nothing is left to check.
     pub(crate) fn due(&self) -> Option<Vec<(NodeId, LoanVersions)>> {
-        let (mut all, now) = (lock(&self.loans), now());
+        let mut all = lock(&self.loans);
+        let now = now();
         all.is_checking = all.peers.values().flat_map(HashMap::values).any(|loan| loan.check_at.is_some());
         let due = all.peers.iter().filter_map(|(peer, loans)| {
             let due = loans.iter().filter(|(_, loan)| loan.check_at.is_some_and(|at| at <= now));

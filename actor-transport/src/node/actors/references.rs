@@ -123,7 +123,8 @@ impl Inner {
         if self.stage() == NodeStage::Closed {
             return;
         }
-        let (peer, was_attached) = (link.peer(), link.identity.get().is_some());
+        let peer = link.peer();
+        let was_attached = link.identity.get().is_some();
         if let Some(guest) = &link.guest {
             return guest.lost(self, has_ended);
         }
@@ -183,7 +184,8 @@ impl Inner {
         let unheld: Vec<_> = held.iter().filter(is_unheld).cloned().collect();
         // The actors are sorted by id, and so by node.
         for held in unheld.chunk_by(|one, other| one.id().node() == other.id().node()) {
-            let (node, held) = (held[0].id().node(), held.to_vec());
+            let node = held[0].id().node();
+            let held = held.to_vec();
             self.clone().run_until_closed(move |inner| async move {
                 if !inner.comes_back(node).await {
                     return;

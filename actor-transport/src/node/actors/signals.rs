@@ -58,7 +58,8 @@ pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFutur
 
 /// Sends a signal to an actor, wherever it runs, even if the result is dropped. A signal that cannot be delivered is lost.
 pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refusal> {
-    let (inner, instance) = (&node.inner, target.instance());
+    let inner = &node.inner;
+    let instance = target.instance();
     if let Some(route) = inner.extensions.route(target) {
         let locator = route.signals_through(target)?.ok()?;
         let sending = forward_signal(inner, locator, move |node, actor| signal(node, &actor, sent.clone()));

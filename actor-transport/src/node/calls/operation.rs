@@ -165,11 +165,13 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     }
 
     fn request(&'static self, link: &Link, arguments: &A, header: Header) -> Result<Request, SystemError> {
-        let (method, mut body) = (&self.permission.info, EncodeBuffer::new());
+        let method = &self.permission.info;
+        let mut body = EncodeBuffer::new();
         if let Err(why) = arguments.write(&mut body) {
             return Err(SystemError::Unencodable { method: method.name().into(), why: why.to_string().into() });
         }
-        let (target, arguments) = (ActorId::new(link.peer(), NODE_INSTANCE), NodeEncoder::of(body));
+        let target = ActorId::new(link.peer(), NODE_INSTANCE);
+        let arguments = NodeEncoder::of(body);
         Ok(Request {
             target,
             method,

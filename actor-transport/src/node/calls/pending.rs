@@ -64,7 +64,8 @@ impl<'a> PendingReply<'a> {
         waker: &Waker,
     ) -> Result<Self, SystemError> {
         let chain = prepare(&link, request)?;
-        let (call, body) = (outgoing(&link, request, &chain), &mut request.arguments.body);
+        let call = outgoing(&link, request, &chain);
+        let body = &mut request.arguments.body;
         let remaining = if request.is_new { call.timeout } else { call.deadline.saturating_duration_since(now()) };
         let cell = Arc::new(ReplyCell::new(waker.clone()));
         let recipient = cell.clone();
@@ -79,7 +80,9 @@ impl<'a> PendingReply<'a> {
     }
 
     pub(crate) fn into_owned(mut self) -> Option<PendingReply<'static>> {
-        let (link, structure, cell) = (self.link.to_owned_link()?, self.structure, self.cell.clone());
+        let link = self.link.to_owned_link()?;
+        let structure = self.structure;
+        let cell = self.cell.clone();
         Some(PendingReply { link, structure, key: self.key.take(), cell })
     }
 
@@ -134,7 +137,8 @@ pub(crate) struct PendingCast<'a> {
 impl<'a> PendingCast<'a> {
     pub(crate) fn begin(link: ToLink<'a>, request: &mut Request) -> Result<Self, SystemError> {
         let chain = prepare(&link, request)?;
-        let (call, body) = (outgoing(&link, request, &chain), std::mem::take(&mut request.arguments.body));
+        let call = outgoing(&link, request, &chain);
+        let body = std::mem::take(&mut request.arguments.body);
         let key = link.with(|session| {
             link.admit(body.len())?;
             session.cast(now(), &call, body)

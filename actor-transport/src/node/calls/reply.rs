@@ -80,7 +80,8 @@ impl NodeReply {
     /// Has the result recorded instead of sent. Returns what sends it when it is stored.
     #[inline(never)]
     pub(crate) fn record(&mut self, id: OnceId) -> Arc<OnceReply> {
-        let (link, method) = (self.link.clone(), self.method.clone());
+        let link = self.link.clone();
+        let method = self.method.clone();
         // The origin is replaced below.
         let origin = std::mem::replace(&mut self.origin, Origin::Cast(None));
         let to_peer = Self { link, origin, method, ..*self };
@@ -191,7 +192,8 @@ impl NodeReply {
         self.link.no_longer_running(key);
         let is_taken = self.link.with(|session| {
             body.fit(session.reads(), session.agreed().message_length_max);
-            let (length, limit) = (body.len() as u64, self.link.room_for_reply(session, body.len()));
+            let length = body.len() as u64;
+            let limit = self.link.room_for_reply(session, body.len());
             if length > limit {
                 return session.reply(key, Reply::System(SystemError::ReplyTooLarge { length, limit }));
             }

@@ -26,14 +26,16 @@ pub(crate) struct Request<A = NodeEncoder> {
 impl Request {
     /// Creates a call with the header that an actor system or its user has filled in.
     pub(crate) fn of(target: ActorId, method: &'static MethodInfo, arguments: NodeEncoder, call: RemoteCall) -> Self {
-        let (types, header) = (call.types, call.into_header());
+        let types = call.types;
+        let header = call.into_header();
         Self { target, method, types, header, arguments, is_one_way: false, is_new: false, is_attempt: false }
     }
 
     /// Returns a request that can be sent several times.
     pub(crate) fn keep(self) -> Request<KeptArguments> {
         let Self { target, method, types, header, arguments, is_one_way, .. } = self;
-        let (mut actors, mut streams) = (Vec::new(), Vec::new());
+        let mut actors = Vec::new();
+        let mut streams = Vec::new();
         for passed in arguments.references.unwrap_or_default() {
             match passed {
                 Passed::Actor { id, keep } => actors.push((id, keep)),

@@ -36,7 +36,8 @@ impl Node {
     /// A caller that passes its `waker` can leave out that poll for a [`Sending::Call`].
     #[inline(always)]
     pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending<'_> {
-        let (inner, target) = (&self.inner, request.target);
+        let inner = &self.inner;
+        let target = request.target;
         if self.known_link(target.node()).is_none() {
             if let Some(route) = inner.extensions.route(&target) {
                 // The node on which the method will run is not known yet.
@@ -71,7 +72,8 @@ impl Node {
     /// Sends a request to a peer, once this node has caught up with its connections and knows that the peer reads it.
     #[cold]
     fn send_later(self, mut request: Request) -> Replying {
-        let (inner, header) = (self.inner.clone(), request.header.clone());
+        let inner = self.inner.clone();
+        let header = request.header.clone();
         request.is_new = false;
         let sending = Box::pin(async move {
             if request.header.is_json() {
@@ -217,7 +219,8 @@ impl<'a> Future for Sending<'a> {
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut *self {
             Self::Call { pending, call } => {
-                let (replied, link) = (ready!(Pin::new(&mut *pending).poll(cx)), pending.link.clone());
+                let replied = ready!(Pin::new(&mut *pending).poll(cx));
+                let link = pending.link.clone();
                 let body = replied.map_err(|error| call.failed_at(&link, error))?;
                 // Computed, because reading the clock takes longer.
                 let elapsed = link.time_since_start(&call.header);
@@ -268,7 +271,8 @@ impl AwaitedResult<Node> for TypedReply<'_> {
     ) -> Poll<Result<(), SystemError>> {
         let (decoded, elapsed) = match ready!(Pin::new(&mut self.sending).poll(cx))? {
             Reply::OfPeer { link, body, structure, elapsed } => {
-                let (context, is_value) = (link.context_of(&body, structure), matches!(body, ReplyBody::Value(_)));
+                let context = link.context_of(&body, structure);
+                let is_value = matches!(body, ReplyBody::Value(_));
                 let (ReplyBody::Value(body) | ReplyBody::Thrown(body)) = body;
                 (decode(body, |body| link.decode(body, |body| result.decode(is_value, body, &context))), elapsed)
             }
@@ -293,7 +297,8 @@ fn decode_own(
     encoded: Result<Encoded, Encoded>,
     result: &mut dyn AnyResult<Node>,
 ) -> Result<(), Box<str>> {
-    let (is_value, context) = (encoded.is_ok(), inner.decode_context());
+    let is_value = encoded.is_ok();
+    let context = inner.decode_context();
     let (Ok(encoded) | Err(encoded)) = encoded;
     let Encoded { body, streams, actors: _alive, .. } = encoded;
     let mut streams: Vec<_> = streams.into_iter().map(Some).collect();

@@ -76,7 +76,8 @@ impl ReaderTurn<'_> {
         if cancelled.len() > 1 {
             sort_by(&mut cancelled, Ord::cmp);
         }
-        let (arrived, half) = (reader.budget.arrived, reader.serving.half.take());
+        let arrived = reader.budget.arrived;
+        let half = reader.serving.half.take();
         let inline = reader.budget.allows_inline() && !self.inner.runtimes.stalls.has_blocked_reader();
         if let Some(call) = reader.serving.waiting.take() {
             if call.reply.key().is_some_and(|key| cancelled.binary_search(&key).is_ok()) {
@@ -155,7 +156,8 @@ impl ReaderTurn<'_> {
             && let Err(why) =
                 header.decode_chain(&ancestry.chain, trace, |links, rare| self.link.correct_claims(links, rare))
         {
-            let (method, why) = ("the chain of calls".into(), why.to_string().into());
+            let method = "the chain of calls".into();
+            let why = why.to_string().into();
             return reply.fail(SystemError::BadArguments { method, why });
         }
         self.run(Arrived { instance, header, body, reply, inline, is_admitted: false });
@@ -201,7 +203,8 @@ fn prepare(
     callee: &mut Option<Callee>,
     call: &mut Arrived,
 ) -> Result<(), SystemError> {
-    let (instance, method) = (call.instance, call.reply.method());
+    let instance = call.instance;
+    let method = call.reply.method();
     let is_admitted = call.is_admitted;
     let mut admit = |info| if is_admitted { Ok(()) } else { admit_call(link, info, &mut call.header) };
     if let Some(last) = callee.as_ref().filter(|last| last.instance == instance && Arc::ptr_eq(&last.method, method)) {
@@ -222,7 +225,8 @@ fn prepare(
 /// Returns the error for a call that leads nowhere, if the hooks refuse it.
 #[cold]
 fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
-    let (name, is_for_node) = (&call.reply.method().name, call.instance == NODE_INSTANCE);
+    let name = &call.reply.method().name;
+    let is_for_node = call.instance == NODE_INSTANCE;
     let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
     // A later release has to learn that it must do without one of its operations.
     Some(if is_for_node && name.starts_with(OPERATION_PREFIX) {
@@ -342,7 +346,8 @@ fn run_users_code(
 fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Option<(InboundKey, CancelToken)>) {
     let blocked = now().saturating_duration_since(arrived);
     if blocked >= REPORTED_BLOCK_MIN {
-        let (method, ms) = (method.name(), blocked.as_millis());
+        let method = method.name();
+        let ms = blocked.as_millis();
         tracing::warn!(
             method,
             ms,

@@ -60,12 +60,14 @@ pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>, standing: 
 
 async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: Standing) {
     let entrance = Entrance::new(&inner, Some(&listener.address()));
-    let (mut pauses, opens_files) = (PAUSES, listener.opens_files());
+    let mut pauses = PAUSES;
+    let opens_files = listener.opens_files();
     loop {
         match listener.accept().await {
             Ok(connection) => {
                 pauses = PAUSES;
-                let (remote, terms) = (connection.remote(), Terms { standing, ..Terms::default() });
+                let remote = connection.remote();
+                let terms = Terms { standing, ..Terms::default() };
                 let lacks_files = opens_files && !FileUser::Peer.has_room();
                 if lacks_files && let Some(line) = inner.connector.lines.admit("open files") {
                     tracing::warn!(skipped = line.skipped, "refusing nodes for lack of open files; raise `ulimit -n`");
@@ -84,7 +86,8 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: St
                 }
             }
             Err(error) => {
-                let (error, address) = (actor_core::OneLine(error).to_string(), listener.address());
+                let error = actor_core::OneLine(error).to_string();
+                let address = listener.address();
                 if let Some(line) = inner.connector.lines.admit(&error) {
                     tracing::warn!(%error, %address, skipped = line.skipped, "a connection could not be accepted");
                 }
@@ -222,7 +225,8 @@ async fn shake_hands(
 ) -> Option<Arc<Link>> {
     let inner = inbound.inner;
     connection.establish().await.map_err(|error| inbound.refused(error.into())).ok()?;
-    let (proof, carries) = (connection.proof(), Carries::of(&*connection));
+    let proof = connection.proof();
+    let carries = Carries::of(&*connection);
     let mut terms = std::mem::take(&mut *lock(&inbound.terms));
     let is_given = terms.made_by == MadeBy::Program;
     let is_guest = terms.standing != Standing::Trusted;
@@ -244,7 +248,8 @@ async fn shake_hands(
     retain_meaningful(&mut own.addresses, &inbound.remote, &proof);
     let token = inner.connector.tokens.mint();
     let mut handshake = Handshake::listen_over(own, carries.facts(token.token));
-    let (mut input, mut has_asked) = (BytesMut::new(), false);
+    let mut input = BytesMut::new();
+    let mut has_asked = false;
     let mut hello = loop {
         match handshake.receive(&mut input) {
             Ok(Some(Progress::Offered(hello))) => {

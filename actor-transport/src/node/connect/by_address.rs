@@ -94,7 +94,8 @@ impl Inner {
     }
 
     async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, accepts: Accepts) -> Linked {
-        let (asked_at, address) = (now(), endpoint.address.clone());
+        let asked_at = now();
+        let address = endpoint.address.clone();
         let fails = |why: &str| not_connected(address.as_str(), false, why.into());
         self.caught_up().await;
         if let Some(node) = self.peer_at(&address) {

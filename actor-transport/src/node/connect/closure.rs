@@ -121,7 +121,8 @@ impl Dial {
     /// Lets a node call the closure until the result is dropped.
     pub(crate) fn lend_to(self, inner: &Inner) -> Result<Arc<Closure>, SystemError> {
         Terms::check_silence(inner, self.silence_max)?;
-        let (address, silence_max) = (self.address.clone(), self.silence_max);
+        let address = self.address.clone();
+        let silence_max = self.silence_max;
         let new = || Closure {
             dial: self,
             latest: Mutex::default(),

@@ -76,7 +76,8 @@ impl Connector {
 
     /// Reports an incoming connection that was refused.
     pub(crate) fn refused(&self, remote: &str, reason: RefusedReason) {
-        let (from, why) = (OneLine(remote), OneLine(&reason));
+        let from = OneLine(remote);
+        let why = OneLine(&reason);
         let needs_operator =
             reason.is_about_identity() || reason == RefusedReason::Rejected(Reject::TooManyConnections);
         match needs_operator.then(|| self.lines.admit(reason.to_string())).flatten() {

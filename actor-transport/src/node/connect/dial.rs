@@ -63,7 +63,8 @@ const LEFTOVER_READS_MAX: usize = 128;
 
 /// Dials the peer of a link without a connection.
 async fn dial(link: &Arc<Link>) {
-    let (inner, node) = (&link.inner, link.peer());
+    let inner = &link.inner;
+    let node = link.peer();
     if let Some(retry_at) = inner.peers.retry_at(node) {
         let pauses = retry_at > now();
         if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
@@ -84,7 +85,9 @@ async fn dial(link: &Arc<Link>) {
 }
 
 async fn try_addresses(link: &Arc<Link>) {
-    let (inner, node, begun) = (&link.inner, link.peer(), now());
+    let inner = &link.inner;
+    let node = link.peer();
+    let begun = now();
     let mut tried = Vec::new();
     let mut last = String::new();
     let mut replaced = None;
@@ -175,14 +178,16 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
         let answered = inner.link_at(address).await?.peer();
         return Err(if answered == node { Failure::Duplicate } else { Failure::Replaced(answered) });
     }
-    let (until, endpoint) = (later(now(), inner.limits.dial_time_max), &Endpoint::any(address));
+    let until = later(now(), inner.limits.dial_time_max);
+    let endpoint = &Endpoint::any(address);
     let answers_max = match inner.peers.ownership(node, address) {
         // The member's own addresses are tried next.
         Ownership::NotOfMember => return connect(inner, endpoint, Some(node), sessions).await,
         Ownership::OfMember | Ownership::Announced => ANSWERS_AT_OWN_ADDRESS,
         Ownership::Unknown => ANSWERS_AT_ANY_ADDRESS,
     };
-    let (mut earlier, mut attempts) = (Vec::new(), 0);
+    let mut earlier = Vec::new();
+    let mut attempts = 0;
     loop {
         let mut answers = Vec::new();
         let begun = now();
@@ -378,7 +383,8 @@ impl Inner {
 
     /// Begins a session on a connection that was not dialed for a link.
     pub(super) fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<Link>, Reject> {
-        let (hello, _open) = (connection.hello(), connection.open_hello.take());
+        let hello = connection.hello();
+        let _open = connection.open_hello.take();
         // The peer has accepted this connection, and so rejects any other dial of this node.
         let accepted = self.peers.take_connection(self, &hello, true)?;
         connection.begin(&accepted.link);
@@ -441,7 +447,8 @@ pub(super) async fn greet_over(
     connection: Box<dyn Connection>,
     terms: Terms,
 ) -> Result<Arc<Link>, SystemError> {
-    let (remote, time) = (connection.remote(), terms.handshake_time(&inner.limits));
+    let remote = connection.remote();
+    let time = terms.handshake_time(&inner.limits);
     let begun = now();
     let greeting = timeout(time, shake_hands(&inner, connection, None, 0, terms));
     let connected = inner.unless_closed(greeting).await.ok_or(SystemError::ShuttingDown)?;
@@ -569,7 +576,9 @@ async fn shake_hands(
     mut terms: Terms,
 ) -> Result<Connected, Failure> {
     connection.establish().await?;
-    let (proof, remote, carries) = (connection.proof(), connection.remote(), Carries::of(&*connection));
+    let proof = connection.proof();
+    let remote = connection.remote();
+    let carries = Carries::of(&*connection);
     let secret = inner.connector.secret(&*connection)?;
     let (mut receiver, mut sender) = connection.split();
     if terms.made_by == MadeBy::Closure {
@@ -643,7 +652,8 @@ async fn part(inner: &Inner, agreed: Agreed, carries: Carries, sender: &mut dyn 
     let mut session = Session::new(inner.limits.clone());
     session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
     session.goodbye(Goodbye::Protocol(reject.to_string().into()));
-    let (mut batch, mut bulk) = (VecDeque::new(), vec![VecDeque::new(); carries.bulk_streams]);
+    let mut batch = VecDeque::new();
+    let mut bulk = vec![VecDeque::new(); carries.bulk_streams];
     session.transmit_all(now(), usize::MAX, &mut batch, &mut bulk);
     for (stream, batch) in bulk.iter_mut().enumerate() {
         if poll_fn(|cx| sender.poll_send_bulk(cx, stream, batch)).await.is_err() {

@@ -103,9 +103,11 @@ impl Greeting {
 
     fn poll(&mut self, cx: &mut Context<'_>, greet: Greet) -> Poll<Result<PeerConnection, SystemError>> {
         if let Some(connection) = self.connection.take() {
-            let (inner, terms) = (self.inner.clone(), mem::take(&mut self.terms));
+            let inner = self.inner.clone();
+            let terms = mem::take(&mut self.terms);
             Terms::check_silence(&inner, terms.silence_max)?;
-            let (time, greeting) = (terms.handshake_time(&inner.limits), greet(inner.clone(), connection, terms));
+            let time = terms.handshake_time(&inner.limits);
+            let greeting = greet(inner.clone(), connection, terms);
             self.begun = Some(Box::pin(async move { inner.runtimes.on_runtime(time, greeting).await }));
         }
         self.begun.as_mut().map_or(Poll::Pending, |begun| begun.as_mut().poll(cx).map_ok(PeerConnection))

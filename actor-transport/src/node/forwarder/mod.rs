@@ -155,7 +155,8 @@ async fn make_attempts(
 ) -> Result<Reply<'static>, SystemError> {
     request.arguments.check(request.method.name())?;
     let request = request.keep();
-    let (header, has_streams) = (request.header.times(), request.has_streams());
+    let header = request.header.times();
+    let has_streams = request.has_streams();
     let kind = match (request.is_one_way, has_streams) {
         (true, _) => RequestKind::Message,
         (false, true) => RequestKind::CallWithStreams,
@@ -199,7 +200,8 @@ async fn forward_other<T: Send + 'static>(
     let result = Arc::new(Mutex::new(None));
     let place = result.clone();
     let send = Box::new(move |to| {
-        let (sending, place) = (send(to), place.clone());
+        let sending = send(to);
+        let place = place.clone();
         Sending::Later(Box::pin(async move {
             let value = sending.await?;
             *lock(&place) = Some(value);

@@ -108,7 +108,8 @@ pub(super) async fn forward(
         request.header.timeout = inner.settings.call_timeout;
     }
     let Withdraw(forwarder, entry) = &Withdraw(locator.forwarder(), Entry::begin(inner, locator, request)?);
-    let (header, mut expiry) = (&entry.request.header, None);
+    let header = &entry.request.header;
+    let mut expiry = None;
     poll_fn(|cx| {
         let mut may_extend = header.deadline.is_none();
         loop {
@@ -153,11 +154,13 @@ impl Entry {
         let number = forwarder.queue().next_number();
         let made_at = inner.connector.own_users.made_at(&request.header);
         let entry = Arc::new(Self { number, request, made_at, state });
-        let (mut state, mut queue) = (lock(&entry.state), forwarder.queue());
+        let mut state = lock(&entry.state);
+        let mut queue = forwarder.queue();
         queue.has_unrepeatable |= entry.request.kind != RequestKind::Call;
         let known = locator.known(inner, entry.request.kind);
         let Some((to, time_left)) = known.filter(|(to, left)| !left.is_zero() && queue.is_open_to(to.actor)) else {
-            let (limits, count) = (&inner.limits, queue.waiting.len());
+            let limits = &inner.limits;
+            let count = queue.waiting.len();
             let is_too_long = queue.waiting_bytes + entry.request.bytes > limits.calls_waiting_bytes_max;
             if count > 0 && (count >= limits.calls_waiting_max || is_too_long) {
                 let what = format!(
@@ -200,7 +203,9 @@ impl Entry {
     /// Sends a request that has [departed](Queue::depart). Returns `true` if a search has to be started: it confirms a
     /// message, and asks again for as long as one waits for room.
     pub(super) fn send(self: &Arc<Self>, forwarder: &Forwarder, to: Destination, state: &mut EntryState) -> bool {
-        let (actor, mut sending, mut is_unconfirmed) = (to.actor, (self.request.send)(to), false);
+        let actor = to.actor;
+        let mut sending = (self.request.send)(to);
+        let mut is_unconfirmed = false;
         let is_message = self.request.kind == RequestKind::Message && actor != forwarder.id;
         if forwarder.confirms_messages && is_message {
             // The message leaves first, because a look-up that is ahead of it does not confirm it. It is marked before it
@@ -273,7 +278,8 @@ impl Entry {
 
     /// Ends a request that has waited for too long.
     pub(super) fn expire(&self, forwarder: &Forwarder, state: &mut EntryState) {
-        let (cause, after) = (forwarder.queue().cause.clone(), self.request.header.timeout);
+        let cause = forwarder.queue().cause.clone();
+        let after = self.request.header.timeout;
         self.end(
             forwarder,
             state,

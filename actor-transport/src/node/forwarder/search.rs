@@ -55,7 +55,8 @@ impl Search {
 
     /// Waits until the actor has to be looked for. Returns `false` if there is no need any more.
     async fn has_work(&mut self) -> bool {
-        let (forwarder, confirms_at) = (self.locator.forwarder(), now() + RENEWAL_TIME);
+        let forwarder = self.locator.forwarder();
+        let confirms_at = now() + RENEWAL_TIME;
         // Its caller may not poll it any more.
         let oldest = forwarder.queue().first_message_in_flight().cloned();
         oldest.inspect(|entry| entry.change(|state| entry.check(forwarder, state)));
@@ -81,7 +82,8 @@ impl Search {
     /// Sends the waiting requests to the actor that was just found. Stops if one of them is refused, or if it is time to
     /// ask again.
     async fn send_waiting(&self, to: Destination) {
-        let (forwarder, end) = (self.locator.forwarder(), now() + RENEWAL_TIME);
+        let forwarder = self.locator.forwarder();
+        let end = now() + RENEWAL_TIME;
         let (former, leaves_messages) = {
             let mut queue = forwarder.queue();
             if !queue.is_confirmed_for(to.actor) {

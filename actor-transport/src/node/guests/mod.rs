@@ -248,7 +248,8 @@ impl Inner {
         user: Option<&Arc<str>>,
         is_known: bool,
     ) -> Result<Arc<Guest>, Reject> {
-        let (node, former) = (hello.node, self.guest(hello.node));
+        let node = hello.node;
+        let former = self.guest(hello.node);
         // A client that does not listen leaves that table with its connection.
         if is_known || (former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node))) {
             return Err(Reject::Unauthorized("the guest has the id of a node that this one knows".into()));

@@ -60,7 +60,8 @@ impl Link {
         guest: Option<Arc<Guest>>,
         session_order: SessionOrder,
     ) -> Arc<Self> {
-        let (inbound, context) = (inner.inbound.share(), inner.decode_context_for(guest.clone()));
+        let inbound = inner.inbound.share();
+        let context = inner.decode_context_for(guest.clone());
         Arc::new_cyclic(|this| Self {
             this: this.clone(),
             peer,

@@ -207,7 +207,9 @@ impl ItemSender {
     /// be more, and `false` if the stream has ended.
     fn poll_queue(&mut self, cx: &mut Context<'_>, began: Instant) -> Poll<bool> {
         for _ in 0..TOGETHER {
-            let (now, number, items) = (now(), self.number, &mut self.items);
+            let now = now();
+            let number = self.number;
+            let items = &mut self.items;
             let sent = self.link.session.update(SentBy::NextOperation, |session| {
                 let sent = session.poll_send_items(now, number, items, cx.waker());
                 items.body.set_reads(session.reads());
@@ -315,7 +317,8 @@ impl Reading {
             Some(Ok(Feed::Here(items, context))) => {
                 let next = lock(items).as_mut().poll_next(cx);
                 let item = ready!(next).map(|item| {
-                    let (mut item, context) = (item?, context.clone().with_written(self.written.clone()));
+                    let mut item = item?;
+                    let context = context.clone().with_written(self.written.clone());
                     match why_undecodable(catch_panic(|| decode(&mut item, 1, &context, more))) {
                         Some(why) => Err(bad_item::<T>(why)),
                         None => more.pop().ok_or_else(|| bad_item::<T>("it is missing".into())),

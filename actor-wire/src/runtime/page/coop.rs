@@ -87,7 +87,8 @@ pub fn poll_proceed(cx: &mut Context<'_>) -> Poll<Operation> {
 pub async fn unconstrained<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     poll_fn(|cx| {
-        let (was_limited, polled) = (IS_LIMITED.replace(false), future.as_mut().poll(cx));
+        let was_limited = IS_LIMITED.replace(false);
+        let polled = future.as_mut().poll(cx);
         IS_LIMITED.set(was_limited);
         polled
     })

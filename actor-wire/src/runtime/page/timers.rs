@@ -112,7 +112,8 @@ pub fn timeout<F: Future>(time: Duration, work: F) -> impl Future<Output = Resul
 
 /// Returns the output of `work`, unless this deadline passes first.
 pub async fn timeout_at<F: Future>(deadline: Instant, work: F) -> Result<F::Output, Elapsed> {
-    let (mut work, mut end) = (pin!(work), pin!(super::coop::unconstrained(sleep_until(deadline))));
+    let mut work = pin!(work);
+    let mut end = pin!(super::coop::unconstrained(sleep_until(deadline)));
     poll_fn(|cx| match work.as_mut().poll(cx) {
         Poll::Ready(output) => Poll::Ready(Ok(output)),
         Poll::Pending => end.as_mut().poll(cx).map(|()| Err(Elapsed)),

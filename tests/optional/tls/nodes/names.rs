@@ -86,7 +86,8 @@ async fn a_server_that_presents_itself_as_another_node_is_refused() {
 
 #[tokio::test]
 async fn a_node_whose_certificate_is_refused_says_so() {
-    let (ca, other) = (authority(), authority());
+    let ca = authority();
+    let other = authority();
     let server = serve(builder(ca.tls("server").unwrap())).await;
     // In the first case the client refuses the server, in the second one the server refuses the client.
     for tls in [

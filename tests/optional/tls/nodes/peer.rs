@@ -47,7 +47,8 @@ pub(crate) async fn welcome(mut connection: Box<dyn Connection>, hello: HelloCon
 pub(crate) async fn hand_on(mut one: Box<dyn Connection>, mut other: Box<dyn Connection>) {
     one.establish().await.unwrap();
     other.establish().await.unwrap();
-    let ((one_in, one_out), (other_in, other_out)) = (one.split(), other.split());
+    let (one_in, one_out) = one.split();
+    let (other_in, other_out) = other.split();
     tokio::join!(pump(one_in, other_out), pump(other_in, one_out));
 }
 

@@ -46,7 +46,8 @@ async fn next(heard: &Heard) -> RefusedReason {
 
 #[tokio::test]
 async fn refused_connections_are_reported_with_their_reason() {
-    let (ca, other) = (authority(), authority());
+    let ca = authority();
+    let other = authority();
     let mut limits = Limits::default();
     limits.handshake_time_max = Duration::from_millis(1500);
     let (listening, heard) = hear(builder(ca.tls("server").unwrap()).limits(limits));
@@ -95,7 +96,8 @@ async fn a_recorded_connection_over_tls_is_refused() {
         let (mut one, _) = between.accept().await.unwrap();
         let mut other = TcpStream::connect(&target).await.unwrap();
         let mut bytes = Vec::new();
-        let ((mut from, mut back), (mut answers, mut to)) = (one.split(), other.split());
+        let (mut from, mut back) = one.split();
+        let (mut answers, mut to) = other.split();
         let record = async {
             let mut buffer = [0; 4096];
             while let Ok(length @ 1..) = from.read(&mut buffer).await {

@@ -38,7 +38,8 @@ async fn a_secret_proof_cannot_be_relayed_by_a_man_in_the_middle() {
     let server = serve(builder(ca.tls("server").unwrap()).shared_secret(SECRET)).await;
     let between = TlsTransport::new(ca.tls("server").unwrap());
     let mut listener = between.listen(&"tls://127.0.0.1:0".parse().unwrap()).await.unwrap();
-    let (address, target) = (listener.address(), server.address().clone());
+    let address = listener.address();
+    let target = server.address().clone();
     let between = tokio::spawn(async move {
         loop {
             let one = listener.accept().await.unwrap();

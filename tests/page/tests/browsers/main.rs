@@ -96,7 +96,8 @@ impl Site {
 
 async fn secure_proxy(server: String) -> SocketAddr {
     let issued = rcgen::generate_simple_self_signed(["localhost".into()]).unwrap();
-    let (chain, key) = (vec![issued.cert.der().clone()], issued.signing_key.into());
+    let chain = vec![issued.cert.der().clone()];
+    let key = issued.signing_key.into();
     let tls = TlsAcceptor::from(Arc::new(
         ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap(),
     ));
@@ -104,7 +105,8 @@ async fn secure_proxy(server: String) -> SocketAddr {
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
-            let (client, server) = (tls.accept(stream), TcpStream::connect(server.clone()));
+            let client = tls.accept(stream);
+            let server = TcpStream::connect(server.clone());
             tokio::spawn(async { tokio::io::copy_bidirectional(&mut client.await?, &mut server.await?).await });
         }
     });
@@ -114,7 +116,8 @@ async fn secure_proxy(server: String) -> SocketAddr {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_runs_actors_calls_its_server_and_is_called_back() {
     for kind in KINDS {
-        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        let site = Site::start().await;
+        let browser = &mut Browser::start(kind).await;
         let page = site.meet(browser).await;
         browser.evaluate("checks.local()").await;
         soon("the timers", browser.evaluate("checks.share_the_thread()")).await;
@@ -135,7 +138,8 @@ async fn a_page_runs_actors_calls_its_server_and_is_called_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_panic_the_server_sees_the_page_leave_and_calls_fail() {
     for kind in KINDS {
-        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        let site = Site::start().await;
+        let browser = &mut Browser::start(kind).await;
         // In a method, in a handler of the page, and in one whose script catches it. The last is an exception in a method.
         for crash in [None, Some("checks.crash()"), Some("{ try { checks.crash() } catch {} }"), Some("checks.throw()")]
         {
@@ -185,7 +189,8 @@ async fn a_page_that_has_slept_comes_back_as_the_same_guest() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_page_learns_of_it_with_one_socket_and_gets_in_as_soon_as_it_has_a_cookie() {
     for kind in KINDS {
-        let (site, browser) = (Site::start().await, &mut Browser::start(kind).await);
+        let site = Site::start().await;
+        let browser = &mut Browser::start(kind).await;
         site.visit(browser, &format!("ws://{}/members", site.host)).await;
         // After so many failed sockets, Firefox would delay the next one for longer than a call waits.
         for call in 1..=20 {

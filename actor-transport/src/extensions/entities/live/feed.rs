@@ -89,11 +89,13 @@ pub(super) struct Visit {
 
 impl Visit {
     pub(super) fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
-        let (route, mut task) = (Entities::of(inner).known(&entity)?, None);
+        let route = Entities::of(inner).known(&entity)?;
+        let mut task = None;
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
         let feed = Feeds::of(inner).0.get_usable_or_add(entity, is_running, || {
-            let (wishes, (states, state), (shifted, shifts)) =
-                (Sender::default(), channel(State::default()), channel(State::default()));
+            let wishes = Sender::default();
+            let (states, state) = channel(State::default());
+            let (shifted, shifts) = channel(State::default());
             task = Some(Watching { inner: inner.clone(), route, wishes: Sender::clone(&wishes), states, shifted });
             Feed { wishes, state, shifts }
         });
@@ -181,7 +183,8 @@ struct Watching {
 
 impl Watching {
     async fn run(&self) {
-        let (wishes, heartbeat) = (self.wishes.clone(), self.inner.limits.stream_idle_max.min(IDLE_TIME_MAX) / 3);
+        let wishes = self.wishes.clone();
+        let heartbeat = self.inner.limits.stream_idle_max.min(IDLE_TIME_MAX) / 3;
         let opening: Opening = Arc::new(move || begin_attempt(&wishes, heartbeat));
         let mut pauses = Pauses::OF_CALLS;
         loop {
@@ -205,13 +208,15 @@ impl Watching {
     /// Publishes the notices of one watch, until it ends or another node should have the entity.
     async fn read(&self, place: Place<Node>, mut notices: Streaming<Notice>) -> Result<(), SystemError> {
         let host = if let Place::There(id) = &place { id.node() } else { self.inner.id };
-        let (mut views, session) = (board(&self.inner).views(), self.states.borrow().session);
+        let mut views = board(&self.inner).views();
+        let session = self.states.borrow().session;
         loop {
             match select(pin!(notices.next()), pin!(views.changed())).await {
                 Either::Left((notice, _)) => {
                     let Some(Notice { progress, checked, readers }) = notice.transpose()? else { return Ok(()) };
                     if checked > 0 {
-                        let (place, readers) = (Some(place.clone()), readers.map(Into::into));
+                        let place = Some(place.clone());
+                        let readers = readers.map(Into::into);
                         self.publish(State { session, place, progress, checked, readers, error: None });
                     }
                 }
@@ -237,7 +242,8 @@ impl Watching {
 
 /// Returns the methods and the updates for a new watch, which knows no user yet.
 fn begin_attempt(wishes: &Sender<Wishes>, heartbeat: Duration) -> (Vec<u64>, Streaming<Update>) {
-    let (mut methods, mut attempt) = (Vec::new(), 0);
+    let mut methods = Vec::new();
+    let mut attempt = 0;
     wishes.send_modify(|wishes| {
         wishes.attempt += 1;
         wishes.unsent = wishes.users.keys().cloned().collect();

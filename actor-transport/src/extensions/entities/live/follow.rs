@@ -52,7 +52,8 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
         Box::pin(async move {
             let user = query.metadata().find_map(|(key, value)| (key == USER).then(|| Arc::from(value)));
             let visit = Visit::begin(&query.system().inner, *query.actor(), query.method())?;
-            let (time, shifts) = (query.timeout(), visit.feed.shifts.clone());
+            let time = query.timeout();
+            let shifts = visit.feed.shifts.clone();
             let set_cursor = |query: &mut Query<M, A>, cursor: Cursor| {
                 if let Some(argument) = query.cursor().and_then(|any| any.downcast_mut::<C>()) {
                     *argument = cursor.into();
@@ -61,7 +62,8 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
             let opened_at = State::default();
             let mut reader = Reader { query, set_cursor, visit, shifts, opened_at, accepted_at: 0, error: None };
             let opening = async {
-                let (entries, feed) = (reader.open().await?, &reader.visit.feed);
+                let entries = reader.open().await?;
+                let feed = &reader.visit.feed;
                 // The user is present only once the method has accepted it.
                 let seat = user.map(|user| Audience::new(feed.clone(), true).join(user));
                 if seat.is_some() {
@@ -108,7 +110,9 @@ where
 {
     /// Calls the method until it has a result.
     async fn open(&mut self) -> Result<Entries<T>, CallError<ThrownOf<M, A>>> {
-        let (mut states, check, mut pauses) = (self.visit.feed.state.clone(), self.visit.check, Pauses::OF_CALLS);
+        let mut states = self.visit.feed.state.clone();
+        let check = self.visit.check;
+        let mut pauses = Pauses::OF_CALLS;
         loop {
             let ready = states.wait_for(|state| state.checked >= check).await.map(|state| state.clone());
             self.opened_at = ready.map_err(|_| states.borrow().end())?;
@@ -164,7 +168,8 @@ where
     async fn read(&mut self, entries: &mut Entries<T>, heeds_commits: bool) -> Read<T> {
         loop {
             let (State { session, progress, .. }, accepted_at) = (&self.opened_at, self.accepted_at);
-            let (session, progress) = (*session, *progress);
+            let session = *session;
+            let progress = *progress;
             let is_stale = move |now: &State| now.session != session || now.progress.doubts != progress.doubts;
             let mut changes = if heeds_commits { self.visit.feed.state.clone() } else { self.shifts.clone() };
             let is_changed = |now: &State| is_stale(now) || (heeds_commits && now.progress.commits != accepted_at);

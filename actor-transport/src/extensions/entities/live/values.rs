@@ -61,7 +61,8 @@ impl LiveSystem for Node {
 
     fn live<M: Method<A>, A: Callable<System = Self> + ?Sized + 'static>(mut query: Query<M, A>) -> Subscribing<M, A> {
         Box::pin(async move {
-            let (node, request) = (query.system().clone(), request(&mut query)?);
+            let node = query.system().clone();
+            let request = request(&mut query)?;
             let evaluate = move |place: &Place<Node>| -> BoxFuture<'static, _> {
                 let result = query.call_at(place);
                 Box::pin(async move { encode::<M, A>(result.await) })
@@ -83,7 +84,8 @@ impl LiveSystem for Node {
 fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     query: &mut Query<M, A>,
 ) -> Result<LiveRequest, SystemError> {
-    let (entity, method) = (*query.actor(), query.method());
+    let entity = *query.actor();
+    let method = query.method();
     let refuse = |why: &str| Err(SystemError::Unencodable { method: method.name().into(), why: why.into() });
     if !entity.is_entity() {
         return refuse("only an entity has live values; an ordinary actor can return the stream of a `Publisher`");
@@ -95,7 +97,8 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     if !LiveRequest::is_personal(method) {
         query.forget_caller();
     }
-    let (mut metadata, arguments): (Vec<_>, _) = (query.metadata().collect(), query.record()?);
+    let mut metadata: Vec<_> = query.metadata().collect();
+    let arguments = query.record()?;
     metadata.sort_unstable();
     arguments.check(method.name())?;
     let key = [format!("{metadata:?}\n").as_bytes(), &arguments.body.into_bytes()].concat();

@@ -89,9 +89,12 @@ pub(super) async fn open(
     opening: Opening,
 ) -> Result<(Place<Node>, Streaming<Notice>), SystemError> {
     let call = RemoteCall::new(inner.settings.call_timeout);
-    let (id, timeout) = (route.id.clone(), call.timeout);
+    let id = route.id.clone();
+    let timeout = call.timeout;
     let open = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
-        let (id, call, opening) = (id.clone(), call.clone(), opening.clone());
+        let id = id.clone();
+        let call = call.clone();
+        let opening = opening.clone();
         Box::pin(async move {
             let Some(actor) = there else {
                 return watch(&node.inner, &id, opening().1).map(|(entity, notices)| (Place::Here(entity), notices));
