@@ -249,7 +249,10 @@ impl Internals<Self> for Node {
 
     fn is_connected_to(&self, id: &ActorId) -> Option<bool> {
         // Services and entities are found again.
-        self.inner.extensions.route(id).is_none().then(|| match self.guest_at(id.node()) {
+        if self.inner.extensions.route(id).is_some() {
+            return None;
+        }
+        Some(match self.guest_at(id.node()) {
             Some(guest) => guest.link(&self.inner).is_some(),
             None => self.inner.peers.attached(id.node()).is_some(),
         })

@@ -52,7 +52,10 @@ async fn break_cycles_at(inner: Arc<Inner>, node: NodeId, mut actors: Vec<ActorI
             }
         } else if matches!(inner.link_to_returning(node), Err(SystemError::NodeReplaced { .. })) {
             // The actors have ended with their process.
-            return actors.iter().for_each(|id| held.release_indirect(id));
+            for id in &actors {
+                held.release_indirect(id);
+            }
+            return;
         }
         actors.retain(|id| held.is_suspect(id));
         if actors.is_empty() {
@@ -71,11 +74,17 @@ async fn borrow_directly(link: &Arc<Link>, actors: &[ActorId]) {
     let indirect: Vec<_> = actors.iter().filter(|id| !inner.held.is_direct(id)).copied().collect();
     if !indirect.is_empty() {
         match HOLD.ask(link, &indirect).await {
-            Ok(()) => indirect.iter().for_each(|id| drop(link.hold(id))),
+            Ok(()) => {
+                for id in &indirect {
+                    drop(link.hold(id));
+                }
+            }
             Err(error) if may_pass(&error) => {}
             Err(error) => {
                 tracing::debug!(node = %link.peer(), %error, "references that have gone round may keep their actors alive");
-                indirect.iter().for_each(|id| inner.held.keep_lenders(id));
+                for id in &indirect {
+                    inner.held.keep_lenders(id);
+                }
             }
         }
     }

@@ -89,7 +89,8 @@ impl HeldActors {
         let held =
             Arc::new(HeldActor { id: *id, table: self.clone(), is_of_guest: false.into(), has_ended: false.into() });
         entry.actor = Arc::downgrade(&held);
-        (held, !mem::replace(&mut table.is_reporting, true))
+        let was_reporting = mem::replace(&mut table.is_reporting, true);
+        (held, !was_reporting)
     }
 
     /// Returns the actors that `peer` keeps alive for this node.

@@ -88,10 +88,13 @@ impl KeptActors {
     /// Registers the actor for which a name was reserved. Fails if the node was closed in the meantime.
     pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
         let redeemed = self.change(|table| {
-            (table.names.get(name) == Some(&None)).then(|| {
-                table.name(name, id, actor);
-                self.ended.remove(name);
-            })
+            let is_reserved = table.names.get(name) == Some(&None);
+            if !is_reserved {
+                return None;
+            }
+            table.name(name, id, actor);
+            self.ended.remove(name);
+            Some(())
         });
         redeemed.ok_or(SystemError::ShuttingDown)
     }

@@ -106,7 +106,8 @@ impl LentActors {
             let check_at = Some(later(now(), CHECK_PAUSE));
             if let Some(loan) = loans.get_mut(&id) {
                 loan.references += 1;
-                (loan.check_at, loan.version) = (check_at, version);
+                loan.check_at = check_at;
+                loan.version = version;
                 // The actor may have been released, or its id may belong to another guest by now.
                 if is_guest {
                     replaced.push(mem::replace(&mut loan.keep, keep));
@@ -174,10 +175,13 @@ impl LentActors {
         for (id, references) in released {
             let Some(loan) = loans.get_mut(&id) else { continue };
             loan.references = loan.references.saturating_sub(references);
-            (loan.check_at, loan.version) = (Some(later(now(), CHECK_PAUSE)), version);
+            loan.check_at = Some(later(now(), CHECK_PAUSE));
+            loan.version = version;
             if loan.references == 0 && link.guest.is_some() {
-                let right =
-                    loan.keep.clone().into_guest().map_or(KeepAlive::Nothing, |of| KeepAlive::OfGuest(of, None));
+                let right = match loan.keep.clone().into_guest() {
+                    Some(owner) => KeepAlive::OfGuest(owner, None),
+                    None => KeepAlive::Nothing,
+                };
                 gone.push(mem::replace(&mut loan.keep, right));
                 rights.push((id, version));
             } else if loan.references == 0 {
@@ -246,13 +250,19 @@ impl LentActors {
         let mut all = lock(&self.loans);
         let now = now();
         all.is_checking = all.peers.values().flat_map(HashMap::values).any(|loan| loan.check_at.is_some());
-        let due = all.peers.iter().filter_map(|(peer, loans)| {
+        if !all.is_checking {
+            return None;
+        }
+        let mut by_peer = Vec::new();
+        for (peer, loans) in &all.peers {
             let due = loans.iter().filter(|(_, loan)| loan.check_at.is_some_and(|at| at <= now));
             let mut due: Vec<_> = due.map(|(id, loan)| (*id, loan.version)).collect();
             sort_by(&mut due, Ord::cmp);
-            (!due.is_empty()).then_some((*peer, due))
-        });
-        all.is_checking.then(|| due.collect())
+            if !due.is_empty() {
+                by_peer.push((*peer, due));
+            }
+        }
+        Some(by_peer)
     }
 
     /// Records which of these actors the peer still has references to. Skips loans that have changed since the question.

@@ -194,7 +194,9 @@ impl Inner {
                 for batch in held.chunks(link.batch_length()) {
                     let ids: Vec<_> = batch.iter().map(|held| held.id()).collect();
                     if HOLD.ask(&link, &ids).await.is_ok() {
-                        batch.iter().for_each(|held| inner.count_loan(held, node));
+                        for held in batch {
+                            inner.count_loan(held, node);
+                        }
                     }
                 }
             });
@@ -237,7 +239,8 @@ impl Inner {
     async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
         let kept = |id: &ActorId| self.passed(id).kept();
         // Entries are checked from the end, so that many loans cost little.
-        while let Some(id) = lent.last().filter(|_| self.addresses_for(false).is_empty() || self.peers.is_server(peer))
+        while let Some(id) = lent.last()
+            && (self.addresses_for(false).is_empty() || self.peers.is_server(peer))
         {
             if kept(id).is_none() {
                 lent.pop();
@@ -337,7 +340,9 @@ impl Link {
         });
         let lent = self.inner.lent.lend(self, loans);
         // The guest may come back for a result that was recorded. If it does not, these loans have to end, too.
-        if let Some(guest) = self.guest.as_ref().filter(|_| self.is_closed()) {
+        if let Some(guest) = &self.guest
+            && self.is_closed()
+        {
             guest.lost(&self.inner, false);
         }
         lent.inspect(|()| self.inner.check_loans())

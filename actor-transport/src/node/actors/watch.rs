@@ -36,13 +36,15 @@ impl Node {
         let inner = self.inner.clone();
         // When a link is lost, all its watches end. This one watches no actor, so nothing else can end it.
         let handle = Self::towards_node(&inner, node);
-        let lost = (node != inner.id).then(|| handle.link_to(node)).map(|link| {
-            link.map(|link| {
+        let lost = if node == inner.id {
+            None
+        } else {
+            Some(handle.link_to(node).map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
                 link.with(Session::end_rest);
                 lost
-            })
-        });
+            }))
+        };
         async move {
             match lost {
                 None => {

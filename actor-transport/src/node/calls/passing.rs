@@ -290,7 +290,7 @@ pub(crate) fn note_departing(stream: Departing) -> Option<usize> {
         noted.push(Passed::Departing(Box::new(stream)));
         position
     };
-    is_noting().then(|| with_list(note))
+    if is_noting() { Some(with_list(note)) } else { None }
 }
 
 #[cfg(test)]

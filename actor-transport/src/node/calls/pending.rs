@@ -144,7 +144,7 @@ impl<'a> PendingCast<'a> {
             session.cast(now(), &call, body)
         })?;
         // Otherwise the release of the last reference could overtake a cast that waits for its actor.
-        let held = key.is_waiting().then(|| link.inner.held.get(&request.target)).flatten();
+        let held = if key.is_waiting() { link.inner.held.get(&request.target) } else { None };
         Ok(Self { link, key: Some(key), held })
     }
 

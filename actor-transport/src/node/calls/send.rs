@@ -139,7 +139,9 @@ impl Node {
     #[cold]
     fn note_address(&self, node: NodeId) {
         let span = Span::current();
-        if let Some(address) = self.inner.peers.addresses(node).first().filter(|_| !span.is_disabled()) {
+        if let Some(address) = self.inner.peers.addresses(node).first()
+            && !span.is_disabled()
+        {
             let (server, port) = address.server();
             span.record("server.address", server);
             if let Some(port) = port {

@@ -120,7 +120,9 @@ impl ReaderTurn<'_> {
                     self.link.watches.ended(instance, &how);
                 }
                 Event::System(payload) => {
-                    self.inner.extensions.iter().for_each(|extension| extension.system_message(self.link, &payload))
+                    for extension in self.inner.extensions.iter() {
+                        extension.system_message(self.link, &payload);
+                    }
                 }
                 Event::Goodbye(goodbye) => return Err(CloseReason::PeerGoodbye(goodbye)),
                 _ => {}
@@ -265,7 +267,10 @@ fn find(
 /// Finds a method for an instance number that no actor has.
 #[cold]
 fn of_extension(link: &Link, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
-    let inner = (instance == NODE_INSTANCE || link.may_reach(instance)).then_some(&link.inner)?;
+    if instance != NODE_INSTANCE && !link.may_reach(instance) {
+        return None;
+    }
+    let inner = &link.inner;
     inner.extensions.iter().find_map(|extension| extension.method(inner, instance, method))
 }
 
@@ -275,7 +280,10 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
     let (Callee { runner, info, written, .. }, Arrived { instance, header, body, mut reply, inline, .. }) =
         (callee, call);
     let (is_json, once) = header.rare.as_ref().map_or((false, None), |rare| (rare.is_json, rare.once));
-    let once = once.filter(|_| instance != NODE_INSTANCE).map(|id| reply.record(id));
+    let once = match once {
+        Some(id) if instance != NODE_INSTANCE => Some(reply.record(id)),
+        _ => None,
+    };
     let key = reply.key();
     // Other versions of a method, extensions and stored results all need values with their types.
     if is_json && (IN_PAGE || !matches!((runner, written, key), (Runner::Actor(_), None, Some(_)))) {
@@ -296,7 +304,8 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
         }
         Runner::Extension(begin) => {
             let mut incoming = IncomingCall::of(header);
-            (incoming.inline, incoming.once) = (inline, once);
+            incoming.inline = inline;
+            incoming.once = once;
             run_users_code(link, reader, info, key, is_slow, || begin(link, decoder(body), reply, incoming));
         }
     }

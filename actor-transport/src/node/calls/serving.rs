@@ -145,7 +145,9 @@ impl Serving {
     fn has_room_for(&mut self, call: &InboundCall) -> bool {
         let length = (call.body.len() + call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len())) as u64;
         let has_room = self.link.session.inbound.take(length);
-        self.held_back += if has_room { length } else { 0 };
+        if has_room {
+            self.held_back += length;
+        }
         has_room
     }
 
@@ -278,7 +280,9 @@ impl Budget {
         self.events += 1;
         let is_over = self.events.is_multiple_of(EVENTS_PER_LOOK)
             && now().saturating_duration_since(self.since) > INLINE_TIME_MAX;
-        self.spent |= is_over;
+        if is_over {
+            self.spent = true;
+        }
         is_over
     }
 

@@ -127,15 +127,17 @@ pub(crate) async fn welcome_unlisted(
 ) -> Result<Arc<Link>, SystemError> {
     let is_guest = terms.standing != Standing::Trusted;
     let inbound = InboundConnection::new(&inner, &*connection, terms);
-    let link = match is_guest.then(|| inner.connector.given_guests.get_or_init(|| Entrance::new(&inner, None))) {
-        None => greet(&inbound, connection, true).await,
-        Some(entrance) => match entrance.enter(&inbound.remote).await {
+    let link = if is_guest {
+        let entrance = inner.connector.given_guests.get_or_init(|| Entrance::new(&inner, None));
+        match entrance.enter(&inbound.remote).await {
             Some((turn, slot)) => welcome(&inbound, connection, turn, slot).await,
             None => {
                 inbound.refused(RefusedReason::Rejected(Reject::TooManyConnections));
                 if let Some(_permit) = entrance.refusal() { greet(&inbound, connection, false).await } else { None }
             }
-        },
+        }
+    } else {
+        greet(&inbound, connection, true).await
     };
     link.ok_or_else(|| match inbound.refusal.get() {
         Some(reason) => not_connected(&inbound.remote, reason.is_about_identity(), reason.to_string()),
@@ -259,8 +261,12 @@ async fn shake_hands(
                 } else {
                     inner.peers.attached(hello.node).and_then(|link| link.token_of_peer())
                 };
-                let former = former.filter(|_| !has_asked && admitted && check(&proof, &hello).is_ok());
-                has_asked = former.is_some_and(|token| handshake.ask_for_token(token.tag));
+                has_asked = match former {
+                    Some(token) if !has_asked && admitted && check(&proof, &hello).is_ok() => {
+                        handshake.ask_for_token(token.tag)
+                    }
+                    _ => false,
+                };
                 if !has_asked {
                     break hello;
                 }

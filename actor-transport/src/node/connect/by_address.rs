@@ -62,8 +62,10 @@ impl Inner {
 
     /// Returns an endpoint for each IP address of a host name.
     pub(crate) async fn endpoints_of(&self, address: &Address) -> Vec<Endpoint> {
-        let transport = self.connector.transports.get(address);
-        let Some(transport) = transport.filter(|_| !IN_PAGE && !address.is_numeric()) else { return Vec::new() };
+        let Some(transport) = self.connector.transports.get(address) else { return Vec::new() };
+        if IN_PAGE || address.is_numeric() {
+            return Vec::new();
+        }
         let attempts = self.connector.known_at.attempts(&Endpoint::any(address));
         let mut known = attempts.sockets.lock().await;
         if known.as_ref().is_none_or(|(found_at, _)| now() >= later(*found_at, SOCKETS_TIME)) {

@@ -80,13 +80,16 @@ impl Connector {
         let why = OneLine(&reason);
         let needs_operator =
             reason.is_about_identity() || reason == RefusedReason::Rejected(Reject::TooManyConnections);
-        match needs_operator.then(|| self.lines.admit(reason.to_string())).flatten() {
+        let warning = if needs_operator { self.lines.admit(reason.to_string()) } else { None };
+        match warning {
             Some(line) => {
                 tracing::warn!(remote = %from, reason = %why, skipped = line.skipped, "a connection was refused")
             }
             None => tracing::debug!(remote = %from, reason = %why, "a connection was refused"),
         }
-        if let Some(hook) = self.on_refused.as_ref().filter(|_| !reason.is_usual()) {
+        if let Some(hook) = &self.on_refused
+            && !reason.is_usual()
+        {
             let _ = catch_panic(|| hook(&RefusedConnection { remote: remote.to_owned(), reason }));
         }
     }

@@ -118,7 +118,9 @@ async fn try_addresses(link: &Arc<Link>) {
                 return;
             }
         };
-        is_gone &= matches!(attempt, Err(Failure::Gone(_)));
+        if !matches!(attempt, Err(Failure::Gone(_))) {
+            is_gone = false;
+        }
         match attempt {
             // The link has failed with the calls of the former user.
             Ok(connection) if link.is_closed() && connection.terms.side == Side::User => {
@@ -160,7 +162,7 @@ async fn try_addresses(link: &Arc<Link>) {
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
     let error = not_connected(&tried.join(", "), refused, last);
-    let gone = is_gone.then(|| error.clone());
+    let gone = if is_gone { Some(error.clone()) } else { None };
     let time = now().saturating_duration_since(begun);
     if inner.awaits_login_at(node) {
         inner.peers.failed(node, gone, time, Duration::ZERO, |_| Duration::ZERO);
@@ -255,7 +257,9 @@ impl Connected {
         let mut hello = self.agreed.peer().clone();
         retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
         // A dial to one of them would go around the closure's proxy or login.
-        hello.addresses.retain(|_| self.terms.made_by != MadeBy::Closure);
+        if self.terms.made_by == MadeBy::Closure {
+            hello.addresses.clear();
+        }
         hello
     }
 
@@ -386,7 +390,8 @@ impl Inner {
         let hello = connection.hello();
         let _open = connection.open_hello.take();
         // The peer has accepted this connection, and so rejects any other dial of this node.
-        let accepted = self.peers.take_connection(self, &hello, true)?;
+        let wins_over_dial = true;
+        let accepted = self.peers.take_connection(self, &hello, wins_over_dial)?;
         connection.begin(&accepted.link);
         Ok(accepted.link)
     }
@@ -524,7 +529,7 @@ async fn try_sockets(
     let is_asking = node == NO_NODE;
     // The outer error lets the next IP address be tried.
     let attempt = |target: Option<DialTarget>| async move {
-        let socket = target.as_ref().map(DialTarget::socket).filter(|_| !address.is_numeric());
+        let socket = if address.is_numeric() { None } else { target.as_ref().map(DialTarget::socket) };
         let attempt: Connecting<'_> = Box::pin(async move {
             let connection = match &target {
                 Some(target) => transport.connect_to(address, target).await?,
@@ -534,7 +539,9 @@ async fn try_sockets(
         });
         let result = timeout_at(until, attempt).await.map_err(silent)?;
         // A search that tries each server of a host need not dial this one again.
-        if let (Some(_), Ok(connected)) = (socket, &result) {
+        if socket.is_some()
+            && let Ok(connected) = &result
+        {
             inner.connector.known_at.set(&Endpoint { address: address.clone(), socket }, connected.agreed.peer().node);
         }
         match result {
@@ -586,7 +593,8 @@ async fn shake_hands(
     }
     let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
     // If that is not safe, the node only asks for the id.
-    let expected = expected.or((open_hello.is_none() && terms.made_by == MadeBy::Node).then_some(NO_NODE));
+    let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
+    let expected = if only_asks { Some(NO_NODE) } else { expected };
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
     retain_meaningful(&mut own.addresses, &remote, &proof);
     if terms.made_by == MadeBy::Closure {
@@ -640,7 +648,8 @@ async fn shake_hands(
 /// Drops what waits on a line that is used again. Otherwise each hello could get the answer to the one before it.
 fn discard_leftovers(receiver: &mut dyn Receiver) -> Result<(), TransportError> {
     for _ in 0..LEFTOVER_READS_MAX {
-        if now_or_never(pin!(receive(receiver, &mut BytesMut::new()))).transpose()?.unwrap_or(0) == 0 {
+        let length = now_or_never(pin!(receive(receiver, &mut BytesMut::new()))).transpose()?;
+        if length.unwrap_or(0) == 0 {
             break;
         }
     }

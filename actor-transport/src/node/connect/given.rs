@@ -274,7 +274,7 @@ impl Inner {
     /// Returns the node, or the alias of the guest, whose session this address stands for. A user's transport may have the scheme instead.
     pub(crate) fn peer_at(&self, address: &Address) -> Option<NodeId> {
         let is_of_session = address.scheme() == SCHEME && self.connector.transports.get(address).is_none();
-        address.rest().parse().ok().filter(|_| is_of_session)
+        if is_of_session { address.rest().parse().ok() } else { None }
     }
 
     /// Returns the link for a result of [`peer_at`](Self::peer_at), while it has a connection.

@@ -167,13 +167,18 @@ impl Peers {
             return Err(SystemError::NodeReplaced { old: node, new });
         }
         if let Some(link) = &peer.link {
-            let gone = peer.gone.clone().filter(|_| peer.refusal == RefusalSpeed::Probing);
-            return gone.map_or_else(|| Ok((link.clone(), false)), Err);
+            if peer.refusal == RefusalSpeed::Probing
+                && let Some(error) = &peer.gone
+            {
+                return Err(error.clone());
+            }
+            return Ok((link.clone(), false));
         }
         if peer.addresses.is_empty() {
             return Err(SystemError::UnknownNode { node });
         }
-        if let (Some(error), Some(retry_at)) = (&peer.gone, peer.retry_at)
+        if let Some(error) = &peer.gone
+            && let Some(retry_at) = peer.retry_at
             && now() < retry_at
         {
             return Err(error.clone());
@@ -203,8 +208,9 @@ impl Peers {
         if table.closed {
             return Err(Reject::ShuttingDown);
         }
-        let is_unknown = !table.peers.contains_key(&hello.node);
-        table.heard_of(hello.node).is_client |= is_unknown;
+        if !table.peers.contains_key(&hello.node) {
+            table.heard_of(hello.node).is_client = true;
+        }
         let PeerTable { peers, orders, .. } = &mut *table;
         let peer = peers.entry(hello.node).or_default();
         let mut superseded = None;
@@ -328,7 +334,9 @@ impl Peers {
         peer.link = None;
         // A client that cannot be dialed is unknown until it connects again, whether or not there are references to it.
         if peer.addresses.is_empty() && !peer.is_member && peer.replaced_by.is_none() {
-            table.hearsay -= usize::from(!peer.is_wanted);
+            if !peer.is_wanted {
+                table.hearsay -= 1;
+            }
             table.peers.remove(&link.peer());
         }
     }
@@ -336,10 +344,11 @@ impl Peers {
     /// Records that a peer `has_ended`, or else that its connection was lost and that it has `time` to come back.
     pub(crate) fn departed(&self, node: NodeId, has_ended: bool, time: Duration) {
         let mut table = lock(&self.table);
-        let Some(peer) = table.peers.get_mut(&node).filter(|peer| !peer.is_named && (has_ended || peer.is_client))
-        else {
+        let Some(peer) = table.peers.get_mut(&node) else { return };
+        let may_be_forgotten = !peer.is_named && (has_ended || peer.is_client);
+        if !may_be_forgotten {
             return;
-        };
+        }
         let at = if has_ended { now() } else { later(now(), time) };
         peer.forget_at = Some(at);
         table.forget_next = Some(table.forget_next.map_or(at, |next| next.min(at)));
@@ -491,7 +500,8 @@ impl Peers {
     pub(crate) fn hear(&self, node: NodeId, addresses: impl IntoIterator<Item = Address>) {
         let mut table = lock(&self.table);
         let peer = table.heard_of(node);
-        (peer.is_client, peer.forget_at) = (false, None);
+        peer.is_client = false;
+        peer.forget_at = None;
         peer.learn(addresses);
     }
 
@@ -562,7 +572,8 @@ impl PeerTable {
 
     fn named(&mut self, node: NodeId) -> &mut KnownNode {
         let peer = self.wanted(node);
-        (peer.is_named, peer.forget_at) = (true, None);
+        peer.is_named = true;
+        peer.forget_at = None;
         peer
     }
 
@@ -594,7 +605,10 @@ impl KnownNode {
     }
 
     fn is_back(&mut self) {
-        (self.failures, self.retry_at, self.gone, self.replaced_by) = (0, None, None, None);
+        self.failures = 0;
+        self.retry_at = None;
+        self.gone = None;
+        self.replaced_by = None;
     }
 
     fn learn_own(&mut self, addresses: impl IntoIterator<Item = Address>) {

@@ -102,7 +102,8 @@ impl Terms {
     pub(crate) fn limits(&self, of_node: &Limits) -> Option<Limits> {
         let time = self.silence_max.or_else(|| self.silence_of_page(of_node))?;
         let mut limits = of_node.clone();
-        (limits.silence_max, limits.write_stall_max) = (time, time);
+        limits.silence_max = time;
+        limits.write_stall_max = time;
         limits.message_stall_max = limits.message_stall_max.max(time);
         limits.ping_interval = limits.ping_interval.min((time / 5).max(PING_INTERVAL_MIN));
         Some(limits)

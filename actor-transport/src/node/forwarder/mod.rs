@@ -184,7 +184,8 @@ pub(crate) fn forward_signal<T: Send + 'static>(
     locator: Arc<dyn Locator>,
     signal: impl Fn(&Node, ActorId) -> T + Send + Sync + 'static,
 ) -> BoxFuture<'static, Result<T, SystemError>> {
-    let (inner, header) = (inner.clone(), Header::new(inner.settings.call_timeout));
+    let inner = inner.clone();
+    let header = Header::new(inner.settings.call_timeout);
     let send = move |to: Destination| Box::pin(std::future::ready(Ok(signal(&to.node, to.actor)))) as _;
     Box::pin(async move { forward_other(&inner, &locator, RequestKind::Signal, header, send).await })
 }

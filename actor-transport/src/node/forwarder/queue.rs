@@ -156,7 +156,9 @@ impl Entry {
         let entry = Arc::new(Self { number, request, made_at, state });
         let mut state = lock(&entry.state);
         let mut queue = forwarder.queue();
-        queue.has_unrepeatable |= entry.request.kind != RequestKind::Call;
+        if entry.request.kind != RequestKind::Call {
+            queue.has_unrepeatable = true;
+        }
         let known = locator.known(inner, entry.request.kind);
         let Some((to, time_left)) = known.filter(|(to, left)| !left.is_zero() && queue.is_open_to(to.actor)) else {
             let limits = &inner.limits;
@@ -187,8 +189,11 @@ impl Entry {
             .into();
             return Err(SystemError::Overloaded { what });
         }
-        queue.is_outdated |= time_left < RENEWAL_TIME && !queue.is_searching;
-        (queue.actor, queue.is_lost) = (Some(to.actor), false);
+        if time_left < RENEWAL_TIME && !queue.is_searching {
+            queue.is_outdated = true;
+        }
+        queue.actor = Some(to.actor);
+        queue.is_lost = false;
         queue.depart(forwarder, &entry);
         let is_outdated = queue.is_outdated;
         drop(queue);
@@ -214,12 +219,14 @@ impl Entry {
                 sending = Sending::Later(Box::pin(std::future::ready(sent)));
             }
             let mut queue = forwarder.queue();
-            (queue.unconfirmed, is_unconfirmed) = (Some((actor, queue.next_number())), true);
+            let number = queue.next_number();
+            queue.unconfirmed = Some((actor, number));
+            is_unconfirmed = true;
         }
         state.stage = Stage::InFlight(actor, sending);
         self.check(forwarder, state);
-        (is_unconfirmed || (is_message && matches!(state.stage, Stage::InFlight(..))))
-            && !forwarder.queue().is_searching
+        let waits_for_room = is_message && matches!(state.stage, Stage::InFlight(..));
+        (is_unconfirmed || waits_for_room) && !forwarder.queue().is_searching
     }
 
     /// Polls a request that is in flight. If it was refused, it waits again.
@@ -235,8 +242,11 @@ impl Entry {
             Some(_) => {}
             None => queue.misses = 0,
         }
-        if result.is_ok() && self.request.kind == RequestKind::Call {
-            queue.latest_message.take_if(|number| *number < self.number);
+        if result.is_ok()
+            && self.request.kind == RequestKind::Call
+            && queue.latest_message.is_some_and(|number| number < self.number)
+        {
+            queue.latest_message = None;
         }
         let is_repeated = refusal.is_some_and(|error| error.outcome() == Outcome::NotExecuted)
             && !self.request.has_streams
@@ -338,8 +348,10 @@ impl Queue {
 
     /// Records that the actor was not where it was expected.
     pub(crate) fn miss(&mut self, error: &SystemError) {
-        (self.is_lost, self.misses) = (true, self.misses.saturating_add(1));
-        self.cause = (error.may_have_moved() && error.outcome() == Outcome::NotExecuted).then(|| error.clone());
+        self.is_lost = true;
+        self.misses = self.misses.saturating_add(1);
+        let is_refusal = error.may_have_moved() && error.outcome() == Outcome::NotExecuted;
+        self.cause = if is_refusal { Some(error.clone()) } else { None };
     }
 
     /// Returns `true` if a new request to this actor would overtake no other.

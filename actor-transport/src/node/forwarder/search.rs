@@ -35,9 +35,12 @@ impl Search {
         while self.has_work().await {
             let pause = {
                 let queue = &mut *self.locator.forwarder().queue();
-                let first = || backoff::of_search(&self.inner.limits);
-                queue.pauses = (queue.misses > 1).then(|| queue.pauses.take().unwrap_or_else(first));
-                queue.pauses.as_mut().filter(|_| queue.is_lost).map(Pauses::take)
+                if queue.misses <= 1 {
+                    queue.pauses = None;
+                } else if queue.pauses.is_none() {
+                    queue.pauses = Some(backoff::of_search(&self.inner.limits));
+                }
+                if queue.is_lost { queue.pauses.as_mut().map(Pauses::take) } else { None }
             };
             if let Some(pause) = pause {
                 sleep(pause).await;
@@ -59,7 +62,9 @@ impl Search {
         let confirms_at = now() + RENEWAL_TIME;
         // Its caller may not poll it any more.
         let oldest = forwarder.queue().first_message_in_flight().cloned();
-        oldest.inspect(|entry| entry.change(|state| entry.check(forwarder, state)));
+        if let Some(entry) = oldest {
+            entry.change(|state| entry.check(forwarder, state));
+        }
         loop {
             let changed = forwarder.changed.notified();
             {
@@ -68,8 +73,11 @@ impl Search {
                     return true;
                 } else if queue.unconfirmed.is_none() && !queue.has_messages_in_flight() {
                     // The next request need not pay for the misses of those that have given up.
-                    queue.pauses = queue.pauses.take().filter(|_| !queue.is_lost);
-                    (queue.is_searching, self.is_over) = (false, true);
+                    if queue.is_lost {
+                        queue.pauses = None;
+                    }
+                    queue.is_searching = false;
+                    self.is_over = true;
                     return false;
                 }
             }
@@ -89,21 +97,27 @@ impl Search {
             if !queue.is_confirmed_for(to.actor) {
                 return;
             }
+            queue.is_sending = true;
             // That is the only reason for a long wait below.
-            (queue.is_sending, queue.cause) = (true, queue.is_lost.then_some(SystemError::ShuttingDown));
+            queue.cause = if queue.is_lost { Some(SystemError::ShuttingDown) } else { None };
             let has_moved = queue.actor.is_some_and(|former| former.node() != to.actor.node());
             let leaves_messages = has_moved && queue.latest_message.take().is_some() && !forwarder.confirms_messages;
             (queue.actor.filter(|former| *former != to.actor || queue.is_lost), leaves_messages)
         };
         // Later requests must not overtake those that the former actor is about to refuse, or has still to run.
-        if let Some(former) = former.filter(|_| self.collect_refusals() || leaves_messages) {
+        if let Some(former) = former
+            && (self.collect_refusals() || leaves_messages)
+        {
             let is_settled = || !leaves_messages && forwarder.queue().in_flight.is_empty();
             let settled = wait_for(&forwarder.changed, || is_settled().then_some(()));
             before(pin!(settled), self.locator.await_former(&self.inner, former)).await;
             self.collect_refusals();
         }
         let mut queue = forwarder.queue();
-        (queue.actor, queue.is_lost, queue.cause, queue.reached_at) = (Some(to.actor), false, None, Some(now()));
+        queue.actor = Some(to.actor);
+        queue.is_lost = false;
+        queue.cause = None;
+        queue.reached_at = Some(now());
         // A call can be repeated if the answer is outdated. Other requests need one that is recent, and that covers them.
         let may_go = |kind| {
             kind == RequestKind::Call
@@ -160,7 +174,8 @@ impl Drop for Search {
     fn drop(&mut self) {
         if !self.is_over {
             let mut queue = self.locator.forwarder().queue();
-            (queue.is_searching, queue.is_sending) = (false, false);
+            queue.is_searching = false;
+            queue.is_sending = false;
             drop(queue);
             self.fail_waiting(&SystemError::ShuttingDown);
         }

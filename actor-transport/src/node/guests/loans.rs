@@ -75,7 +75,9 @@ async fn confirm(link: Arc<Link>, released: Arc<Released>) {
         let length = link.batch_length();
         let asked: LoanVersions = {
             let mut waiting = lock(&released.0);
-            waiting.take_if(|waiting| waiting.is_empty());
+            if waiting.as_ref().is_some_and(|loans| loans.is_empty()) {
+                *waiting = None;
+            }
             let Some(waiting) = &mut *waiting else { return };
             std::iter::from_fn(|| waiting.pop_first()).take(length).collect()
         };

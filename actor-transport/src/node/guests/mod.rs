@@ -85,7 +85,8 @@ impl Guest {
 
     /// Returns the guest's link, if it is connected.
     pub(crate) fn link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
-        self.latest_link(inner).filter(|_| !self.has_left())
+        let link = self.latest_link(inner)?;
+        if self.has_left() { None } else { Some(link) }
     }
 
     fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {

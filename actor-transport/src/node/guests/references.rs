@@ -60,7 +60,10 @@ impl Node {
 
     /// Returns the id under which a reference to a guest's actor is encoded now, unless that is its own.
     pub(crate) fn alias_of(&self, id: &ActorId) -> Option<ActorId> {
-        let guest = self.guest_at(id.node()).filter(|_| !is_for_guest())?;
+        let guest = self.guest_at(id.node())?;
+        if is_for_guest() {
+            return None;
+        }
         guest.is_alias_used.store(true, Ordering::Relaxed);
         Some(ActorId::new(guest.alias, id.instance()))
     }
@@ -154,6 +157,7 @@ fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Op
     } else if id.node() == guest.node {
         Some(Some(guest.clone()))
     } else {
-        inner.lent.get(guest.node, id).filter(|_| !guest.has_left()).map(KeepAlive::into_guest)
+        let kept = inner.lent.get(guest.node, id)?;
+        if guest.has_left() { None } else { Some(KeepAlive::into_guest(kept)) }
     }
 }

@@ -96,7 +96,9 @@ impl Link {
             lost_casts
         });
         self.inner.connector.closing.add(self);
-        lost_casts.iter().for_each(|letter| self.inner.dead_letter(letter));
+        for letter in &lost_casts {
+            self.inner.dead_letter(letter);
+        }
         let running = std::mem::take(&mut *lock(&self.running));
         for token in running.into_tokens() {
             token.cancel();
@@ -105,7 +107,9 @@ impl Link {
         self.watches.lose(&Terminated::NodeLost(lost));
         self.inner.references_lost(self, why.has_peer_ended());
         if self.is_trusted() {
-            self.inner.extensions.iter().for_each(|extension| extension.peer_lost(self, why));
+            for extension in self.inner.extensions.iter() {
+                extension.peer_lost(self, why);
+            }
         }
         self.changed.notify_waiters();
         self.session.writer.notify_one();

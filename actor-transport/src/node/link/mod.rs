@@ -256,7 +256,9 @@ impl Link {
         });
         self.changed.notify_waiters();
         if attached && self.is_trusted() {
-            self.inner.extensions.iter().for_each(|extension| extension.peer_connected(self));
+            for extension in self.inner.extensions.iter() {
+                extension.peer_connected(self);
+            }
         }
         attached
     }

@@ -225,7 +225,9 @@ impl ItemSender {
             }
             IS_ENDLESS.set(false);
             self.is_dry = self.fill(cx, room, now).is_pending() && self.items.count == 0;
-            self.is_endless |= IS_ENDLESS.get();
+            if IS_ENDLESS.get() {
+                self.is_endless = true;
+            }
             if self.is_dry {
                 return Poll::Pending;
             }
@@ -241,7 +243,7 @@ impl ItemSender {
         let mut references = link.first_notes();
         let filled = noting_into(&mut references, || ItemBatch::fill(items, &mut **source, cx, room, now));
         let filled = filled.unwrap_or_else(|message| {
-            let message = message.filter(|_| link.inner.settings.send_panic_text);
+            let message = if link.inner.settings.send_panic_text { message } else { None };
             items.end = Some(Err(SystemError::Panicked { method: source.name().into(), message }));
             Poll::Ready(())
         });
@@ -291,11 +293,12 @@ pub(crate) type DecodeItems<T> = fn(&mut Bytes, usize, &DecodeContext, &mut Vec<
 impl Reading {
     /// Reads the stream at this position of the message that is being decoded. Returns `None` if there is no message.
     pub(crate) fn arrive(position: usize, written: Option<Arc<Schema>>) -> Option<Self> {
-        is_noting().then(|| {
-            let stream = Arc::new(Arriving { position, from: OnceLock::new() });
-            note(Passed::Arriving(stream.clone()));
-            Self { stream, items: None, written, failed: None, is_over: false }
-        })
+        if !is_noting() {
+            return None;
+        }
+        let stream = Arc::new(Arriving { position, from: OnceLock::new() });
+        note(Passed::Arriving(stream.clone()));
+        Some(Self { stream, items: None, written, failed: None, is_over: false })
     }
 
     /// Returns the next item, or the end. Items that have arrived together are decoded together: those behind the next one
