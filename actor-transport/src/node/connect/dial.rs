@@ -613,7 +613,7 @@ async fn shake_hands(
         match handshake.receive(&mut rest) {
             Ok(Some(Progress::Accepted(agreed))) => {
                 if let Err(reject) = check(&proof, agreed.peer()) {
-                    part(inner, agreed, carries, &mut *sender, &reject).await;
+                    say_goodbye(inner, agreed, carries, &mut *sender, &reject).await;
                     return Err(RefusedReason::Rejected(reject).into());
                 }
                 terms.side = match agreed.peer().connection.user {
@@ -657,7 +657,7 @@ fn discard_leftovers(receiver: &mut dyn Receiver) -> Result<(), TransportError> 
 }
 
 /// Tells the acceptor, for which the session has already begun, why it ends.
-async fn part(inner: &Inner, agreed: Agreed, carries: Carries, sender: &mut dyn Sender, reject: &Reject) {
+async fn say_goodbye(inner: &Inner, agreed: Agreed, carries: Carries, sender: &mut dyn Sender, reject: &Reject) {
     let mut session = Session::new(inner.limits.clone());
     session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
     session.goodbye(Goodbye::Protocol(reject.to_string().into()));

@@ -39,7 +39,7 @@ pub(crate) struct KnownAddresses(Mutex<Known>);
 
 #[derive(Default)]
 struct Known {
-    answers: HashMap<Endpoint, Answer>,
+    answers: HashMap<Endpoint, AnsweringNode>,
     /// Addresses at which several nodes answer in turn, as behind a load balancer.
     shared: HashSet<Address>,
     /// Addresses whose latest dial was refused for its login.
@@ -47,7 +47,8 @@ struct Known {
     attempts: HashMap<Endpoint, Arc<Attempts>>,
 }
 
-struct Answer {
+/// The node that has answered at an endpoint.
+struct AnsweringNode {
     node: NodeId,
     at: Instant,
     /// How often this node has dialed again, to see whether another one answers.
@@ -82,7 +83,7 @@ impl KnownAddresses {
             answers.clear();
         }
         let doubts = answers.get(endpoint).filter(|answer| answer.node == node).map_or(0, |answer| answer.doubts);
-        answers.insert(endpoint.clone(), Answer { node, at: now(), doubts, is_doubted: false });
+        answers.insert(endpoint.clone(), AnsweringNode { node, at: now(), doubts, is_doubted: false });
     }
 
     /// Has the next request at this endpoint dial, even if `node` is still connected.
@@ -105,7 +106,7 @@ impl KnownAddresses {
             _ => longest,
         };
         if now() >= later(answer.at, pause) {
-            *answer = Answer { node, at: now(), doubts: answer.doubts.saturating_add(1), is_doubted: true };
+            *answer = AnsweringNode { node, at: now(), doubts: answer.doubts.saturating_add(1), is_doubted: true };
         }
     }
 

@@ -240,7 +240,7 @@ impl Peers {
         let link = known.unwrap_or_else(|| Link::new(inner, hello.node, None, SessionOrder::next(orders, hello.node)));
         peer.link = Some(link.clone());
         peer.dial = DialStage::Accepted;
-        peer.began(hello);
+        peer.session_began(hello);
         drop(table);
         if is_new {
             writer::start(&link);
@@ -271,7 +271,7 @@ impl Peers {
 
     /// Records that a dialed connection has succeeded.
     pub(crate) fn connected(&self, hello: &PeerHello) {
-        lock(&self.table).wanted(hello.node).began(hello);
+        lock(&self.table).wanted(hello.node).session_began(hello);
     }
 
     /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
@@ -304,7 +304,7 @@ impl Peers {
         let mut table = lock(&self.table);
         let peer = table.named(node);
         peer.is_server = true;
-        peer.is_back();
+        peer.clear_failures();
         peer.addresses.retain(|known| known != address);
         peer.addresses.insert(0, address.clone());
         peer.addresses.truncate(ADDRESSES_MAX);
@@ -597,14 +597,14 @@ impl KnownNode {
         self.sessions == 0 && self.link.is_none() && !self.is_member
     }
 
-    fn began(&mut self, hello: &PeerHello) {
+    fn session_began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;
-        self.is_back();
+        self.clear_failures();
         self.learn_own(hello.addresses.iter().filter_map(|address| address.parse().ok()));
     }
 
-    fn is_back(&mut self) {
+    fn clear_failures(&mut self) {
         self.failures = 0;
         self.retry_at = None;
         self.gone = None;
