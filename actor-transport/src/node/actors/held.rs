@@ -65,7 +65,8 @@ struct Entry {
     borrowers: usize,
     /// The lenders that have come while it was passed on. They may have it only from this node.
     late: HashSet<NodeId>,
-    /// `true` if a reference has arrived while the actor was passed on, and so may have gone round.
+    /// `true` if a reference has arrived while the actor was passed on. It may have come back from a borrower, and a
+    /// cycle of loans would keep the actor alive forever.
     is_suspect: bool,
 }
 
@@ -167,7 +168,7 @@ impl HeldActors {
         });
     }
 
-    /// Runs `change`, and has the references reported that it releases.
+    /// Runs `change`. If that releases references, wakes the task that reports them to their lenders.
     fn release(&self, change: impl FnOnce(&mut HeldTable)) {
         let mut table = lock(&self.table);
         let had_none = table.released.is_empty();
@@ -237,7 +238,7 @@ impl HeldActor {
     /// Counts a reference that `peer` has sent. Returns `true` if the caller has to start a task that
     /// [takes the suspects](HeldActors::take_suspects). That is never so if `peer` is the actor's own node.
     pub(crate) fn arrived_from(&self, peer: NodeId) -> bool {
-        // A guest is told that an actor is unknown for as long as it has no right to it.
+        // The actor may only have seemed to have ended: to a guest without a right to it, its node reports it as unknown.
         self.has_ended.store(false, Ordering::Relaxed);
         let table = &mut *lock(&self.table.table);
         let Some(entry) = table.actors.get_mut(&self.id) else { return false };

@@ -203,7 +203,7 @@ impl LentActors {
         gone.unwrap_or_default().into_keys().collect()
     }
 
-    /// Frees the memory of loans to a peer that have ended, and lets the task end that checks them.
+    /// Frees the memory of a peer's ended loans. If no loans are left at all, wakes the task that checks them, so it can end.
     fn tidy(&self, mut loans: MutexGuard<'_, Loans>, peer: NodeId) {
         match loans.peers.get_mut(&peer) {
             Some(of_peer) if of_peer.is_empty() => drop(loans.peers.remove(&peer)),
@@ -276,7 +276,7 @@ impl LentActors {
             if *holds {
                 // A guest may have released an earlier loan of the same actor.
                 loan.references = loan.references.max(1);
-                // No release comes for an entity.
+                // A reference to an entity is never released, so the node has to keep asking.
                 loan.check_at =
                     if link.inner.extensions.is_counted(id) { None } else { Some(later(now(), CHECK_PAUSE)) };
             } else {

@@ -45,7 +45,7 @@ pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
     let served = turn.serve(in_order.is_last());
     let Some(mut reader) = turn.reader else {
-        // The takeover has ended it.
+        // Another task has taken over the reading, and has already ended what this guard would end.
         std::mem::forget(in_order);
         link.inner.runtimes.stalls.reader_returned();
         return None;
@@ -189,7 +189,7 @@ struct Callee {
     written: Option<WrittenArguments>,
 }
 
-/// What runs a method.
+/// The target of a call: an actor, or an extension if no actor has the instance number.
 enum Runner {
     Actor(AnyLocal<Node>),
     Extension(BeginCall),

@@ -142,6 +142,7 @@ impl Serving {
         }
     }
 
+    /// Reserves memory for a call that has to wait. Returns `false` if there is too little.
     fn has_room_for(&mut self, call: &InboundCall) -> bool {
         let length = (call.body.len() + call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len())) as u64;
         let has_room = self.link.session.inbound.take(length);
@@ -270,7 +271,7 @@ impl Budget {
         self.since = now();
     }
 
-    /// Has the remaining calls scheduled instead of run.
+    /// Ends the budget, so that the reader queues the remaining calls instead of running them itself.
     pub(crate) fn spend(&mut self) {
         self.spent = true;
     }

@@ -527,7 +527,7 @@ async fn try_sockets(
         inner.connector.known_at.get(&Endpoint { address: address.clone(), socket: Some(*socket) }) != Some(node)
     });
     let is_asking = node == NO_NODE;
-    // The outer error lets the next IP address be tried.
+    // `Err` lets the next IP address be tried. `Ok(Err(..))` ends the search: the node that was asked has given its id.
     let attempt = |target: Option<DialTarget>| async move {
         let socket = if address.is_numeric() { None } else { target.as_ref().map(DialTarget::socket) };
         let attempt: Connecting<'_> = Box::pin(async move {
@@ -562,6 +562,7 @@ async fn try_sockets(
                 others.push(*other);
             }
         }
+        // Report the failure that says most about the peer.
         let telling = failures.into_iter().min_by_key(|failure| match failure {
             Failure::Duplicate => 0,
             Failure::Refused(_) | Failure::Denied(_) => 1,
@@ -592,7 +593,7 @@ async fn shake_hands(
         discard_leftovers(&mut *receiver)?;
     }
     let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
-    // If that is not safe, the node only asks for the id.
+    // A hello that expects no particular node is not always safe. The node then only asks for the id.
     let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
     let expected = if only_asks { Some(NO_NODE) } else { expected };
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };

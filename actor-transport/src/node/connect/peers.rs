@@ -103,7 +103,7 @@ enum RefusalSpeed {
     Fast,
     /// Too long for calls to wait, as on Windows.
     Slow,
-    /// The same, and a dial is under way for which no call waits.
+    /// Refusals are slow, and a dial is under way for which no call waits.
     Probing,
 }
 
@@ -214,6 +214,7 @@ impl Peers {
         let PeerTable { peers, orders, .. } = &mut *table;
         let peer = peers.entry(hello.node).or_default();
         let mut superseded = None;
+        // The existing link, if it still waits for a connection and can take this one.
         let known = match peer.link.take() {
             Some(link) if link.guest.is_some() => {
                 peer.link = Some(link);
@@ -477,7 +478,7 @@ impl Peers {
         }
     }
 
-    /// Forgets such a node if it has no address left.
+    /// Forgets a node that has no address left, unless it has had a session, has a link, or is a member.
     pub(crate) fn forget_unless_reachable(&self, node: NodeId) {
         lock(&self.table).retain(|id, peer| *id != node || !peer.is_unused() || !peer.addresses.is_empty());
     }
@@ -561,6 +562,7 @@ impl PeerTable {
     fn wanted(&mut self, node: NodeId) -> &mut KnownNode {
         if !self.peers.contains_key(&node) {
             self.make_room();
+            // A new entry begins as hearsay, and stops being that below.
             self.hearsay += 1;
         }
         let peer = self.peers.entry(node).or_default();
@@ -570,6 +572,7 @@ impl PeerTable {
         peer
     }
 
+    /// Returns the entry of a node that is remembered even after it has departed, and adds it if necessary.
     fn named(&mut self, node: NodeId) -> &mut KnownNode {
         let peer = self.wanted(node);
         peer.is_named = true;
@@ -611,6 +614,7 @@ impl KnownNode {
         self.replaced_by = None;
     }
 
+    /// Adds addresses that are known to be the peer's own.
     fn learn_own(&mut self, addresses: impl IntoIterator<Item = Address>) {
         for address in addresses {
             if self.announced.len() < ADDRESSES_MAX && !self.announced.contains(&address) {

@@ -297,7 +297,7 @@ impl Entry {
         );
     }
 
-    /// Takes a request out of the queue. Its caller gets the error, or has given up if there is none.
+    /// Takes a request out of the queue, and fails it with `error`. `None` means that its caller has given up.
     pub(super) fn end(&self, forwarder: &Forwarder, state: &mut EntryState, error: Option<SystemError>) {
         if !matches!(mem::replace(&mut state.stage, Stage::Ended(error.map(Err))), Stage::Ended(_)) {
             forwarder.queue().remove(forwarder, self);

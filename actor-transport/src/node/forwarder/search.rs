@@ -60,7 +60,7 @@ impl Search {
     async fn has_work(&mut self) -> bool {
         let forwarder = self.locator.forwarder();
         let confirms_at = now() + RENEWAL_TIME;
-        // Its caller may not poll it any more.
+        // Poll the oldest message here, because its caller may have stopped doing so.
         let oldest = forwarder.queue().first_message_in_flight().cloned();
         if let Some(entry) = oldest {
             entry.change(|state| entry.check(forwarder, state));
@@ -98,7 +98,7 @@ impl Search {
                 return;
             }
             queue.is_sending = true;
-            // That is the only reason for a long wait below.
+            // The error for requests that expire below. That wait is long only if the former node is shutting down.
             queue.cause = if queue.is_lost { Some(SystemError::ShuttingDown) } else { None };
             let has_moved = queue.actor.is_some_and(|former| former.node() != to.actor.node());
             let leaves_messages = has_moved && queue.latest_message.take().is_some() && !forwarder.confirms_messages;
