@@ -31,7 +31,8 @@ pub fn stream_connection(
 impl<S: AsyncRead + AsyncWrite + Send + 'static> From<S> for Box<dyn Connection> {
     fn from(stream: S) -> Self {
         let (reader, writer) = tokio::io::split(stream);
-        stream_connection(reader, writer, "the given stream", false)
+        let keeps_integrity = false;
+        stream_connection(reader, writer, "the given stream", keeps_integrity)
     }
 }
 

@@ -70,7 +70,8 @@ impl NodeBuilder {
     /// ```
     pub fn from_env(self, prefix: &str) -> Result<Self, EnvError> {
         // A web page has no variables.
-        self.from_vars(prefix, (!IN_PAGE).then(std::env::vars_os).into_iter().flatten())
+        let vars = if IN_PAGE { None } else { Some(std::env::vars_os()) };
+        self.from_vars(prefix, vars.into_iter().flatten())
     }
 
     /// Reads the settings of [`from_env`](Self::from_env) from a list of names and values.
@@ -199,7 +200,8 @@ impl NodeBuilder {
         if let Some(listen) = listen {
             // The variable replaces the ordinary listeners. If there are only those for guests, it is for guests, too.
             if self.guest_listeners >= self.listen.len().max(1) {
-                (self.listen, self.guest_listeners) = (Vec::new(), usize::MAX);
+                self.listen = Vec::new();
+                self.guest_listeners = usize::MAX;
             }
             self.listen.truncate(self.guest_listeners);
             self.listen.extend(unchecked(listen));
@@ -208,7 +210,9 @@ impl NodeBuilder {
             self.advertise = unchecked(advertise);
         }
         let is_set = |variable: &Variable| variables.text(*variable).is_some();
-        if let Some(set) = [Advertise, Join, Discover].into_iter().find(is_set).filter(|_| self.listen.is_empty()) {
+        if let Some(set) = [Advertise, Join, Discover].into_iter().find(is_set)
+            && self.listen.is_empty()
+        {
             return Err(variables.missing(Listen, set));
         }
 
@@ -264,7 +268,7 @@ fn check(
         // Only other nodes connect to it.
         _ if variable == Variable::Advertise => Ok(()),
         (Ok(_), Some(_)) if variable == Variable::Listen && has_authorities => {
-            variables.text(Variable::TlsCert).map_or_else(|| lacks(Variable::TlsCert), |_| Ok(()))
+            if variables.text(Variable::TlsCert).is_some() { Ok(()) } else { lacks(Variable::TlsCert) }
         }
         (Ok(_), _) if variable != Variable::Listen && (address.is_unspecified() || address.server().1 == Some(0)) => {
             Err(variables.error(variable, format!("no node can be reached at `{address}`")))

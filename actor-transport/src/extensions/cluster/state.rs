@@ -39,15 +39,22 @@ impl ClusterState {
     /// Returns what is wrong with the cluster.
     pub(crate) fn problems(&self, inner: &Inner) -> Vec<Problem> {
         let mut problems: Vec<_> = self.join_findings(inner).into_iter().map(|(problem, _)| problem).collect();
+        let blocks_readiness = false;
         for member in self.board.view().others().filter(|member| !member.is_alive()) {
             let message = format!("member {} is {}", member.title(), member.state());
-            problems.push(Problem::new(ProblemKind::MemberUnreachable, false, message));
+            problems.push(Problem::new(ProblemKind::MemberUnreachable, blocks_readiness, message));
         }
         for member in self.board.dead() {
-            problems.push(Problem::new(ProblemKind::MemberDead, false, format!("member {} is dead", member.title())));
+            problems.push(Problem::new(
+                ProblemKind::MemberDead,
+                blocks_readiness,
+                format!("member {} is dead", member.title()),
+            ));
         }
         if let Some(source) = self.board.problems.get() {
-            problems.extend(source().into_iter().map(|message| Problem::new(ProblemKind::Other, false, message)));
+            problems.extend(
+                source().into_iter().map(|message| Problem::new(ProblemKind::Other, blocks_readiness, message)),
+            );
         }
         problems
     }

@@ -51,7 +51,8 @@ pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<
     let Some(id) = entity_named(name) else {
         return reply.send(Err(SystemError::UnknownName { name: name.into() }));
     };
-    let (link, id) = (link.clone(), with_current_kind(&link.inner, id));
+    let link = link.clone();
+    let id = with_current_kind(&link.inner, id);
     reply.later(async move {
         let (found, _entity) = find_entity(&link, &id).await?;
         // A client may know only this member of the cluster.
@@ -69,8 +70,10 @@ async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyL
     let host = Entities::of(inner).host(id.kind());
     match (owner_of(inner, id).unwrap_or(inner.id), host) {
         (owner, Some(host)) if owner == inner.id => {
-            let entity = host.entity(id.key()).filter(|_| inner.stage() == NodeStage::Running);
-            let entity = entity.ok_or(SystemError::ShuttingDown)?;
+            let entity = host.entity(id.key()).ok_or(SystemError::ShuttingDown)?;
+            if inner.stage() != NodeStage::Running {
+                return Err(SystemError::ShuttingDown);
+            }
             link.make_promise();
             Ok((number(inner, id, &entity), Some(entity)))
         }

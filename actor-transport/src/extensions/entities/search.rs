@@ -90,7 +90,7 @@ impl Locator for Whereabouts {
     fn known(&self, inner: &Arc<Inner>, kind: RequestKind) -> Option<(Destination, Duration)> {
         let Some(found) = &mut lock(&self.clues).found else {
             let is_here = owner_of(inner, &self.id) == Some(inner.id);
-            return is_here.then(|| (destination(inner, self.id.actor_id()), Duration::MAX));
+            return if is_here { Some((destination(inner, self.id.actor_id()), Duration::MAX)) } else { None };
         };
         let view = board(inner).view();
         if view != found.view {
@@ -99,8 +99,13 @@ impl Locator for Whereabouts {
             }
             found.view = view;
         }
-        let trusted = || TRUST_TIME.saturating_sub(now().saturating_duration_since(found.asked_at));
-        Some((destination(inner, found.actor), if kind == RequestKind::Message { trusted() } else { Duration::MAX }))
+        let to = destination(inner, found.actor);
+        let time_left = if kind == RequestKind::Message {
+            TRUST_TIME.saturating_sub(now().saturating_duration_since(found.asked_at))
+        } else {
+            Duration::MAX
+        };
+        Some((to, time_left))
     }
 
     fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>> {
@@ -120,14 +125,15 @@ impl Locator for Whereabouts {
     fn after_search(&self, inner: &Inner) -> Option<BoxFuture<'static, ()>> {
         lock(&self.clues).release_if_lost();
         let lingers = !arrive(inner, &self.id) && Entities::of(inner).host(self.id.kind()).is_some();
-        lingers.then(|| Box::pin(sleep(TRUST_TIME)) as _)
+        if lingers { Some(Box::pin(sleep(TRUST_TIME))) } else { None }
     }
 }
 
 impl Whereabouts {
     pub(super) fn new(id: EntityId, table: Arc<WeakTable<NodeId, Self>>) -> Self {
+        let confirms_messages = true;
         Self {
-            forwarder: Forwarder::new(id.actor_id(), true),
+            forwarder: Forwarder::new(id.actor_id(), confirms_messages),
             id,
             table,
             clues: Mutex::default(),
@@ -155,14 +161,21 @@ impl Whereabouts {
             let queue = self.forwarder.queue();
             (queue.unconfirmed, queue.is_lost, queue.misses)
         };
-        let confirm = || self.forwarder.queue().unconfirmed.take_if(|latest| Some(*latest) == messages);
+        let confirm = || {
+            let mut queue = self.forwarder.queue();
+            if queue.unconfirmed == messages {
+                queue.unconfirmed = None;
+            }
+        };
         let messaged = messages.map(|(actor, _)| actor);
         // A node that was sent messages is asked first. Its answer follows those that it passes on.
         let former = messaged.map(|actor| actor.node()).filter(|node| inner.peers.attached(*node).is_some());
         if former.is_none() {
             confirm();
         }
-        lock(&self.clues).found.take_if(|_| is_lost);
+        if is_lost {
+            lock(&self.clues).found = None;
+        }
         let timeout = ANSWER_TIME * (1 + misses.min(15));
         let guesses = &Entities::of(inner).guesses;
         let clue = former.or_else(|| self.first_to_ask(inner, owner));
@@ -196,7 +209,8 @@ impl Whereabouts {
                 }
                 let held = inner.hold_from(node, &actor);
                 let mut clues = lock(&self.clues);
-                (clues.found, clues.held) = (Some(Found { actor, asked_at, view, owner }), Some(held));
+                clues.found = Some(Found { actor, asked_at, view, owner });
+                clues.held = Some(held);
                 return Ok(Some(actor));
             }
             lock(&self.clues).found = None;

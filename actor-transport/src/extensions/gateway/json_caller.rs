@@ -90,7 +90,10 @@ fn pass_on(
     let actor = actor.clone();
     let judge = handler.judge.as_deref().cloned();
     let sending = call.pass_on(&node.clone(), &target, method, |mut header| {
-        header.with_rare(|rare| (rare.credential, rare.is_json) = (actor.credential().cloned(), true));
+        header.with_rare(|rare| {
+            rare.credential = actor.credential().cloned();
+            rare.is_json = true;
+        });
         Box::pin(async move {
             let deadline = header.end();
             let is_plain = node.inner.extensions.route(&target).is_none();
@@ -141,10 +144,12 @@ fn read_value(link: &Link, mut body: Bytes) -> Option<Encoded> {
     link.decode(&mut body, |rest| {
         let value = take_value(rest)?;
         let count = if rest.is_empty() { 0 } else { list_length(rest)? };
-        let positions = (count <= link.inner.limits.streams_max as usize).then_some(0..count)?;
+        if count > link.inner.limits.streams_max as usize {
+            return None;
+        }
         let stream =
             |position| Some(Box::pin(Streaming::of_peer(Reading::arrive(position, None)?, take_items)) as EncodedItems);
-        Some(Encoded::new(value, positions.map(stream).collect::<Option<_>>()?))
+        Some(Encoded::new(value, (0..count).map(stream).collect::<Option<_>>()?))
     })
 }
 
@@ -167,8 +172,8 @@ fn read_error(
         }));
     }
     let mut error = Encoded::new(json.clone(), Vec::new());
-    error.report =
-        Some(Box::new(ErrorReport { json, verdict: judge.zip(value).and_then(|(judge, value)| judge(value)), class }));
+    let verdict = judge.zip(value).and_then(|(judge, value)| judge(value));
+    error.report = Some(Box::new(ErrorReport { json, verdict, class }));
     Some(CallError::Actor(error))
 }
 

@@ -42,7 +42,8 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
     };
     let number = inner.mint_call();
     let open = Packet::Open { to, route: vec![inner.id], tunnel: number };
-    let route = send_packet(&link, open, Bytes::new()).await?.0.unwrap_or_default();
+    let Hops(route) = send_packet(&link, open, Bytes::new()).await?;
+    let route = route.unwrap_or_default();
     if route.len() > RELAYS_MAX + 2 || route.get(..2) != Some(&[inner.id, relay][..]) || route.last() != Some(&to) {
         return Err(RELAY.bad_arguments(&"the route does not lead there"));
     }

@@ -45,8 +45,11 @@ pub(super) fn find(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId
 }
 
 fn leave(link: &Arc<Link>, number: u64, reply: Responder<()>) {
-    let actor = link.inner.kept.by_name_number(number).filter(|_| link.inner.stage() != NodeStage::Running);
-    let Some(actor) = actor else { return reply.send(Ok(())) };
+    let Some(actor) = link.inner.kept.by_name_number(number) else { return reply.send(Ok(())) };
+    if link.inner.stage() == NodeStage::Running {
+        drop(actor);
+        return reply.send(Ok(()));
+    }
     // A caller that needs the effect of a call awaits it. It cannot await that of a message.
     let has_messages = link.serves_casts();
     reply.later(async move {

@@ -55,7 +55,9 @@ impl Role {
             let why = format!("service `{name}` has {} addresses, but needs 1 to {ADDRESSES_MAX}", addresses.len());
             return Err(SystemError::BadAddress { address: "".into(), why: why.into() });
         }
-        addresses.iter().try_for_each(|address| inner.can_dial(address))?;
+        for address in &addresses {
+            inner.can_dial(address)?;
+        }
         let role = Self::shared(inner, addresses, name, Some(expected));
         lock(&role.expected).take_if(|known| known.name != expected.name);
         Ok(role)
@@ -71,6 +73,7 @@ impl Role {
 
     fn shared(inner: &Arc<Inner>, addresses: Vec<Address>, name: &str, expected: Option<ExpectedType>) -> Arc<Self> {
         let id = id_of(&describe(&addresses, name));
+        let confirms_messages = false;
         Services::of(inner).roles.get_or_add(id, || Self {
             id,
             inner: inner.clone(),
@@ -83,7 +86,7 @@ impl Role {
             name: name.into(),
             expected: Mutex::new(expected),
             holder: Mutex::default(),
-            forwarder: Forwarder::new(id, false),
+            forwarder: Forwarder::new(id, confirms_messages),
         })
     }
 

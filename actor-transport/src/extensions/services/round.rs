@@ -96,7 +96,9 @@ impl<'a> Round<'a> {
                 Err(miss) => miss,
             };
             missed(&miss.error);
-            if (!miss.is_pending || now() >= dials_end) && !std::mem::replace(&mut is_tried, true) {
+            let has_attempt_ended = !miss.is_pending || now() >= dials_end;
+            if has_attempt_ended && !is_tried {
+                is_tried = true;
                 self.untried.fetch_sub(1, Ordering::Relaxed);
             }
             if !miss.may_pass {
@@ -231,6 +233,8 @@ fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
     if reasons.iter().all(|reason| reasons.first() == Some(reason)) {
         reasons.truncate(1);
     }
-    (!causes.is_empty())
-        .then(|| SystemError::Connect { address: addresses.join(", ").into(), why: reasons.join("; ").into() })
+    if causes.is_empty() {
+        return None;
+    }
+    Some(SystemError::Connect { address: addresses.join(", ").into(), why: reasons.join("; ").into() })
 }

@@ -120,7 +120,7 @@ impl Role {
             queue.cause.clone_from(&cause);
             (queue.is_lost, queue.misses, cause)
         };
-        if let Some(cause) = cause.filter(|_| is_lost) {
+        if is_lost && let Some(cause) = cause {
             self.lose(&cause);
         }
         // A server that has the name may refuse its calls all the same.
@@ -143,7 +143,11 @@ impl Role {
 
     fn lose(&self, error: &SystemError) {
         self.forwarder.take_back(error);
-        lock(&self.holder).iter_mut().for_each(|holder| holder.is_leaving |= *error == SystemError::ShuttingDown);
+        if let Some(holder) = &mut *lock(&self.holder)
+            && *error == SystemError::ShuttingDown
+        {
+            holder.is_leaving = true;
+        }
     }
 
     /// Returns `true` while the former server shuts down. Its successor may start only after that.
@@ -168,7 +172,9 @@ impl Role {
             // Otherwise all other servers of a host would be asked several times for one that has crashed.
             let endpoints = inner.endpoints_of(address).await;
             let own = endpoints.iter().find(|endpoint| inner.connector.known_at.get(endpoint) == Some(lost.peer()));
-            if let Some(own) = own.filter(|_| endpoints.len() > 1) {
+            if let Some(own) = own
+                && endpoints.len() > 1
+            {
                 inner.link_at_shared_pace(own).await.ok()?;
             }
             let mut pauses = backoff::of_search(&inner.limits);
@@ -188,7 +194,9 @@ impl Role {
         };
         let time = former.round_trip.saturating_mul(RETURN_ROUND_TRIPS).min(inner.limits.dial_time_max);
         let found = timeout(RETURN_TIME.saturating_add(time), attempts).await.ok().flatten();
-        lock(&self.holder).iter_mut().for_each(|holder| holder.is_gone = !matches!(found, Some(Ok(_))));
+        if let Some(holder) = &mut *lock(&self.holder) {
+            holder.is_gone = !matches!(found, Some(Ok(_)));
+        }
         found
     }
 
@@ -205,7 +213,9 @@ impl Role {
 
     /// Looks the name up at the other end of a link, or else on this node.
     pub(super) async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
-        let (Role { inner, name, .. }, expected, asked_at) = (self, self.expected(), now());
+        let Role { inner, name, .. } = self;
+        let expected = self.expected();
+        let asked_at = now();
         let methods = hashes_of(expected.map_or(&[], |expected| expected.methods));
         let node = link.and_then(|link| link.own_handle()).unwrap_or_else(|| Node::without_guard(inner.clone()));
         let found = match link {

@@ -138,9 +138,12 @@ impl Wishes {
     /// A check is asked for behind the users who have come before it.
     fn take_update(&mut self, sent_check: u64) -> Update {
         let users: Vec<_> = self.unsent.iter().take(USERS_TOGETHER).cloned().collect();
-        users.iter().for_each(|user| drop(self.unsent.take(user)));
+        for user in &users {
+            self.unsent.remove(user);
+        }
         let users = users.iter().map(|user| ((**user).into(), self.users.contains_key(user))).collect();
-        Update { users, check: if self.unsent.is_empty() && self.check > sent_check { self.check } else { 0 } }
+        let check = if self.unsent.is_empty() && self.check > sent_check { self.check } else { 0 };
+        Update { users, check }
     }
 }
 
@@ -192,15 +195,19 @@ impl Watching {
                 Ok((place, notices)) => self.read(place, notices).await.err(),
                 Err(error) => Some(error),
             };
-            let (session, has_worked) = (self.states.borrow().session + 1, self.states.borrow().place.is_some());
+            let session = self.states.borrow().session + 1;
+            let has_worked = self.states.borrow().place.is_some();
             // A stream that was open ends with many kinds of errors, and the next attempt shows whether they last.
-            let error = error.filter(|_| !has_worked);
+            let error = if has_worked { None } else { error };
             let is_over = error.as_ref().is_some_and(|error| !is_transient(error));
             self.publish(State { session, error, ..State::default() });
-            match (is_over, has_worked) {
-                (true, _) => return,
-                (_, true) => pauses = Pauses::OF_CALLS,
-                _ => sleep(pauses.take()).await,
+            if is_over {
+                return;
+            }
+            if has_worked {
+                pauses = Pauses::OF_CALLS;
+            } else {
+                sleep(pauses.take()).await;
             }
         }
     }
@@ -235,7 +242,10 @@ impl Watching {
     fn publish(&self, state: State) {
         let outline =
             |state: &State| (state.session, state.place.is_some(), state.progress.doubts, state.progress.loads);
-        self.shifted.send_if_modified(|known| outline(&std::mem::replace(known, state.clone())) != outline(&state));
+        self.shifted.send_if_modified(|known| {
+            let former = std::mem::replace(known, state.clone());
+            outline(&former) != outline(&state)
+        });
         self.states.send_replace(state);
     }
 }
@@ -247,7 +257,8 @@ fn begin_attempt(wishes: &Sender<Wishes>, heartbeat: Duration) -> (Vec<u64>, Str
     wishes.send_modify(|wishes| {
         wishes.attempt += 1;
         wishes.unsent = wishes.users.keys().cloned().collect();
-        (methods, attempt) = (wishes.methods.iter().copied().collect(), wishes.attempt);
+        methods = wishes.methods.iter().copied().collect();
+        attempt = wishes.attempt;
     });
     let updates = stream::unfold((wishes.clone(), 0), move |(wishes, sent_check)| async move {
         let has_news = |now: &Wishes| now.attempt != attempt || now.check > sent_check || !now.unsent.is_empty();
@@ -255,11 +266,14 @@ fn begin_attempt(wishes: &Sender<Wishes>, heartbeat: Duration) -> (Vec<u64>, Str
         drop(timeout(heartbeat, wishes.subscribe().wait_for(has_news)).await);
         let mut update = None;
         wishes.send_if_modified(|now| {
-            update = (now.attempt == attempt).then(|| now.take_update(sent_check));
+            if now.attempt == attempt {
+                update = Some(now.take_update(sent_check));
+            }
             false
         });
-        let sent_check = sent_check.max(update.as_ref()?.check);
-        Some((update?, (wishes, sent_check)))
+        let update = update?;
+        let sent_check = sent_check.max(update.check);
+        Some((update, (wishes, sent_check)))
     });
     (methods, Streaming::endless(updates.map(Ok)))
 }

@@ -65,7 +65,8 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
                 let entries = reader.open().await?;
                 let feed = &reader.visit.feed;
                 // The user is present only once the method has accepted it.
-                let seat = user.map(|user| Audience::new(feed.clone(), true).join(user));
+                let are_present = true;
+                let seat = user.map(|user| Audience::new(feed.clone(), are_present).join(user));
                 if seat.is_some() {
                     let check = feed.ask_check();
                     drop(feed.state.clone().wait_for(|state| state.checked >= check).await);
@@ -79,9 +80,11 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
             let open = Some((reader, entries, VecDeque::new(), seat));
             Ok(Streaming::from_results(stream::unfold(open, |open| async move {
                 let (mut reader, mut entries, mut accepted, seat) = open?;
-                let next = match TypeId::of::<ThrownOf<M, A>>() == TypeId::of::<Never>() {
-                    true => reader.next(&mut entries).await?,
-                    false => Box::pin(reader.next_accepted(&mut entries, &mut accepted)).await?,
+                let may_refuse = TypeId::of::<ThrownOf<M, A>>() != TypeId::of::<Never>();
+                let next = if may_refuse {
+                    Box::pin(reader.next_accepted(&mut entries, &mut accepted)).await?
+                } else {
+                    reader.next(&mut entries).await?
                 };
                 let open = next.is_ok().then_some((reader, entries, accepted, seat));
                 Some((next, open))
@@ -116,7 +119,8 @@ where
         loop {
             let ready = states.wait_for(|state| state.checked >= check).await.map(|state| state.clone());
             self.opened_at = ready.map_err(|_| states.borrow().end())?;
-            let (Some(place), session) = (self.opened_at.place.take(), self.opened_at.session) else { continue };
+            let Some(place) = self.opened_at.place.take() else { continue };
+            let session = self.opened_at.session;
             self.accepted_at = self.opened_at.progress.commits;
             let mut moved = pin!(async { drop(self.shifts.wait_for(|now| now.session != session).await) });
             match before(moved.as_mut(), self.query.call_at(&place)).await {
@@ -134,7 +138,8 @@ where
     /// Returns the next line, unless the method refuses the reader in the state that has this line, or in a later one.
     async fn next_accepted(&mut self, entries: &mut Entries<T>, accepted: &mut VecDeque<Line<T>>) -> Option<Line<T>> {
         while accepted.is_empty() {
-            match self.read(entries, true).await {
+            let heeds_commits = true;
+            match self.read(entries, heeds_commits).await {
                 Read::Line(Ok(line)) => accepted.push_back(Ok(line)),
                 Read::Line(error) => return Some(error),
                 Read::End => return None,
@@ -162,14 +167,15 @@ where
     }
 
     async fn next(&mut self, entries: &mut Entries<T>) -> Option<Line<T>> {
-        if let Read::Line(line) = self.read(entries, false).await { Some(line) } else { None }
+        let heeds_commits = false;
+        if let Read::Line(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
     }
 
     async fn read(&mut self, entries: &mut Entries<T>, heeds_commits: bool) -> Read<T> {
         loop {
-            let (State { session, progress, .. }, accepted_at) = (&self.opened_at, self.accepted_at);
-            let session = *session;
-            let progress = *progress;
+            let session = self.opened_at.session;
+            let progress = self.opened_at.progress;
+            let accepted_at = self.accepted_at;
             let is_stale = move |now: &State| now.session != session || now.progress.doubts != progress.doubts;
             let mut changes = if heeds_commits { self.visit.feed.state.clone() } else { self.shifts.clone() };
             let is_changed = |now: &State| is_stale(now) || (heeds_commits && now.progress.commits != accepted_at);

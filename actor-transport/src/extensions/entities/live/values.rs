@@ -164,14 +164,16 @@ impl ResultHandler for Encoder {
     where
         Postcard: Codec<T>,
     {
-        self.encode(false, value);
+        let is_error = false;
+        self.encode(is_error, value);
     }
 
     fn on_throw<E: 'static>(self, error: &E)
     where
         Postcard: Codec<E>,
     {
-        self.encode(true, error);
+        let is_error = true;
+        self.encode(is_error, error);
     }
 
     fn on_failure(self, error: SystemError) {
