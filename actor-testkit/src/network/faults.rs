@@ -234,6 +234,8 @@ impl Network {
 
     pub(super) fn change(&self, change: impl FnOnce(&mut NetworkState) -> Vec<Waker>) {
         let wakers = change(&mut self.lock());
-        wakers.into_iter().for_each(Waker::wake);
+        for waker in wakers {
+            waker.wake();
+        }
     }
 }

@@ -120,8 +120,8 @@ impl Receiver for Incoming {
                 let Some(mut cable) = state.cables.take(self.cable) else { return Poll::Ready(Ok(0)) };
                 let polled = poll_cable(&mut state, &mut cable, into);
                 let is_held = state.is_cut(&cable.from, &cable.to) || cable.room() == 0;
-                let arrival = cable.next_arrival().filter(|_| !is_held);
-                let mut wakers = Vec::new();
+                let arrival = if is_held { None } else { cable.next_arrival() };
+                let mut wakers: Vec<Waker> = Vec::new();
                 match &polled {
                     Poll::Ready(arrived) => {
                         wakers.extend(cable.sender.take());
@@ -137,7 +137,9 @@ impl Receiver for Incoming {
                 }
                 state.cables.put(self.cable, cable);
                 drop(state);
-                wakers.into_iter().for_each(Waker::wake);
+                for waker in wakers {
+                    waker.wake();
+                }
                 if polled.is_ready() {
                     return polled;
                 }
@@ -181,7 +183,10 @@ fn poll_cable(state: &mut NetworkState, cable: &mut Cable, into: &mut BytesMut) 
 impl Drop for Incoming {
     fn drop(&mut self) {
         let cable = self.network.lock().cables.take(self.cable);
-        cable.into_iter().flat_map(|mut cable| cable.take_wakers()).for_each(Waker::wake);
+        let wakers = cable.into_iter().flat_map(|mut cable| cable.take_wakers());
+        for waker in wakers {
+            waker.wake();
+        }
     }
 }
 
@@ -218,7 +223,7 @@ impl Sender for Outgoing {
                 }
                 return gone();
             };
-            let mut wakers = Vec::new();
+            let mut wakers: Vec<Waker> = Vec::new();
             let is_broken = cable.broken;
             while !is_broken
                 && cable.has_room()
@@ -240,7 +245,9 @@ impl Sender for Outgoing {
             }
             wakers
         };
-        wakers.into_iter().for_each(Waker::wake);
+        for waker in wakers {
+            waker.wake();
+        }
         if batch.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending }
     }
 

@@ -200,7 +200,8 @@ impl Pages {
 fn answer(request: &Request) -> Option<Response> {
     if request.method() == Method::CONNECT {
         // HTTP/2, as in RFC 8441.
-        return (request.extensions().get::<Protocol>()?.as_str() == "websocket").then(Response::default);
+        let protocol = request.extensions().get::<Protocol>()?;
+        return if protocol.as_str() == "websocket" { Some(Response::default()) } else { None };
     }
     create_response_with_body(request, Body::empty).ok()
 }
