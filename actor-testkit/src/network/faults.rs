@@ -232,6 +232,7 @@ impl Network {
         self.start(place(node), build).await
     }
 
+    /// Changes the state under its lock, and wakes the returned tasks after releasing it.
     pub(super) fn change(&self, change: impl FnOnce(&mut NetworkState) -> Vec<Waker>) {
         let wakers = change(&mut self.lock());
         for waker in wakers {

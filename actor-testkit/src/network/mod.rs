@@ -205,7 +205,7 @@ impl NetworkState {
         let began = *self.trace.began.get_or_insert(now);
         let at = u64::try_from(now.duration_since(began).as_nanos()).unwrap_or(u64::MAX);
         self.trace.deliveries += 1;
-        // A greeting has random bits.
+        // A greeting has random bits, which would give each run another hash.
         let content = if cable.arrived() <= cable.scanner.greetings_end() { &[] } else { bytes };
         let parts = [cable.from.as_bytes(), cable.to.as_bytes(), &at.to_le_bytes(), content];
         self.trace.hash = parts.into_iter().fold(self.trace.hash, actor_wire::hash_more);

@@ -28,7 +28,8 @@ pub(super) struct SimulatedTransport {
     /// All nodes so far. A strong reference would let each node keep itself alive.
     pub(super) nodes: Weak<Mutex<Vec<Node>>>,
     pub(super) name: String,
-    /// The number of this node among those at its place. A node that has crashed cannot connect any more.
+    /// The count of starts and crashes under this name when the node started. A crash raises the network's count, so
+    /// the node cannot connect any more.
     pub(super) started: u64,
 }
 

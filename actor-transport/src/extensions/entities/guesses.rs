@@ -33,7 +33,7 @@ const KINDS_MAX: usize = 1024;
 pub(crate) struct Guesses {
     /// For each kind, a peer through which one of its entities was found.
     hosts: Mutex<HashMap<Box<str>, NodeId>>,
-    /// Where among the peers the next round begins.
+    /// The index of the first peer to ask next time, if there are too many to ask all at once.
     turn: AtomicUsize,
 }
 

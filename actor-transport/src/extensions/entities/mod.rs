@@ -63,7 +63,7 @@ impl Node {
             Some(local) => local.into(),
             None => {
                 let id = EntityId::new(kind_of::<A>(), key);
-                // The reference keeps it.
+                // The table holds the route weakly, so this variable keeps it until the reference does.
                 let route = Entities::of(&self.inner).route(id);
                 ActorRef::remote(self, route.id.actor_id())
             }

@@ -151,7 +151,7 @@ where
         Needs::Other(&self.operation.permission)
     }
 
-    /// Has the request served. Repeats it while the entity moves, for as long as a call may take.
+    /// Sends the request to the entity's host. Repeats it while the entity moves, for as long as a call may take.
     pub(crate) async fn send(
         &'static self,
         inner: &Arc<Inner>,

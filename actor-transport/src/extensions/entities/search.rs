@@ -161,6 +161,7 @@ impl Whereabouts {
             let queue = self.forwarder.queue();
             (queue.unconfirmed, queue.is_lost, queue.misses)
         };
+        // An answer confirms only the messages before this search. A later message has changed `unconfirmed`.
         let confirm = || {
             let mut queue = self.forwarder.queue();
             if queue.unconfirmed == messages {
@@ -203,6 +204,7 @@ impl Whereabouts {
                 confirm();
             }
             let actor = answer?;
+            // The answer is either the entity itself, or a made-up id that names the node to ask next.
             if actor.node() == node && actor.instance() != ASK_THERE {
                 if clue.is_none() || (owner.is_none() && guesses.host(self.id.kind()).is_none()) {
                     guesses.found_through(self.id.kind(), first);

@@ -129,7 +129,7 @@ impl Entities {
 
     /// Ends all entities at once.
     pub(crate) fn close(&self) {
-        // The hosts refer to the node.
+        // The hosts refer to the node, so keeping them would keep the node alive.
         let hosts = std::mem::replace(&mut *lock(&self.hosts), Arc::new([]));
         for hosted in &*hosts {
             hosted.host.close();

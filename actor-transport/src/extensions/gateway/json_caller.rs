@@ -125,7 +125,7 @@ fn pass_on(
     sending.unwrap_or_else(|error| Box::pin(std::future::ready(Err(error))))
 }
 
-/// Returns `true` if a call that has failed in JSON was not executed, and may have another end with its types.
+/// Returns `true` if a call that has failed in JSON was not executed, and may succeed as a typed call.
 fn is_worth_types(error: &SystemError, may_have_come_here: bool) -> bool {
     // JSON has names and base64, so it is longer. A typed call through a protocol reports a missing method as a wrong type.
     let is_about_form = matches!(error, SystemError::MessageTooLarge { .. } | SystemError::UnknownMethod { .. });

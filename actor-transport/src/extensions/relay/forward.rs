@@ -80,14 +80,14 @@ pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Res
     }
 }
 
-/// Has a clone for each packet of a peer that is in flight through this node.
+/// Counts a peer's packets in flight through this node: each of them holds a clone of the `Arc` around this.
 #[derive(Default)]
 struct PacketsInFlight;
 
 /// Sends a packet of a peer to the next node, and the answer back to the peer.
 fn pass_on(link: &Link, next: &Arc<Link>, packet: Packet, rest: Bytes, reply: Responder<Hops>) {
     let place = link.state::<PacketsInFlight>();
-    // The link has a clone, too.
+    // The link's own clone is not a packet.
     if Arc::strong_count(&place) - 1 > link.inner.limits.relayed_per_peer_max {
         let what =
             format!("node {} relays too much through this node (see `Limits::relayed_per_peer_max`)", link.peer())

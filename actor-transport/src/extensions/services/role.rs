@@ -59,6 +59,7 @@ impl Role {
             inner.can_dial(address)?;
         }
         let role = Self::shared(inner, addresses, name, Some(expected));
+        // References of different types share this role, so no single type can be expected.
         lock(&role.expected).take_if(|known| known.name != expected.name);
         Ok(role)
     }

@@ -34,7 +34,7 @@ use crate::{
 /// on for as long as requests wait.
 pub(super) struct Round<'a> {
     role: &'a Role,
-    /// How many addresses, in their order, need no head start any more.
+    /// One more than the latest turn that has failed. The addresses up to that turn begin without further delay.
     failed: watch::Sender<u32>,
     /// Number of addresses whose first attempt has not ended.
     untried: AtomicUsize,
@@ -61,7 +61,7 @@ impl<'a> Round<'a> {
     /// Returns `None` if no request waits any more.
     ///
     /// # Errors
-    /// Fails if all addresses have failed in ways that do not pass.
+    /// Fails if all addresses have failed permanently.
     pub(super) async fn run(&self, first: usize) -> Result<Option<Holder>, SystemError> {
         let addresses = &self.role.addresses;
         let in_order = addresses.iter().enumerate().cycle().skip(first).take(addresses.len());
@@ -71,6 +71,7 @@ impl<'a> Round<'a> {
             .map_err(|mut errors| errors.pop().unwrap_or(SystemError::Cancelled))
     }
 
+    /// Tries one address again and again. `turn` is its rank in this search, and `position` its index in the service's list.
     async fn try_address(&self, turn: u32, position: usize, address: &Address) -> Result<Option<Holder>, SystemError> {
         let mut failures = self.failed.subscribe();
         before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() }).await;
@@ -158,7 +159,8 @@ impl<'a> Round<'a> {
             inner.note_failed_dial(endpoint, &not_reached(address, &error.to_string()));
         }
         if inner.is_programs(address) {
-            // Such a line has one connection at a time, unless its server makes way for another one.
+            // The program has supplied this connection or its closure. Such an address has one connection at a time,
+            // unless the closure allows a second one while the server shuts down.
             let may_overlap = inner.connector.closures.get(address).is_some_and(|closure| closure.may_overlap());
             if may_overlap && error == SystemError::ShuttingDown {
                 // Messages can wait for the end of the shutdown, and each dial may be a login.
@@ -172,7 +174,7 @@ impl<'a> Round<'a> {
             inner.connector.known_at.doubt(endpoint, node, is_own);
         }
         Err(match error {
-            // It is the look-up that may have run, and not the requests.
+            // Only the look-up may have run. The waiting requests were not sent, so their error must not say that they may have.
             SystemError::Deadline { .. } => not_reached(address, &error.to_string()),
             error if error.outcome() != Outcome::NotExecuted => not_reached(address, &error.to_string()),
             error => error,
@@ -229,7 +231,7 @@ fn main_cause(causes: &BTreeMap<usize, SystemError>) -> Option<SystemError> {
         addresses.push(&**address);
         reasons.push(&**why);
     }
-    // Otherwise there is one reason for each address.
+    // A reason that all addresses share is given only once.
     if reasons.iter().all(|reason| reasons.first() == Some(reason)) {
         reasons.truncate(1);
     }

@@ -28,7 +28,7 @@ use crate::node::{
     forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
 };
 
-/// The time that a server has to itself after its connection was lost, beside some round trips.
+/// How long only the former server is dialed after its connection was lost. Some round trips are added to this.
 const RETURN_TIME: Duration = Duration::from_secs(1);
 /// Enough for a connection, TLS, a handshake with a secret, and a look-up.
 const RETURN_ROUND_TRIPS: u32 = 8;
@@ -47,7 +47,7 @@ pub(super) struct Holder {
     /// How long the answer has taken.
     round_trip: Duration,
     promise: Promise,
-    /// `true` once the server was dialed again in vain.
+    /// `true` once an attempt to reconnect to the server has failed.
     is_gone: bool,
     /// `true` once the server has said that it shuts down.
     is_leaving: bool,
@@ -141,6 +141,7 @@ impl Role {
         Round::new(self).run(former.address + 1).await
     }
 
+    /// Gives up the current holder: takes back the requests that have not left, and notes if its server shuts down.
     fn lose(&self, error: &SystemError) {
         self.forwarder.take_back(error);
         if let Some(holder) = &mut *lock(&self.holder)

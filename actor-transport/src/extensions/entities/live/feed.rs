@@ -119,7 +119,7 @@ impl Feed {
         check
     }
 
-    /// Counts one reason more, or one less, for which a user is present.
+    /// Adds `more` to the number of a user's subscriptions. Only the first and the last one cause an update.
     pub(super) fn count(&self, user: &Arc<str>, more: isize) {
         self.wishes.send_modify(|wishes| {
             let before = wishes.users.remove(user).unwrap_or_default();
@@ -135,7 +135,7 @@ impl Feed {
 }
 
 impl Wishes {
-    /// A check is asked for behind the users who have come before it.
+    /// Takes the next batch of users. A pending check goes with the last batch, so that it covers all earlier users.
     fn take_update(&mut self, sent_check: u64) -> Update {
         let users: Vec<_> = self.unsent.iter().take(USERS_TOGETHER).cloned().collect();
         for user in &users {
@@ -239,6 +239,7 @@ impl Watching {
         }
     }
 
+    /// Stores the state in both channels. `shifted` notifies only if one of the fields in `outline` has changed.
     fn publish(&self, state: State) {
         let outline =
             |state: &State| (state.session, state.place.is_some(), state.progress.doubts, state.progress.loads);
@@ -262,9 +263,10 @@ fn begin_attempt(wishes: &Sender<Wishes>, heartbeat: Duration) -> (Vec<u64>, Str
     });
     let updates = stream::unfold((wishes.clone(), 0), move |(wishes, sent_check)| async move {
         let has_news = |now: &Wishes| now.attempt != attempt || now.check > sent_check || !now.unsent.is_empty();
-        // A stream that stands still for too long would end.
+        // Without news, an empty update is sent as a heartbeat: the peer would end an idle stream.
         drop(timeout(heartbeat, wishes.subscribe().wait_for(has_news)).await);
         let mut update = None;
+        // Taking an update is no news, so the closure returns `false`. The stream ends once a later attempt has begun.
         wishes.send_if_modified(|now| {
             if now.attempt == attempt {
                 update = Some(now.take_update(sent_check));

@@ -80,6 +80,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
             let open = Some((reader, entries, VecDeque::new(), seat));
             Ok(Streaming::from_results(stream::unfold(open, |open| async move {
                 let (mut reader, mut entries, mut accepted, seat) = open?;
+                // A method that can fail may withdraw its permission, so it is called again before lines are passed on.
                 let may_refuse = TypeId::of::<ThrownOf<M, A>>() != TypeId::of::<Never>();
                 let next = if may_refuse {
                     Box::pin(reader.next_accepted(&mut entries, &mut accepted)).await?
@@ -93,6 +94,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
     }
 }
 
+/// One subscriber's position in a log, and the call that opens the stream again from there.
 struct Reader<M: Method<A>, A: Callable + ?Sized> {
     query: Query<M, A>,
     set_cursor: fn(&mut Query<M, A>, Cursor),
@@ -102,7 +104,7 @@ struct Reader<M: Method<A>, A: Callable + ?Sized> {
     opened_at: State,
     /// The number of commits before the latest call.
     accepted_at: u64,
-    /// Why that has failed.
+    /// The latest transient error of a call, which is reported if the stream does not open in time.
     error: Option<SystemError>,
 }
 
@@ -149,14 +151,15 @@ where
                 && let Some(Some(line)) = entries.next().now_or_never()
             {
                 let Ok((cursor, _)) = line else {
-                    // It is dealt with after the lines before it.
+                    // Put the error back, so that it is handled after the lines before it.
                     *entries = Streaming::from_results(stream::iter([line]));
                     break;
                 };
                 (self.set_cursor)(&mut self.query, cursor);
                 accepted.push_back(line);
             }
-            // The stream that is open stays, because it may have lines that the log has dropped.
+            // This call only checks that the method still accepts the reader, and its stream is dropped. The open
+            // stream stays, because it may have lines that the log has dropped.
             let opened_at = self.opened_at.clone();
             if let Err(error) = self.reopen().await {
                 return Some(Err(error));
@@ -171,6 +174,8 @@ where
         if let Read::Line(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
     }
 
+    /// Waits for the next line, and opens the stream again if it is stale or has failed transiently.
+    /// With `heeds_commits`, a commit ends the wait, too.
     async fn read(&mut self, entries: &mut Entries<T>, heeds_commits: bool) -> Read<T> {
         loop {
             let session = self.opened_at.session;
@@ -187,6 +192,7 @@ where
             match read {
                 // A call would load the entity. Nothing is added before another call has done so.
                 Some(Some(Err(error))) if error == UNLOADED => {
+                    // `loads` is odd while the entity is loaded. `| 1` is the load that served this stream, `+ 2` the next.
                     let is_loaded_again = |now: &State| now.progress.loads >= (progress.loads | 1) + 2;
                     drop(self.shifts.wait_for(|now| is_stale(now) || is_loaded_again(now)).await);
                 }

@@ -81,6 +81,7 @@ impl LiveSystem for Node {
     }
 }
 
+/// Checks that the method can be live, and describes the subscription. Its key consists of the metadata and the arguments.
 fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     query: &mut Query<M, A>,
 ) -> Result<LiveRequest, SystemError> {
@@ -114,6 +115,7 @@ fn encode<M: Method<A>, A: Callable<System = Node> + ?Sized>(
         Err(CallError::Actor(error)) => Err(error),
         Err(CallError::System(error)) => return Err(error),
     };
+    // The encoder overwrites this error, unless it panics.
     let encoded = Arc::new(Mutex::new(Err("a `Serialize` impl panicked".into())));
     let _ = catch_panic(|| M::Reply::answer(result, Encoder(encoded.clone())));
     let encoded = std::mem::replace(&mut *lock(&encoded), Err(String::new()));
@@ -151,7 +153,7 @@ impl Encoder {
             _ if passed.iter().flatten().any(|passed| !matches!(passed, Passed::Actor { .. })) => {
                 Err("it holds a stream".into())
             }
-            // They keep the actors alive that the value refers to.
+            // `passed` keeps the actors alive that the value refers to.
             Ok(()) => Ok(LiveValue { bytes: buffer.into_bytes(), is_error, attached: Box::new(Mutex::new(passed)) }),
         };
     }
