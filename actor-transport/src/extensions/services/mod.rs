@@ -1,9 +1,9 @@
 //! Services: references that name a role, and find the actor that has it.
 
+mod address_search;
 mod by_name;
 mod offer;
 mod role;
-mod round;
 mod search;
 
 use std::{any::TypeId, sync::Arc, time::Duration};

@@ -17,9 +17,9 @@ use actor_wire::{
 };
 
 use super::{
+    address_search::{AddressSearch, unanswered},
     offer::{self, LEAVE_SERVICE, LOOK_UP_SERVICE},
     role::Role,
-    round::{Round, unanswered},
 };
 use crate::node::{
     Inner, Link, Node,
@@ -113,7 +113,7 @@ impl Locator for Role {
 impl Role {
     /// Asks the former holder's node, and then all addresses. Returns `None` if the actor was not found this time.
     async fn find(&self) -> Result<Option<Holder>, SystemError> {
-        let Some(former) = lock(&self.holder).clone() else { return Round::new(self).run(0).await };
+        let Some(former) = lock(&self.holder).clone() else { return AddressSearch::new(self).run(0).await };
         let (is_lost, misses, cause) = {
             let mut queue = self.forwarder.queue();
             let cause = queue.cause.take().or_else(|| self.addresses.get(former.address).map(unanswered));
@@ -138,7 +138,7 @@ impl Role {
         if let Some(found) = self.reconnect(&former).await {
             return found.map(Some);
         }
-        Round::new(self).run(former.address + 1).await
+        AddressSearch::new(self).run(former.address + 1).await
     }
 
     /// Gives up the current holder: takes back the requests that have not left, and notes if its server shuts down.

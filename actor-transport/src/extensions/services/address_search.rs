@@ -32,7 +32,7 @@ use crate::{
 ///
 /// It tries each address once even if no request waits any more, so that the next one finds the actor. After that, it goes
 /// on for as long as requests wait.
-pub(super) struct Round<'a> {
+pub(super) struct AddressSearch<'a> {
     role: &'a Role,
     /// One more than the latest turn that has failed. The addresses up to that turn begin without further delay.
     failed: watch::Sender<u32>,
@@ -51,7 +51,7 @@ struct Miss {
     is_pending: bool,
 }
 
-impl<'a> Round<'a> {
+impl<'a> AddressSearch<'a> {
     pub(super) fn new(role: &'a Role) -> Self {
         let untried = AtomicUsize::new(role.addresses.len());
         Self { role, failed: watch::Sender::new(0), untried, causes: Mutex::default() }
