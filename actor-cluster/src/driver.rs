@@ -82,7 +82,8 @@ impl Driver {
         let registry = Arc::new(Shared::new(own.id()));
         let reconnect_period = times.reconnect_period;
         let is_first = host.discoveries().is_empty() && host.contacts().iter().all(|at| own.addresses().contains(at));
-        registry.catch_up_in_time(true, is_first);
+        let is_alone = true;
+        registry.catch_up_in_time(is_alone, is_first);
         host.lend(registry.clone());
         let reporter = registry.clone();
         host.report_problems(Box::new(move || reporter.with(|state| state.vacancies.values().cloned().collect())));
@@ -230,7 +231,9 @@ impl Driver {
 
     /// Sends a summary of the registry to some members, in turn.
     fn summarize(&mut self) {
-        self.registry.catch_up_in_time(self.members.is_empty(), false);
+        let is_alone = self.members.is_empty();
+        let is_first = false;
+        self.registry.catch_up_in_time(is_alone, is_first);
         let after = (Bound::Excluded(self.told), Bound::Unbounded);
         let turn = self.members.range(after).chain(&self.members).map(|(node, _)| *node).take(SUMMARIES);
         let turn: Vec<_> = turn.take(self.members.len()).collect();

@@ -260,7 +260,9 @@ impl Handshake {
         let answer = HelloConfig { expected: None, secret: None, ..self.own.clone() };
         let version = peer.versions.newest_in_common(VERSIONS).ok_or(HandshakeError::OutOfOrder)?;
         let agreed = Agreed::new(&self.own, &self.connection, *peer, version);
-        self.connection.loopback.take_if(|_| !agreed.is_loopback);
+        if !agreed.is_loopback {
+            self.connection.loopback = None;
+        }
         self.transmit = Some(write_hello(&answer, &self.connection).into());
         Ok(agreed)
     }
@@ -319,7 +321,8 @@ impl Handshake {
                 self.offer(peer, input)
             }
             HandshakeState::Answered if !matches!(greeting, Greeting::TokenQuestion(_)) => {
-                self.answered(greeting, Bytes::new(), true)
+                let proved = true;
+                self.answered(greeting, Bytes::new(), proved)
             }
             HandshakeState::Answered => Err(HandshakeError::Malformed { field: "kind" }),
             HandshakeState::Deciding(_) | HandshakeState::Asked(_) | HandshakeState::Over => {
@@ -352,7 +355,8 @@ impl Handshake {
                 Ok(None)
             }
             Greeting::Hello(hello) => {
-                self.check(true, &hello)?;
+                let dialing = true;
+                self.check(dialing, &hello)?;
                 let peer = hello.versions;
                 let version = peer.newest_in_common(VERSIONS).ok_or(HandshakeError::VersionUnsupported { peer })?;
                 Ok(Some(Progress::Accepted(Agreed::new(&self.own, &self.connection, *hello, version))))
@@ -422,7 +426,8 @@ impl Handshake {
 
     /// Checks the dialer's hello and offers the connection to the acceptor's owner.
     fn offer(&mut self, peer: Box<PeerHello>, rest: &BytesMut) -> Result<Option<Progress>, HandshakeError> {
-        self.check(false, &peer)?;
+        let dialing = false;
+        self.check(dialing, &peer)?;
         if !rest.is_empty() {
             return Err(HandshakeError::Early);
         }

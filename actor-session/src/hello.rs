@@ -443,7 +443,11 @@ impl Greeting {
             CHALLENGE => Self::Challenge { nonce: reader.array("nonce")?, proof: reader.array("proof")? },
             PROOF => Self::Proof(reader.array("proof")?),
             TOKEN_QUESTION => Self::TokenQuestion(reader.u64("tag")?),
-            TOKEN_ANSWER => Self::TokenAnswer(reader.end().is_err().then(|| SessionToken::read(reader)).transpose()?),
+            TOKEN_ANSWER => {
+                let has_token = reader.end().is_err();
+                let token = if has_token { Some(SessionToken::read(reader)?) } else { None };
+                Self::TokenAnswer(token)
+            }
             _ => return Err(Malformed("kind")),
         };
         reader.end().map(|()| greeting)

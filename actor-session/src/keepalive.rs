@@ -133,7 +133,9 @@ impl Keepalive {
     /// Moves the beginning of the silence, and of the round trip that is being measured.
     pub(crate) fn postpone(&mut self, postpone: impl Fn(&mut Instant)) {
         postpone(&mut self.heard);
-        self.timed.iter_mut().for_each(postpone);
+        if let Some(timed) = &mut self.timed {
+            postpone(timed);
+        }
     }
 
     /// Notes a ping. Returns `false` if the peer pings too often.
@@ -158,7 +160,7 @@ impl Keepalive {
 
     /// Returns when the ping was sent that the next pong answers, if that is certain.
     pub(crate) fn only_ping(&self) -> Option<Instant> {
-        self.timed.filter(|_| self.unanswered == 1)
+        if self.unanswered == 1 { self.timed } else { None }
     }
 
     pub(crate) fn unanswered(&self) -> u32 {

@@ -127,7 +127,8 @@ impl<S: SpawnSystem> Engine<S> {
             if let Err(error) = self.begin(&mut plan).await {
                 let reason = ExitReason::new(Exit::StartFailed, "it could not start").caused_by(error.reason());
                 self.finish(plan, reason).await;
-                return drop(report.send(Err(error)));
+                drop(report.send(Err(error)));
+                return;
             }
             let reason = match report.send(Ok(())) {
                 Ok(()) => self.run(P::ENDS_TOGETHER).await,
@@ -221,7 +222,8 @@ impl<S: SpawnSystem> Engine<S> {
     async fn next(&mut self) -> Event<S> {
         poll_fn(|cx| {
             if self.has_node_closed(cx) {
-                self.shared.ask_to_stop(true);
+                let at_once = true;
+                self.shared.ask_to_stop(at_once);
                 return Poll::Ready(Event::Command(Command::End));
             }
             // Handle ended children before commands, so that replies show the current state.
@@ -289,7 +291,10 @@ impl<S: SpawnSystem> Engine<S> {
                 AutoShutdown::AnySignificant => true,
                 AutoShutdown::AllSignificant => !self.has_significant_child(),
             };
-        ends.then(|| ExitReason::new(Exit::Shutdown, format_args!("its significant child `{name}` has ended")))
+        if !ends {
+            return None;
+        }
+        Some(ExitReason::new(Exit::Shutdown, format_args!("its significant child `{name}` has ended")))
     }
 
     /// Returns `true` if a significant child has not stopped. The search goes on where the last one has ended, so that it
@@ -431,7 +436,7 @@ impl<S: SpawnSystem> Engine<S> {
         let Some(entry) = self.entries.get(&key) else { return self.shared.shown.remove(key) };
         self.shared.shown.update(key, || {
             let ChildInfo { name, actor, state, restarts, last_exit, .. } = entry.info(key);
-            let actor = actor.filter(|_| state == ChildState::Running);
+            let actor = if state == ChildState::Running { actor } else { None };
             let state = state.to_string();
             (ChildReport { name, actor, state, restarts, last_exit, supervisor: None }, entry.driver.below())
         });
@@ -453,9 +458,13 @@ impl<S: SpawnSystem> Engine<S> {
         let mut running: Vec<_> = entries.filter(|entry| entry.state == ChildState::Running).collect();
         let Some(first) = running.first() else { return };
         let limit = shutdown.unwrap_or_else(|| first.driver.shutdown()).limit();
-        running.iter_mut().for_each(|entry| entry.state = ChildState::Stopped);
+        for entry in &mut running {
+            entry.state = ChildState::Stopped;
+        }
         if limit != Some(Duration::ZERO) && lifecycle.asked_to_stop() != Some(true) {
-            running.iter_mut().for_each(|entry| entry.driver.stop());
+            for entry in &mut running {
+                entry.driver.stop();
+            }
             if lifecycle.ends_in_time(system, limit, all_ended(&mut running)).await {
                 return;
             }
@@ -465,7 +474,9 @@ impl<S: SpawnSystem> Engine<S> {
             {
                 // A stuck method must not use up the time that a shutdown has for the hooks of the other children.
                 let mut in_hooks: Vec<_> = running.extract_if(.., |entry| entry.driver.may_be_in_hook()).collect();
-                running.iter_mut().for_each(|entry| entry.driver.kill());
+                for entry in &mut running {
+                    entry.driver.kill();
+                }
                 if !lifecycle.ends_in_time(system, Some(hook_time), all_ended(&mut in_hooks)).await {
                     running.append(&mut in_hooks);
                 }
@@ -515,8 +526,9 @@ impl<S: SpawnSystem> Engine<S> {
 
     pub(crate) fn named(&self, name: &str) -> Result<Key, ChildError> {
         let unnamed = || {
-            let key = name.parse().ok().filter(|_| self.factory.is_some())?;
-            self.entries.get(&key).filter(|entry| entry.name.is_none()).map(|_| key)
+            let key = name.parse().ok()?;
+            let is_unnamed = self.factory.is_some() && self.entries.get(&key).is_some_and(|entry| entry.name.is_none());
+            is_unnamed.then_some(key)
         };
         self.by_name.get(name).copied().or_else(unnamed).ok_or_else(|| ChildError::Unknown { name: name.into() })
     }

@@ -84,15 +84,21 @@ where
     }
 
     fn refuse_calls(&mut self) {
-        self.restartable.iter().for_each(RestartableActor::refuse_calls);
+        if let Some(actor) = &self.restartable {
+            actor.refuse_calls();
+        }
     }
 
     fn stop(&mut self) {
-        self.restartable.iter().for_each(RestartableActor::stop);
+        if let Some(actor) = &self.restartable {
+            actor.stop();
+        }
     }
 
     fn kill(&mut self) {
-        self.restartable.iter().for_each(RestartableActor::kill);
+        if let Some(actor) = &self.restartable {
+            actor.kill();
+        }
     }
 
     fn may_be_in_hook(&self) -> bool {

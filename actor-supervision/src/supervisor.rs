@@ -153,7 +153,8 @@ impl<S: SpawnSystem> Supervisor<S> {
     /// Stops the whole tree when this actor is stopped.
     #[on_stop]
     async fn end(&mut self) {
-        self.shared.ask_to_stop(false);
+        let at_once = false;
+        self.shared.ask_to_stop(at_once);
         self.shared.lifecycle.stopped().await;
     }
 }

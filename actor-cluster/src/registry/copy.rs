@@ -109,7 +109,8 @@ impl Copy {
             return Some(added);
         }
         if stretch.from.reached == 0 {
-            self.coming.insert(Box::default()).begin(stretch.from.as_of);
+            let coming = self.coming.insert(Box::default());
+            coming.begin(stretch.from.as_of);
         }
         let mut coming = self.coming.take().filter(|coming| coming.progress == stretch.from)?;
         coming.take(None, node, stretch);
@@ -178,7 +179,9 @@ impl Copy {
         if let Some(last) = stretches.last_mut() {
             last.asks = entries.peek().is_some();
             last.to.as_of = now.as_of;
-            last.to.reached = if last.asks { last.to.reached } else { now.reached };
+            if !last.asks {
+                last.to.reached = now.reached;
+            }
         }
         stretches.into_iter().map(|stretch| Packet::Since(node, stretch)).collect()
     }

@@ -221,10 +221,13 @@ impl Directory {
                 if !is_same && self.admit_comparison(now) {
                     answers.push(Packet::Compare(Box::new(self.hashes)));
                 }
-                self.has_elder |= age > self.age;
+                if age > self.age {
+                    self.has_elder = true;
+                }
                 // Of two nodes that have just started, the later one has to catch up with the earlier one.
                 let is_first = !self.has_elder && age.saturating_add(AGE_DIFFERENCE_MS) < self.age;
-                if !self.has_caught_up() && (is_first || is_same && age == CAUGHT_UP) {
+                let knows_all = is_same && age == CAUGHT_UP;
+                if !self.has_caught_up() && (is_first || knows_all) {
                     self.catch_up();
                 }
                 answers
@@ -290,7 +293,8 @@ impl Directory {
         let asks = stretch.asks;
         let Some(names) = copy.advance(&mut self.index, node, stretch) else { return Vec::new() };
         // The rest is on its way.
-        copy.asked = (!asks && !copy.is_complete()).then_some(now);
+        let is_rest_coming = !asks && !copy.is_complete();
+        copy.asked = is_rest_coming.then_some(now);
         self.rehash(node, former);
         self.yield_names(names);
         if asks { self.want(now, node) } else { Vec::new() }

@@ -304,10 +304,10 @@ impl Registry {
                 return Err(SystemError::UnknownActor { actor: id.to_string().into() });
             }
             // Claiming a name again has no further effect.
-            match state.directory.named(key).filter(|_| kind.is_name()) {
-                Some(holder) if holder == id => return Ok(()),
-                Some(_) => return Err(SystemError::NameTaken { name: key.into() }),
-                None => {}
+            if let Some(holder) = state.directory.named(key)
+                && kind.is_name()
+            {
+                return if holder == id { Ok(()) } else { Err(SystemError::NameTaken { name: key.into() }) };
             }
             if kind.is_name() && !state.directory.has_caught_up() {
                 entry.kind = Kind::ProvisionalName;

@@ -258,9 +258,12 @@ impl Lease {
         let claim = self.store.claim(self.owner, vec![StoreClaim { id: self.id.clone(), replaces }]);
         let remaining = self.until.map(|until| until.saturating_duration_since(asked)).filter(|time| !time.is_zero());
         let answer = timeout(remaining.unwrap_or(ANSWER_TIME_MAX).min(ANSWER_TIME_MAX), claim).await;
-        match answer.map_err(|_| StoreError::new("the store has not answered in time"))??.pop() {
+        let answer = answer.map_err(|_| StoreError::new("the store has not answered in time"))?;
+        match answer?.pop() {
             Some(Claimed::Won { epoch, .. }) => {
-                (self.latest, self.is_own, self.until) = (Some((epoch, asked)), true, Some(asked + RELIANCE));
+                self.latest = Some((epoch, asked));
+                self.is_own = true;
+                self.until = Some(asked + RELIANCE);
                 self.set_rival(None);
             }
             Some(Claimed::Held { epoch, owner }) => {
@@ -289,7 +292,10 @@ impl Lease {
     /// Gives the name up, so that others can have it at once.
     async fn release(&mut self) {
         self.until = None;
-        if let Some((epoch, _)) = self.latest.filter(|_| std::mem::take(&mut self.is_own)) {
+        if let Some((epoch, _)) = self.latest
+            && self.is_own
+        {
+            self.is_own = false;
             // If this fails, others take it over later.
             let _ = timeout(ANSWER_TIME_MAX, self.store.release(vec![(self.id.clone(), epoch)])).await;
         }

@@ -218,14 +218,19 @@ impl Shared {
         is_member: impl Fn(NodeId) -> bool,
     ) -> Vec<Outgoing> {
         if matches!(packet, Packet::Ask { .. } | Packet::Vote { .. } | Packet::Return { .. }) {
-            let answer = is_member(from).then(|| self.lock().elections.receive(now_and_load.0, from, packet));
-            return answer.flatten().map(|answer| Outgoing::To(from, answer)).into_iter().collect();
+            if !is_member(from) {
+                return Vec::new();
+            }
+            let answer = self.lock().elections.receive(now_and_load.0, from, packet);
+            return answer.map(|answer| Outgoing::To(from, answer)).into_iter().collect();
         }
         let mut is_news = matches!(packet, Packet::Changes { .. } | Packet::Since(..));
         let mut state = self.lock();
         let had_caught_up = state.grow(now_and_load.0);
         let answers = state.directory.receive(from, packet, now_and_load, is_member);
-        is_news |= state.directory.has_caught_up() != had_caught_up;
+        if state.directory.has_caught_up() != had_caught_up {
+            is_news = true;
+        }
         drop(state);
         if is_news {
             self.changed();

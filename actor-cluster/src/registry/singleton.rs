@@ -244,7 +244,10 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         let shared = self.registry.shared();
         // `make` is application code. It may panic, or take so long that this member is no longer the holder.
         let is_holder = || shared.with(|state| state.elections.is_holder(now(), &self.name));
-        let made = catch_panic(|| Some((self.make)()).filter(|_| is_holder()));
+        let made = catch_panic(|| {
+            let actor = (self.make)();
+            if is_holder() { Some(actor) } else { None }
+        });
         if made.is_err() {
             vacancy.make_panicked();
         }

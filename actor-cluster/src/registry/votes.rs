@@ -82,11 +82,13 @@ impl Elections {
     pub(crate) fn withdraw(&mut self, now: Instant, name: &str) {
         let Some(candidate) = self.candidates.remove(name) else { return };
         let at = since(self.started, now);
-        self.voter.returned(now, name, self.own, (at, false));
-        let packet = |is_vacant| Packet::Return { name: name.into(), at, is_vacant };
-        self.outgoing.push(Outgoing::ToAll(packet(false)));
+        let is_vacant = false;
+        self.voter.returned(now, name, self.own, at, is_vacant);
+        self.outgoing.push(Outgoing::ToAll(Packet::Return { name: name.into(), at, is_vacant }));
         if candidate.is_holder(now) {
-            self.outgoing.extend(candidate.abstained.iter().map(|node| Outgoing::To(*node, packet(true))));
+            for node in &candidate.abstained {
+                self.outgoing.push(Outgoing::To(*node, Packet::Return { name: name.into(), at, is_vacant: true }));
+            }
         }
     }
 
@@ -112,7 +114,7 @@ impl Elections {
                 None
             }
             Packet::Return { name, at, is_vacant } => {
-                self.voter.returned(now, &name, from, (at, is_vacant));
+                self.voter.returned(now, &name, from, at, is_vacant);
                 None
             }
             _ => None,
@@ -154,7 +156,7 @@ impl Voter {
     ///
     /// With `is_vacant`, the candidate also reports that it was the holder until then, and that this member had
     /// abstained.
-    fn returned(&mut self, now: Instant, name: &str, candidate: NodeId, (at, is_vacant): (u64, bool)) {
+    fn returned(&mut self, now: Instant, name: &str, candidate: NodeId, at: u64, is_vacant: bool) {
         let is_returned = self.votes.get(name).map(|given| given.candidate == candidate && given.at < at);
         if is_returned.unwrap_or(is_vacant) {
             self.give(now, name, Vote { candidate, at, until: now });
@@ -228,7 +230,9 @@ impl Candidate {
             Answer::Yes => {
                 self.rely_on(voter, asked + RELIANCE);
                 self.abstained.remove(&voter);
-                self.has_won |= self.has_majority(now);
+                if self.has_majority(now) {
+                    self.has_won = true;
+                }
             }
             Answer::Abstained => {
                 self.abstained.insert(voter);

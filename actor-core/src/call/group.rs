@@ -62,7 +62,7 @@ impl<A: ?Sized + Callable> Group<A> {
     /// # Errors
     /// [`SystemError::UnknownActor`] if the actor has ended; [`SystemError::Overloaded`] beyond 65,536 members.
     pub fn join(&self, actor: &ActorRef<A>) -> Result<(), SystemError> {
-        let mut ended = (!actor.is_local()).then(|| actor.terminated());
+        let mut ended = if actor.is_local() { None } else { Some(actor.terminated()) };
         if has_ended(actor, &mut ended) {
             return Err(SystemError::UnknownActor { actor: actor.id().to_string().into() });
         }

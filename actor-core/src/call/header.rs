@@ -67,7 +67,9 @@ impl Header {
     /// Reads or changes the rare fields.
     pub fn with_rare<R>(&mut self, change: impl FnOnce(&mut RareFields) -> R) -> R {
         let result = change(Arc::make_mut(self.rare.get_or_insert_default()));
-        self.rare.take_if(|rare| rare.is_empty());
+        if self.rare.as_ref().is_some_and(|rare| rare.is_empty()) {
+            self.rare = None;
+        }
         result
     }
 
@@ -75,7 +77,11 @@ impl Header {
     #[inline]
     pub(crate) fn arrive(&mut self) {
         if self.rare.is_some() {
-            self.with_rare(|rare| (rare.credential, rare.once, rare.is_json) = (None, None, false));
+            self.with_rare(|rare| {
+                rare.credential = None;
+                rare.once = None;
+                rare.is_json = false;
+            });
         }
     }
 
@@ -126,7 +132,7 @@ impl Header {
         correct(&mut links, &mut rare);
         let peer = self.parent.as_ref().and_then(CallScope::peer).cloned();
         self.parent = CallScope::from_links(links, peer).or(self.parent.take());
-        self.rare = (!rare.is_empty()).then(|| Arc::new(rare));
+        self.rare = if rare.is_empty() { None } else { Some(Arc::new(rare)) };
         Ok(())
     }
 }

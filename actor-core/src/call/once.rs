@@ -246,7 +246,11 @@ impl OnceReply {
     /// Returns the result as the sender of a post keeps it, and the types of its method.
     pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
         let lost = |error| Self::lost(&failure_in_words(&error));
-        let result = self.result().filter(|_| self.wants_result)?.unwrap_or_else(lost);
+        let result = self.result()?;
+        if !self.wants_result {
+            return None;
+        }
+        let result = result.unwrap_or_else(lost);
         Some((result, self.types()?))
     }
 
@@ -394,7 +398,8 @@ impl OnceReply {
         let method = lock(&self.state).method;
         let on_repeat = lock(&self.state).on_repeat.take();
         let (Some(method), Some(on_repeat)) = (method, on_repeat) else { return Ok(()) };
-        let copy = Self::of_post(None, false, drop);
+        let wants_result = false;
+        let copy = Self::of_post(None, wants_result, drop);
         copy.on_repeat(on_repeat);
         // A result that this node cannot read may still be of use to the caller.
         drop(copy.record_again(method, result.clone(), context));

@@ -198,9 +198,10 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         };
         // Only a node knows its connections. Any other system watches again after each loss.
         let is_connected = remote.system.internals().map_or(Some(true), |node| node.is_connected_to(&remote.id));
-        let Some(is_connected) = is_connected.filter(|_| remote.home.is_none()) else {
+        let Some(is_connected) = is_connected else { return true };
+        if remote.home.is_some() {
             return true;
-        };
+        }
         let mut watch = lock(&remote.notes.get_or_init(Arc::default).watch);
         let end = now_or_never(unconstrained(watch.get_or_insert_with(|| this.terminated())));
         let is_back = is_connected && matches!(end, Some(Terminated::NodeLost(_)));

@@ -324,7 +324,9 @@ impl CallScope {
 
     fn waiting_parent(&self) -> Option<&Self> {
         let original = self.0.original.as_ref().unwrap_or(self);
-        self.parent().filter(|_| !original.0.given_up.get().is_some_and(CancelToken::is_cancelled))
+        let parent = self.parent()?;
+        let has_given_up = original.0.given_up.get().is_some_and(CancelToken::is_cancelled);
+        if has_given_up { None } else { Some(parent) }
     }
 }
 

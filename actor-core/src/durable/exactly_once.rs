@@ -427,7 +427,10 @@ struct UnansweredCall<S: ActorSystem> {
 impl<S: ActorSystem> UnansweredCall<S> {
     fn new(system: &S, target: &S::ActorId, given: Option<OnceId>) -> Self {
         let caller = system.mint_call_id();
-        let ticket = system.once_numbers().filter(|_| given.is_none()).map(|numbers| numbers.begin(target, caller));
+        let ticket = match system.once_numbers() {
+            Some(numbers) if given.is_none() => Some(numbers.begin(target, caller)),
+            _ => None,
+        };
         Self { system: system.clone(), ticket, own: given.unwrap_or(OnceId { caller, number: 1, oldest: 1 }) }
     }
 

@@ -42,8 +42,10 @@ impl<A: ?Sized + Callable> Context<A> {
     /// shares everything else.
     pub(crate) fn for_call(&self, scope: Option<CallScope>) -> Self {
         let mut context = Self::new(self.system.clone(), self.id.clone(), self.me.clone());
-        (context.scope, context.shared) = (scope, OnceLock::from(self.shared().clone()));
-        (context.is_own, context.can_move) = (false, self.can_move);
+        context.scope = scope;
+        context.shared = OnceLock::from(self.shared().clone());
+        context.is_own = false;
+        context.can_move = self.can_move;
         context
     }
 
@@ -288,7 +290,9 @@ impl<S: ActorSystem> SharedContext<S> {
 
     fn cancel_tasks(&self) {
         let tokens = lock(&self.tokens).take();
-        tokens.iter().flatten().for_each(CancelToken::cancel);
+        for token in tokens.iter().flatten() {
+            token.cancel();
+        }
     }
 
     pub(crate) fn note_exit(&self, reason: ExitReason) {

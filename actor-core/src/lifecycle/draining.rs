@@ -2,7 +2,6 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    mem,
     sync::{Arc, Mutex},
     time::Duration,
 };
@@ -70,7 +69,11 @@ impl<S: ActorSystem> AnyLocal<S> {
             return self.stop();
         }
         let me = self.downgrade();
-        self.mark(move || me.upgrade().iter().for_each(Self::stop));
+        self.mark(move || {
+            if let Some(me) = me.upgrade() {
+                me.stop();
+            }
+        });
     }
 
     /// Waits until a stored actor that was asked to stop has been unloaded. Does not load it again.
@@ -110,7 +113,10 @@ impl<S: ActorSystem> AnyLocal<S> {
 
     /// Returns what is set when the calls and messages that the actor has accepted so far have run.
     pub(crate) fn passed(&self) -> Option<Arc<Latch>> {
-        let passed = self.has_work().then(Arc::<Latch>::default)?;
+        if !self.has_work() {
+            return None;
+        }
+        let passed = Arc::<Latch>::default();
         let reached = passed.clone();
         self.mark(move || reached.set());
         Some(passed)
@@ -146,7 +152,10 @@ impl<S: ActorSystem> Drain<S> {
         let quick_until = after(QUICK_TIME);
         let mut was_quiet = false;
         let passes_max = if self.has_given_up { LATER_PASSES_MAX } else { QUICK_PASSES_MAX };
-        for _ in (0..passes_max).take_while(|pass| *pass < PASSES_MAX || now() < quick_until) {
+        for pass in 0..passes_max {
+            if pass >= PASSES_MAX && now() >= quick_until {
+                break;
+            }
             let mut marks = Vec::new();
             for actor in actors().into_iter().filter(|actor| !actor.is_stored()) {
                 marks.extend(actor.passed());
@@ -157,9 +166,10 @@ impl<S: ActorSystem> Drain<S> {
             marks.extend(pool.and_then(|pool| pool.delegated.cohort.close()));
             // A message may have gone from an actor that was not looked at yet to one that was.
             let is_quiet = marks.is_empty() && pool.is_none_or(|pool| pool.is_idle());
-            if mem::replace(&mut was_quiet, is_quiet) && is_quiet {
+            if was_quiet && is_quiet {
                 return;
             }
+            was_quiet = is_quiet;
             for mark in &marks {
                 mark.wait().await;
             }
@@ -194,10 +204,14 @@ pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec
     let (later, roots): (Vec<_>, Vec<_>) = actors.iter().cloned().partition(|actor| children.contains(&actor.0.id));
     let families = Arc::new(Mutex::new(families));
     for root in &roots {
-        stop_children_later(&families, &root.0.id, false);
+        let follows_hook = false;
+        stop_children_later(&families, &root.0.id, follows_hook);
     }
     let stopped = [roots, later].map(|actors| Vec::from_iter(actors.into_iter().filter(is_stopped_by_system)));
-    stopped[0].iter().for_each(AnyLocal::stop);
+    let [stopped_at_once, _] = &stopped;
+    for actor in stopped_at_once {
+        actor.stop();
+    }
     stopped
 }
 

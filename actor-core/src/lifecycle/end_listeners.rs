@@ -149,7 +149,9 @@ impl<S: ActorSystem> EndListeners<S> {
             return Err(end.clone());
         }
         // There must be no new clients once the clients have been asked to stop.
-        kind.client &= !link_state.links.asked_clients;
+        if link_state.links.asked_clients {
+            kind.client = false;
+        }
         Ok(if kind == LinkKind::default() { Added::Known } else { link_state.links.add(from, peer, kind, limit) })
     }
 
@@ -183,8 +185,10 @@ impl<S: ActorSystem> EndListeners<S> {
 impl<S: ActorSystem> Links<S> {
     /// Returns the exit reason if something outside the actor has ended it.
     pub(crate) fn outside_reason(&self) -> Option<ExitReason> {
-        let killed = || (!self.kills.is_empty()).then(|| ExitReason::new(Exit::Killed, "it was killed"));
-        self.asked.clone().or_else(killed)
+        if self.asked.is_none() && !self.kills.is_empty() {
+            return Some(ExitReason::new(Exit::Killed, "it was killed"));
+        }
+        self.asked.clone()
     }
 
     pub(super) fn add(&mut self, id: S::ActorId, peer: LinkedActor<S>, kind: LinkKind, limit: u32) -> Added {
@@ -205,7 +209,7 @@ impl<S: ActorSystem> Links<S> {
 
     /// Returns the waker to wake if the last client is gone.
     pub(crate) fn drained(&mut self) -> Option<Waker> {
-        self.drained.take_if(|_| !self.entries.values().any(|entry| entry.kind.client))
+        if self.drained.is_some() && !self.has_clients() { self.drained.take() } else { None }
     }
 
     pub(super) fn clients(&self) -> Vec<(S::ActorId, LinkedActor<S>)> {

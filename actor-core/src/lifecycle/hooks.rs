@@ -146,9 +146,10 @@ pub(crate) async fn stop<S: ActorSystem>(
     if has_to_begin {
         state.shared().stop_hook.get_or_init(|| ());
     }
-    let Some(on_stop) = actor_type.on_stop.filter(|_| has_to_begin || reason.exit() != Exit::StartFailed) else {
+    let Some(on_stop) = actor_type.on_stop else { return };
+    if !has_to_begin && reason.exit() == Exit::StartFailed {
         return;
-    };
+    }
     let mut hook = on_stop(&mut *state.actor, &reason);
     // Lets a parent that waits for this actor see what blocks the hook. The clone has to share the listeners.
     actor.listeners();

@@ -153,7 +153,10 @@ impl<S: ActorSystem> ActorCell<S> {
         let added = self.listeners().link_state().links.add(id.clone(), peer.clone(), kind, limit);
         match added {
             Added::Full => return self.refuse_link(&id, kind, self.too_many()),
-            Added::First => self.watch_if_elsewhere(id.clone(), peer.clone(), false),
+            Added::First => {
+                let asked_for_it = false;
+                self.watch_if_elsewhere(id.clone(), peer.clone(), asked_for_it);
+            }
             // The signal is sent all the same: the peer may have removed the link meanwhile.
             Added::Known => {}
         }
@@ -177,7 +180,10 @@ impl<S: ActorSystem> ActorCell<S> {
         };
         let peer = LinkedActor::new(local, &self.system);
         match self.listeners().admit(from.clone(), peer.clone(), kind, self.system.settings().links_max) {
-            Ok(Added::First) => self.watch_if_elsewhere(from, peer, true),
+            Ok(Added::First) => {
+                let asked_for_it = true;
+                self.watch_if_elsewhere(from, peer, asked_for_it);
+            }
             Ok(Added::Known) => {}
             Ok(Added::Full) => self.signal(&from, &peer, None, LinkSignal::Ended(self.too_many())),
             Err(end) => self.signal(&from, &peer, None, LinkSignal::Ended(end.reason)),
@@ -242,9 +248,10 @@ impl<S: ActorSystem> ActorCell<S> {
         if clients.is_empty() {
             return false;
         }
-        if mem::replace(&mut link_state.links.asked_clients, true) {
+        if link_state.links.asked_clients {
             return true;
         }
+        link_state.links.asked_clients = true;
         drop(link_state);
         let Some(me) = self.me.upgrade() else { return false };
         let listeners = listeners.clone();

@@ -191,7 +191,8 @@ where
     pub async fn restart_pool(&mut self, factory: &WorkerFactory<A>) -> Result<(), FailureOf<A>> {
         self.until_vacant().await?;
         self.restart_state.occupy();
-        factory.occupy(&self.cell, Some(self.gate.insert(StartGate::opened()).clone()));
+        let gate = self.gate.insert(StartGate::opened()).clone();
+        factory.occupy(&self.cell, Some(gate));
         self.until_open().await
     }
 
@@ -311,7 +312,9 @@ where
             return self.kill();
         }
         self.cell.stop();
-        self.gate.iter().for_each(|gate| gate.open());
+        if let Some(gate) = &self.gate {
+            gate.open();
+        }
     }
 
     /// Asks the actor to stop in order, with `reason` as its exit reason. Linked actors receive this reason.
@@ -331,7 +334,8 @@ where
 
     /// Queues the job that starts the first state, and holds it back.
     fn held(mut self) -> Self {
-        self.cell.notify(self.gate.insert(Arc::default()).clone().job::<A>());
+        let gate = self.gate.insert(Arc::default()).clone();
+        self.cell.notify(gate.job::<A>());
         self
     }
 

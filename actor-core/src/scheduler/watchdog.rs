@@ -105,7 +105,10 @@ pub fn watch(system: Weak<dyn Watched>, runtimes: &[&Handle], each_look: Option<
         // The clock has stood still.
         expire_coarse_clock();
         match thread::Builder::new().name("node watchdog".into()).spawn(run) {
-            Ok(thread) => (watchdog.thread, watchdog.is_waiting) = (Some(thread), true),
+            Ok(thread) => {
+                watchdog.thread = Some(thread);
+                watchdog.is_waiting = true;
+            }
             Err(error) => tracing::warn!(%error, "no watchdog thread: a method that blocks can hold up a connection"),
         }
     }
@@ -153,7 +156,8 @@ impl Watchdog {
     /// Locks the watchdog, unless this thread was dismissed.
     fn of_this_thread() -> Option<MutexGuard<'static, Self>> {
         let watchdog = lock(&WATCHDOG);
-        watchdog.thread.as_ref().is_some_and(|own| own.thread().id() == thread::current().id()).then_some(watchdog)
+        let is_this_thread = watchdog.thread.as_ref().is_some_and(|own| own.thread().id() == thread::current().id());
+        if is_this_thread { Some(watchdog) } else { None }
     }
 }
 
@@ -196,9 +200,13 @@ fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
         systems.push((system.clone(), has_workers));
         for runtime in runtimes {
             let look = runtime.look();
-            is_busy |= look.is_busy;
+            if look.is_busy {
+                is_busy = true;
+            }
             // A runtime without workers also looks busy while the program does not drive it.
-            is_needed |= look.is_busy && has_workers;
+            if look.is_busy && has_workers {
+                is_needed = true;
+            }
             if look.has_stalled {
                 stalled.push((system.clone(), runtime.handle.clone(), look.has_spare));
             }
@@ -215,8 +223,12 @@ fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
         for (system, has_workers) in systems {
             let Some(system) = system.upgrade() else { continue };
             let found = system.look(has_workers);
-            is_busy |= found.is_busy;
-            is_needed |= found.is_busy || found.is_needed;
+            if found.is_busy {
+                is_busy = true;
+            }
+            if found.is_busy || found.is_needed {
+                is_needed = true;
+            }
             if let Some(time) = found.next_deadline {
                 rest = rest.min(time.saturating_sub(DEADLINE_LEAD));
             }
@@ -227,10 +239,13 @@ fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
             }
         }
     });
-    match (is_needed || rest.is_zero() || has_looked.is_err(), is_busy) {
-        (false, _) => Activity::None(rest),
-        (true, false) => Activity::Waiting,
-        (true, true) => Activity::Busy,
+    let may_sleep = !is_needed && !rest.is_zero() && has_looked.is_ok();
+    if may_sleep {
+        Activity::None(rest)
+    } else if is_busy {
+        Activity::Busy
+    } else {
+        Activity::Waiting
     }
 }
 
@@ -246,9 +261,14 @@ impl WatchedRuntime {
             let progress = (metrics.worker_park_unpark_count(worker), metrics.worker_total_busy_duration(worker));
             let is_awake = progress.0.is_multiple_of(2);
             let is_stalled = before.replace(progress) == Some(progress) && is_awake;
-            look.is_busy |= is_awake;
-            look.has_stalled |= is_stalled;
-            look.has_spare |= !is_stalled;
+            if is_awake {
+                look.is_busy = true;
+            }
+            if is_stalled {
+                look.has_stalled = true;
+            } else {
+                look.has_spare = true;
+            }
         }
         look
     }

@@ -208,7 +208,8 @@ impl Session {
         let too_many = self.too_many_streams();
         for sending in self.streams.sending.values_mut() {
             let begun = OutgoingStream::new(now, &limits);
-            (sending.count, sending.bytes) = (begun.count, begun.bytes);
+            sending.count = begun.count;
+            sending.bytes = begun.bytes;
             self.wakers.extend(sending.waker.take());
         }
         let beyond: Vec<_> = self.streams.sending.keys().copied().skip(limits.streams_max as usize).collect();
@@ -293,7 +294,8 @@ impl Session {
         self.is_partial = false;
         receiving.latest = now;
         if let Some(body) = assembly.finish() {
-            let (ItemsHead { count, needs_credit, .. }, _counted) = (head, self.buffered.count(body.len() as u64));
+            let ItemsHead { count, needs_credit, .. } = head;
+            let _counted = self.buffered.count(body.len() as u64);
             receiving.batches.push_back((InboundItems { count, body, needs_credit, _counted }, cost));
             self.wakers.extend(receiving.waker.take());
         }
@@ -308,9 +310,10 @@ impl Session {
         };
         self.find_stream(now, stream)?;
         let Some(receiving) = self.streams.receiving.get_mut(&stream) else { return Ok(()) };
-        if receiving.partial.is_some() || std::mem::replace(&mut receiving.has_end_arrived, true) {
+        if receiving.partial.is_some() || receiving.has_end_arrived {
             return self.anomaly("an unexpected end of a stream");
         }
+        receiving.has_end_arrived = true;
         receiving.latest = now;
         if !receiving.has_reader {
             self.streams.forget(stream, &self.agreed);
@@ -335,7 +338,8 @@ impl Session {
         }
         sending.latest = now;
         self.wakers.extend(sending.waker.take());
-        if std::mem::replace(&mut sending.is_read, true) && count == 0 && bytes == 0 {
+        let was_read = std::mem::replace(&mut sending.is_read, true);
+        if was_read && count == 0 && bytes == 0 {
             return self.anomaly("credit for nothing");
         }
         Ok(())
@@ -460,7 +464,8 @@ impl Session {
         receiving.clear();
         receiving.end = Some(Err(error));
         self.wakers.extend(receiving.waker.take());
-        if !std::mem::replace(&mut receiving.is_close_sent, true) {
+        if !receiving.is_close_sent {
+            receiving.is_close_sent = true;
             self.wire.main.output.frame(&Frame::ItemsClose { stream });
         }
     }
@@ -481,7 +486,9 @@ impl Session {
     }
 
     fn check_streams_by(&mut self, at: Instant) {
-        self.timeout_moved |= keep_earlier(&mut self.streams.check_at, at);
+        if keep_earlier(&mut self.streams.check_at, at) {
+            self.timeout_moved = true;
+        }
     }
 
     fn too_many_streams(&self) -> SystemError {

@@ -75,7 +75,9 @@ impl Session {
     #[doc(hidden)]
     pub fn note_endless(&mut self, stream: u64, has_items: bool) {
         let Some(sending) = self.streams.sending.get_mut(&stream) else { return };
-        sending.is_behind &= has_items;
+        if !has_items {
+            sending.is_behind = false;
+        }
         let was_known = std::mem::replace(&mut sending.is_endless, true);
         // The peer may pass the stream on, and would then wait for its end in a shutdown.
         if !was_known && sending.is_announced && !sending.is_over() && self.lacking & feature::ENDLESS == 0 {

@@ -292,7 +292,8 @@ impl Session {
         self.casts_out = CreditOut::new(limits.casts_in_flight_max.into());
         self.casts_in = CreditIn::new(limits.casts_in_flight_max.into(), 1);
         let credit = Load { casts: limits.casts_in_flight_max.into(), bytes: window };
-        self.backlogs = (agreed.features() & feature::PAUSE != 0).then(|| Backlogs::new(credit));
+        let can_pause = agreed.features() & feature::PAUSE != 0;
+        self.backlogs = if can_pause { Some(Backlogs::new(credit)) } else { None };
         self.agreed = limits;
         self.lacking = !agreed.features();
         self.peer = Some(Box::new(agreed.into_peer()));

@@ -55,7 +55,9 @@ impl Session {
         bulk: Option<usize>,
         input: &mut BytesMut,
     ) -> Result<bool, CloseReason> {
-        if let Some(reason) = self.failed.as_ref().filter(|_| !self.has_left()) {
+        if let Some(reason) = &self.failed
+            && !self.has_left()
+        {
             input.clear();
             return Err(reason.clone());
         }
@@ -67,7 +69,9 @@ impl Session {
         let mut minor = 0_usize;
         let mut has_more = false;
         let mut is_enough = |body: &[u8]| {
-            minor = minor.saturating_add(usize::from(Frame::is_minor(body)));
+            if Frame::is_minor(body) {
+                minor = minor.saturating_add(1);
+            }
             has_more = minor > MINOR_FRAMES_MAX;
             has_more
         };
@@ -112,9 +116,15 @@ impl Session {
         let is_keepalive =
             |frame: &[u8]| frame.first() == Some(&1) && frame.last().is_some_and(|kind| Frame::is_keepalive(*kind));
         let is_quiet = batch.len() <= length.saturating_mul(2) && batch.chunks(length).all(is_keepalive);
-        self.timeout_moved |= self.keepalive.as_mut().is_some_and(|keepalive| keepalive.read(is_quiet));
+        if let Some(keepalive) = &mut self.keepalive
+            && keepalive.read(is_quiet)
+        {
+            self.timeout_moved = true;
+        }
         if is_quiet {
-            self.wire.iter_mut().for_each(|stream| stream.output.shrink());
+            for stream in self.wire.iter_mut() {
+                stream.output.shrink();
+            }
         }
     }
 
@@ -128,7 +138,8 @@ impl Session {
             if let Some((id, request)) = Frame::parse_call(body) {
                 self.receive_call(now, bulk, id, &request, batch)?;
             } else if let Some((id, payload)) = Frame::parse_result(body) {
-                self.receive_reply(now, id, false, None, payload, &mut replies)?;
+                let thrown = false;
+                self.receive_reply(now, id, thrown, None, payload, &mut replies)?;
             } else {
                 self.receive_frame(now, bulk, body, batch, &mut replies)?;
             }
@@ -155,7 +166,9 @@ impl Session {
         batch: &Bytes,
         replies: &mut ReplyBytes<'_>,
     ) -> Result<(), CloseReason> {
-        if let Some(pause) = Pause::parse(body).filter(|_| self.backlogs.is_some()) {
+        if let Some(pause) = Pause::parse(body)
+            && self.backlogs.is_some()
+        {
             return self.receive_pause(pause?);
         }
         match Frame::parse(body)? {
@@ -266,14 +279,14 @@ impl Session {
         if bytes == 0 {
             return self.anomaly("an empty report of arrival");
         }
-        let mut was_sent = self.window_out.arrive(now, bytes);
+        let fits_window = self.window_out.arrive(now, bytes);
         self.requests_out.cover(self.window_out.credit_needed());
         self.replies_out.cover(self.window_out.credit_needed());
-        match stream.checked_sub(1) {
-            None => was_sent &= self.wire.bulk.is_empty(),
-            Some(stream) => was_sent &= self.bulk_arrived(stream as usize, bytes),
-        }
-        if was_sent { Ok(()) } else { Err(CloseReason::CreditOverflow { of: "bytes of chunks" }) }
+        let fits_stream = match stream.checked_sub(1) {
+            None => self.wire.bulk.is_empty(),
+            Some(stream) => self.bulk_arrived(stream as usize, bytes),
+        };
+        if fits_window && fits_stream { Ok(()) } else { Err(CloseReason::CreditOverflow { of: "bytes of chunks" }) }
     }
 
     fn receive_method(&mut self, on: ByteStreamId, index: u32, method: MethodKey<'_>) -> Result<(), CloseReason> {

@@ -64,7 +64,11 @@ impl Session {
     #[doc(hidden)]
     #[inline]
     pub fn end_rest(&mut self) {
-        self.timeout_moved |= self.keepalive.as_mut().is_some_and(Keepalive::end_rest);
+        if let Some(keepalive) = &mut self.keepalive
+            && keepalive.end_rest()
+        {
+            self.timeout_moved = true;
+        }
     }
 
     /// Ends calls whose deadline has passed, and pings a silent peer.
@@ -137,24 +141,40 @@ impl Session {
     /// calls stay, because callers have chosen them.
     #[doc(hidden)]
     pub fn excuse_absence(&mut self, now: Instant) {
-        let Some(planned) = self.turn_planned.take_if(|planned| now > later(*planned, LATE)) else { return };
+        let Some(planned) = self.turn_planned else { return };
+        if now <= later(planned, LATE) {
+            return;
+        }
+        self.turn_planned = None;
         let absence = now.saturating_duration_since(planned);
         let postpone = |since: &mut Instant| *since = later(*since, absence).min(now);
-        self.keepalive.iter_mut().for_each(|keepalive| keepalive.postpone(postpone));
+        if let Some(keepalive) = &mut self.keepalive {
+            keepalive.postpone(postpone);
+        }
         let calls = self.inbound.assemblies_mut();
         let casts =
             self.wire.iter_mut().flat_map(|stream| &mut stream.partial_casts).flatten().map(|cast| &mut cast.assembly);
-        calls.chain(casts).map(Assembly::latest_mut).for_each(postpone);
-        self.streams.sending.values_mut().map(|stream| &mut stream.latest).for_each(postpone);
-        self.streams.receiving.values_mut().map(|stream| &mut stream.latest).for_each(postpone);
+        for latest in calls.chain(casts).map(Assembly::latest_mut) {
+            postpone(latest);
+        }
+        for stream in self.streams.sending.values_mut() {
+            postpone(&mut stream.latest);
+        }
+        for stream in self.streams.receiving.values_mut() {
+            postpone(&mut stream.latest);
+        }
         let others = [self.window_out.still_since_mut(), self.answers_wait_since.as_mut(), self.schema_asked.as_mut()];
-        others.into_iter().flatten().for_each(postpone);
+        for since in others.into_iter().flatten() {
+            postpone(since);
+        }
     }
 
     /// Notes that the owner is busy with data of the peer. The peer is not silent, but is not being listened to.
     #[doc(hidden)]
     pub fn excuse_silence(&mut self, now: Instant) {
-        self.keepalive.iter_mut().for_each(|keepalive| keepalive.heard(now));
+        if let Some(keepalive) = &mut self.keepalive {
+            keepalive.heard(now);
+        }
     }
 
     fn end_overdue(&mut self, key: CallKey) {

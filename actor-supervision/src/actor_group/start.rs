@@ -113,7 +113,9 @@ impl<S: SpawnSystem> Plan<S> for AllOrNothing<S> {
     fn has_started(&mut self, engine: &mut Engine<S>) {
         self.has_started = true;
         self.notify(&engine.system, &NoticeKind::Registered);
-        engine.entries.values_mut().for_each(|entry| entry.driver.open());
+        for entry in engine.entries.values_mut() {
+            entry.driver.open();
+        }
     }
 
     async fn stop(mut self, engine: &mut Engine<S>, reason: &ExitReason) {
