@@ -104,7 +104,7 @@ impl Copy {
         }
         if stretch.from == self.progress {
             let added = names(stretch.added.iter().map(|(_, entry)| entry));
-            self.take(Some(index), node, stretch);
+            self.apply_stretch(Some(index), node, stretch);
             self.coming = None;
             return Some(added);
         }
@@ -113,7 +113,7 @@ impl Copy {
             coming.begin(stretch.from.as_of);
         }
         let mut coming = self.coming.take().filter(|coming| coming.progress == stretch.from)?;
-        coming.take(None, node, stretch);
+        coming.apply_stretch(None, node, stretch);
         if !coming.progress.is_complete() {
             self.coming = Some(coming);
             return Some(Vec::new());
@@ -122,10 +122,10 @@ impl Copy {
             return Some(Vec::new());
         }
         for entry in self.entries.values() {
-            take(index, node, entry);
+            remove_from_index(index, node, entry);
         }
         for entry in coming.entries.values() {
-            put(index, node, entry);
+            add_to_index(index, node, entry);
         }
         *self = Self { load: self.load, asked: self.asked, ..*coming };
         Some(names(self.entries.values()))
@@ -189,7 +189,7 @@ impl Copy {
     /// Removes all entries from the index.
     pub(super) fn clear(&mut self, index: &mut Index, node: NodeId) {
         for entry in std::mem::take(&mut self.entries).into_values() {
-            take(index, node, &entry);
+            remove_from_index(index, node, &entry);
         }
     }
 
@@ -212,7 +212,7 @@ impl Copy {
         self.remembered_since = as_of;
     }
 
-    fn take(&mut self, mut index: Option<&mut Index>, node: NodeId, stretch: Stretch) {
+    fn apply_stretch(&mut self, mut index: Option<&mut Index>, node: NodeId, stretch: Stretch) {
         for removed in stretch.removed {
             self.remove(index.as_deref_mut(), node, removed);
         }
@@ -228,14 +228,14 @@ impl Copy {
             return;
         }
         if let Some(index) = index {
-            put(index, node, &entry);
+            add_to_index(index, node, &entry);
         }
         self.entries.insert(number, entry);
     }
 
     fn remove(&mut self, index: Option<&mut Index>, node: NodeId, (version, number): (u64, u64)) {
         if let (Some(entry), Some(index)) = (self.entries.remove(&number), index) {
-            take(index, node, &entry);
+            remove_from_index(index, node, &entry);
         }
         self.removed.push_back((version, number));
         if self.removed.len() > REMOVED_MAX
@@ -250,7 +250,7 @@ fn names<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<String> {
     entries.filter(|entry| entry.kind.is_name()).map(|entry| entry.key.clone()).collect()
 }
 
-fn put(index: &mut Index, node: NodeId, entry: &Entry) {
+fn add_to_index(index: &mut Index, node: NodeId, entry: &Entry) {
     let key: Arc<str> = Arc::from(entry.key.as_str());
     let actor = ActorId::new(node, entry.instance);
     index.note_change(entry.kind, &key, actor);
@@ -258,7 +258,7 @@ fn put(index: &mut Index, node: NodeId, entry: &Entry) {
     *actors.entry(actor).or_default() += 1;
 }
 
-fn take(index: &mut Index, node: NodeId, entry: &Entry) {
+fn remove_from_index(index: &mut Index, node: NodeId, entry: &Entry) {
     let key = (entry.kind, Arc::from(entry.key.as_str()));
     let actor = ActorId::new(node, entry.instance);
     index.note_change(entry.kind, &key.1, actor);

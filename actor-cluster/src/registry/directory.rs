@@ -187,7 +187,7 @@ impl Directory {
         let mut after = std::mem::replace(&mut self.sent, version);
         let is_all = unsent.len() as u64 == version - after;
         if !is_all || unsent.iter().map(Change::length).sum::<usize>() > WINDOW_LENGTH {
-            return vec![self.told(self.load(self.own).load)];
+            return vec![self.summary_with(self.load(self.own).load)];
         }
         let packets = pieces(unsent, Change::length).into_iter().map(|changes| {
             let count = changes.len() as u64;
@@ -200,8 +200,8 @@ impl Directory {
 
     /// Returns a summary: this node's own version and load, and a hash of everything that it knows.
     pub(crate) fn summary(&mut self, load: u64) -> Packet {
-        self.tell_load(self.own, load);
-        self.told(load)
+        self.note_load(self.own, load);
+        self.summary_with(load)
     }
 
     /// Handles a packet from another node, and returns the answers. Entries of nodes that are not members are ignored.
@@ -215,8 +215,8 @@ impl Directory {
         match packet {
             Packet::Changes { after, changes } if is_member(from) => self.receive_changes(now, from, after, changes),
             Packet::Summary { version, load, hash, age } if is_member(from) => {
-                self.tell_load(from, load);
-                let mut answers = self.wants(now, from, version);
+                self.note_load(from, load);
+                let mut answers = self.want_if_behind(now, from, version);
                 let is_same = digest::whole(&self.hashes) == hash;
                 if !is_same && self.admit_comparison(now) {
                     answers.push(Packet::Compare(Box::new(self.hashes)));
@@ -236,7 +236,7 @@ impl Directory {
             Packet::Versions(versions) => {
                 let own = self.own;
                 let versions = versions.into_iter().filter(|(node, _)| *node != own && is_member(*node));
-                versions.flat_map(|(node, version)| self.wants(now, node, version)).collect()
+                versions.flat_map(|(node, version)| self.want_if_behind(now, node, version)).collect()
             }
             Packet::Want { node, known } => self.nodes.get(&node).map_or(Vec::new(), |copy| copy.since(node, known)),
             Packet::Since(node, stretch) if node != self.own && is_member(node) => {
@@ -244,7 +244,7 @@ impl Directory {
             }
             Packet::AskLoad => vec![Packet::Load(own_load)],
             Packet::Load(load) if is_member(from) => {
-                self.tell_load(from, load);
+                self.note_load(from, load);
                 Vec::new()
             }
             _ => Vec::new(),
@@ -326,12 +326,12 @@ impl Directory {
         self.nodes.get(&self.own).map_or(0, Copy::version)
     }
 
-    fn told(&self, load: u64) -> Packet {
+    fn summary_with(&self, load: u64) -> Packet {
         let hash = digest::whole(&self.hashes);
         Packet::Summary { version: self.own_version(), load, hash, age: self.age }
     }
 
-    fn tell_load(&mut self, node: NodeId, load: u64) {
+    fn note_load(&mut self, node: NodeId, load: u64) {
         let known = &mut self.nodes.entry(node).or_default().load;
         *known = Load { load, times: known.times + 1 };
     }
@@ -363,7 +363,7 @@ impl Directory {
     }
 
     /// Asks for the entries of a node if another member has a later version of them than this node.
-    fn wants(&mut self, now: Instant, node: NodeId, version: u64) -> Vec<Packet> {
+    fn want_if_behind(&mut self, now: Instant, node: NodeId, version: u64) -> Vec<Packet> {
         let known = self.nodes.get(&node).map_or(0, |copy| copy.version());
         if version > known { self.want(now, node) } else { Vec::new() }
     }

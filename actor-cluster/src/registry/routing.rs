@@ -40,10 +40,10 @@ pub(super) struct Choices {
 #[derive(Default)]
 struct Ranking {
     levels: BTreeMap<usize, Vec<ActorId>>,
-    places: HashMap<ActorId, Place>,
+    ranks: HashMap<ActorId, Rank>,
 }
 
-struct Place {
+struct Rank {
     joins: usize,
     level: usize,
     /// The position among the actors of that level.
@@ -158,9 +158,9 @@ impl Routing {
         }
         for group in self.ranked_in.get(&actor).into_iter().flatten() {
             if let Some(ranking) = self.groups.get_mut(group).and_then(|choices| choices.ranking.as_mut())
-                && let Some(place) = ranking.remove(actor)
+                && let Some(rank) = ranking.remove(actor)
             {
-                ranking.insert(actor, place.joins, jobs);
+                ranking.insert(actor, rank.joins, jobs);
             }
         }
     }
@@ -200,8 +200,8 @@ fn set_count(actors: &mut Actors, actor: ActorId, count: usize) {
     if start + count < end {
         actors.drain(start + count..end);
     }
-    for place in end..start + count {
-        actors.insert(place, actor);
+    for index in end..start + count {
+        actors.insert(index, actor);
     }
 }
 
@@ -210,20 +210,20 @@ impl Ranking {
         // An actor that has joined twice gets twice as many jobs.
         let level = jobs / joins;
         let equals = self.levels.entry(level).or_default();
-        self.places.insert(actor, Place { joins, level, position: equals.len() });
+        self.ranks.insert(actor, Rank { joins, level, position: equals.len() });
         equals.push(actor);
     }
 
-    fn remove(&mut self, actor: ActorId) -> Option<Place> {
-        let place = self.places.remove(&actor)?;
-        let equals = self.levels.get_mut(&place.level)?;
-        equals.swap_remove(place.position);
-        if let Some(moved) = equals.get(place.position).and_then(|moved| self.places.get_mut(moved)) {
-            moved.position = place.position;
+    fn remove(&mut self, actor: ActorId) -> Option<Rank> {
+        let rank = self.ranks.remove(&actor)?;
+        let equals = self.levels.get_mut(&rank.level)?;
+        equals.swap_remove(rank.position);
+        if let Some(moved) = equals.get(rank.position).and_then(|moved| self.ranks.get_mut(moved)) {
+            moved.position = rank.position;
         }
         if equals.is_empty() {
-            self.levels.remove(&place.level);
+            self.levels.remove(&rank.level);
         }
-        Some(place)
+        Some(rank)
     }
 }
