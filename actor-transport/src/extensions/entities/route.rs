@@ -53,7 +53,8 @@ impl Route for Entities {
             Ok(whereabouts) => whereabouts,
             Err(error) => return failed(error),
         };
-        // Only an `exactly_once` call has a limit on its wait. It uses calendar time, because the machine may sleep meanwhile.
+        // Only an `exactly_once` call has a limit on its wait. It uses calendar time, because the machine may sleep
+        // meanwhile.
         let begun = request.header.rare.as_ref().and_then(|rare| rare.once).map(|_| calendar_time());
         let id = whereabouts.id.clone();
         Box::pin(forward_request(inner.clone(), whereabouts, request, move |node, request| {

@@ -71,7 +71,8 @@ impl<'a> AddressSearch<'a> {
             .map_err(|mut errors| errors.pop().unwrap_or(SystemError::Cancelled))
     }
 
-    /// Tries one address again and again. `turn` is its rank in this search, and `position` its index in the service's list.
+    /// Tries one address again and again. `turn` is its rank in this search, and `position` its index in the service's
+    /// list.
     async fn try_address(&self, turn: u32, position: usize, address: &Address) -> Result<Option<Holder>, SystemError> {
         let mut failures = self.failed.subscribe();
         before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() }).await;
@@ -174,7 +175,8 @@ impl<'a> AddressSearch<'a> {
             inner.connector.known_at.doubt(endpoint, node, is_own);
         }
         Err(match error {
-            // Only the look-up may have run. The waiting requests were not sent, so their error must not say that they may have.
+            // Only the look-up may have run. The waiting requests were not sent, so their error must not say that they
+            // may have.
             SystemError::Deadline { .. } => not_reached(address, &error.to_string()),
             error if error.outcome() != Outcome::NotExecuted => not_reached(address, &error.to_string()),
             error => error,

@@ -192,7 +192,8 @@ where
             match read {
                 // A call would load the entity. Nothing is added before another call has done so.
                 Some(Some(Err(error))) if error == UNLOADED => {
-                    // `loads` is odd while the entity is loaded. `| 1` is the load that served this stream, `+ 2` the next.
+                    // `loads` is odd while the entity is loaded. `| 1` is the load that served this stream, `+ 2` the
+                    // next.
                     let is_loaded_again = |now: &State| now.progress.loads >= (progress.loads | 1) + 2;
                     drop(self.shifts.wait_for(|now| is_stale(now) || is_loaded_again(now)).await);
                 }

@@ -81,7 +81,8 @@ impl LiveSystem for Node {
     }
 }
 
-/// Checks that the method can be live, and describes the subscription. Its key consists of the metadata and the arguments.
+/// Checks that the method can be live, and describes the subscription. Its key consists of the metadata and the
+/// arguments.
 fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     query: &mut Query<M, A>,
 ) -> Result<LiveRequest, SystemError> {
