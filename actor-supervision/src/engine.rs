@@ -322,6 +322,7 @@ impl<S: SpawnSystem> Engine<S> {
         let started = entry.started;
         let backoff = entry.spec.backoff;
         let past = entry.past();
+        // A child that has run for longer than its last pause starts its backoff afresh.
         if now.saturating_duration_since(started) > past.pause {
             past.crashes = 0;
         }
@@ -352,6 +353,7 @@ impl<S: SpawnSystem> Engine<S> {
         let mut all = siblings;
         all.push(key);
         all.sort_unstable();
+        // All references exist before the first start, so that a child can refer to a later sibling.
         for key in &all {
             self.reserve(*key);
         }
@@ -431,7 +433,7 @@ impl<S: SpawnSystem> Engine<S> {
         Ok(())
     }
 
-    /// Shows tools what has become of a child.
+    /// Updates the child's report for tools, or removes the report if the child is gone.
     fn show(&self, key: Key) {
         let Some(entry) = self.entries.get(&key) else { return self.shared.shown.remove(key) };
         self.shared.shown.update(key, || {
@@ -524,6 +526,7 @@ impl<S: SpawnSystem> Engine<S> {
         key
     }
 
+    /// Finds a child by its name. An unnamed child of a dynamic supervisor goes by its key, as a decimal number.
     pub(crate) fn named(&self, name: &str) -> Result<Key, ChildError> {
         let unnamed = || {
             let key = name.parse().ok()?;

@@ -102,12 +102,14 @@ impl Copy {
             // An empty copy is a valid start for any version.
             self.begin(stretch.from.as_of);
         }
+        // The stretch continues this copy.
         if stretch.from == self.progress {
             let added = names(stretch.added.iter().map(|(_, entry)| entry));
             self.apply_stretch(Some(index), node, stretch);
             self.coming = None;
             return Some(added);
         }
+        // Otherwise it can only belong to a new copy, which stays out of the index until it is complete.
         if stretch.from.reached == 0 {
             let coming = self.coming.insert(Box::default());
             coming.begin(stretch.from.as_of);
@@ -118,6 +120,7 @@ impl Copy {
             self.coming = Some(coming);
             return Some(Vec::new());
         }
+        // The new copy is complete, but replaces this one only if it is newer.
         if coming.progress.as_of <= self.progress.as_of {
             return Some(Vec::new());
         }

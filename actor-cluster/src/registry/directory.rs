@@ -272,6 +272,7 @@ impl Directory {
             return self.want(now, from);
         }
         let former = copy.version();
+        // The first changes may have been applied here already.
         let known = former - after;
         let mut names = Vec::new();
         for change in changes.into_iter().skip(usize::try_from(known).unwrap_or(usize::MAX)) {
@@ -292,7 +293,7 @@ impl Directory {
         let former = copy.version();
         let asks = stretch.asks;
         let Some(names) = copy.advance(&mut self.index, node, stretch) else { return Vec::new() };
-        // The rest is on its way.
+        // If the sender sends the rest by itself, it counts as requested, so that `want` does not ask again.
         let is_rest_coming = !asks && !copy.is_complete();
         copy.asked = is_rest_coming.then_some(now);
         self.rehash(node, former);

@@ -94,14 +94,14 @@ impl Registry {
             let seen = lease.latest.map(|(epoch, _)| epoch);
             if !lease.is_held() {
                 if holder.is_some() && holder != seen {
-                    // It was renewed.
+                    // The epoch has changed since the last look, so the holder is alive and renews its lease.
                     return Err(SystemError::NameTaken { name: name.into() });
                 }
                 holder = seen;
                 sleep(PERIOD).await;
             }
         }
-        // Members forget a node that has crashed at about the same time.
+        // The registry may still list a holder that has crashed. Members forget it at about the time that its lease ends.
         let entered = loop {
             match self.claim(name.as_str(), actor) {
                 Err(SystemError::NameTaken { .. }) if lease.is_held() && lease.age() < SILENCE_MAX * 2 => {
@@ -200,6 +200,7 @@ struct Lease {
     is_rival_steady: bool,
     /// Until when this node may rely on the lease.
     until: Option<Instant>,
+    /// When the latest request to the store was sent.
     asked: Option<Instant>,
     created: Instant,
     /// Why the latest renewal has failed, if it has.
@@ -340,7 +341,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
 
     /// Runs the actor until it ends, or has to. Returns how long this member pauses then.
     async fn serve(&mut self, vacancy: &mut Vacancy) -> Duration {
-        // This is application code.
+        // `make` is application code. It may panic, or take so long that the lease is lost.
         let Ok(actor) = catch_panic(|| (self.make)()) else {
             vacancy.make_panicked();
             return RETRY_PAUSE;
@@ -357,7 +358,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
                 vacancy.actor_ended(&how);
                 return RETRY_PAUSE;
             }
-            // Members may not have heard yet that the last one has ended.
+            // The claim is retried in each pass: members may not have heard yet that the previous singleton has ended.
             claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.as_str(), &actor).ok());
             vacancy.look(|failure| failure);
             self.pause(LOOK_PERIOD).await;

@@ -43,6 +43,7 @@ struct Ranking {
     ranks: HashMap<ActorId, Rank>,
 }
 
+/// Where an actor stands in a ranking.
 struct Rank {
     joins: usize,
     level: usize,

@@ -145,6 +145,7 @@ impl Voter {
         let at = given.filter(|given| given.candidate == candidate).map_or(at, |given| given.at.max(at));
         match given {
             Some(given) if given.candidate != candidate && given.until > now => Answer::No,
+            // A member that has just started may have forgotten a vote. See the top of this file.
             None if age < CANDIDACY => Answer::No,
             None if age < PROMISE => Answer::Abstained,
             _ if self.give(now, name, Vote { candidate, at, until: now + PROMISE }) => Answer::Yes,

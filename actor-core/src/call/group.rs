@@ -225,6 +225,7 @@ where
     .await
 }
 
+/// Returns 1 if the actor has accepted the message, and 0 otherwise.
 fn handed<E>(polled: &Poll<Result<(), E>>) -> usize {
     usize::from(matches!(polled, Poll::Ready(Ok(()))))
 }

@@ -111,7 +111,8 @@ impl<S: ActorSystem> AnyLocal<S> {
         }
     }
 
-    /// Returns what is set when the calls and messages that the actor has accepted so far have run.
+    /// Returns a latch that is set when the calls and messages that the actor has accepted so far have run, or `None` if
+    /// there is nothing to wait for.
     pub(crate) fn passed(&self) -> Option<Arc<Latch>> {
         if !self.has_work() {
             return None;
@@ -164,7 +165,7 @@ impl<S: ActorSystem> Drain<S> {
                 }
             }
             marks.extend(pool.and_then(|pool| pool.delegated.cohort.close()));
-            // A message may have gone from an actor that was not looked at yet to one that was.
+            // One quiet pass is not enough: a message may have gone from an actor that was not looked at yet to one that was.
             let is_quiet = marks.is_empty() && pool.is_none_or(|pool| pool.is_idle());
             if was_quiet && is_quiet {
                 return;

@@ -134,7 +134,8 @@ fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
     }
 }
 
-/// Runs the stop hook until `given_up` returns `true`. Without `always`, an actor that could not start has nothing to stop.
+/// Runs the stop hook until `given_up` returns `true`. An actor that could not start skips the hook, unless its
+/// type has `stops_always`.
 pub(crate) async fn stop<S: ActorSystem>(
     actor: &CellCore<S>,
     actor_type: &ActorType<S>,

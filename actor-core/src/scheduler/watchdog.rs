@@ -102,7 +102,7 @@ pub fn watch(system: Weak<dyn Watched>, runtimes: &[&Handle], each_look: Option<
     watchdog.each_look = each_look.or(watchdog.each_look);
     watchdog.notice_fork();
     if watchdog.thread.is_none() {
-        // The clock has stood still.
+        // Without the thread, nothing has expired the coarse clock, so its time is stale.
         expire_coarse_clock();
         match thread::Builder::new().name("node watchdog".into()).spawn(run) {
             Ok(thread) => {
@@ -259,6 +259,7 @@ impl WatchedRuntime {
         let mut look = Look::default();
         for (worker, before) in self.workers.iter_mut().enumerate() {
             let progress = (metrics.worker_park_unpark_count(worker), metrics.worker_total_busy_duration(worker));
+            // The count rises when the worker parks and when it wakes up, so it is even while the worker is awake.
             let is_awake = progress.0.is_multiple_of(2);
             let is_stalled = before.replace(progress) == Some(progress) && is_awake;
             if is_awake {

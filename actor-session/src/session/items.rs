@@ -160,7 +160,8 @@ impl Session {
         let next = receiving.batches.pop_front();
         if let Some((items, cost)) = &next {
             receiving.taken = (items.count.into(), *cost);
-            // The source waits for credit, and the reader for items: so it is the path that takes long.
+            // If the source waits for credit while the reader waits for items, the window is too small for the round trip.
+            // It then doubles, within the limits.
             let grown = self.streams.grown.saturating_add(receiving.bytes.window());
             if items.needs_credit
                 && receiving.batches.is_empty()
@@ -245,6 +246,7 @@ impl Session {
         }
         let is_first = !std::mem::replace(&mut receiving.is_announced, true);
         if count == 0 {
+            // The first batch may be empty, to announce the stream. One later empty batch marks it as endless.
             let may_be_endless = !receiving.is_endless && self.lacking & feature::ENDLESS == 0;
             if length > 0 || !(is_first || may_be_endless) {
                 return self.anomaly("an empty batch of items");

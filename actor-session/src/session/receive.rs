@@ -282,6 +282,7 @@ impl Session {
         let fits_window = self.window_out.arrive(now, bytes);
         self.requests_out.cover(self.window_out.credit_needed());
         self.replies_out.cover(self.window_out.credit_needed());
+        // Stream 0 is the connection's first stream. The streams for large messages count from 1.
         let fits_stream = match stream.checked_sub(1) {
             None => self.wire.bulk.is_empty(),
             Some(stream) => self.bulk_arrived(stream as usize, bytes),
@@ -312,11 +313,13 @@ impl Session {
         Ok(())
     }
 
+    /// Passes on an introduction or a system message. Beyond their common rate limit, it counts as the anomaly `odd`.
     fn receive_hearsay(&mut self, now: Instant, event: Event, odd: &'static str) -> Result<(), CloseReason> {
         let is_allowed = self.hearsay.as_mut().is_none_or(|rate| rate.allows(now, self.limits.hearsay_per_second_max));
         self.judge(if is_allowed { Verdict::Tell } else { Verdict::Anomaly }, event, odd)
     }
 
+    /// Acts on the verdict about a frame: queues `event`, ignores it, counts the anomaly `odd`, or fails.
     fn judge(&mut self, verdict: Verdict, event: Event, odd: &'static str) -> Result<(), CloseReason> {
         match verdict {
             Verdict::Tell => self.events.push_back(event),
