@@ -196,7 +196,7 @@ impl KeptActors {
             }
             Some(kept)
         })?;
-        (!names.is_empty()).then_some((actor, names))
+        if names.is_empty() { None } else { Some((actor, names)) }
     }
 
     /// Removes all entries, because the node ends.
@@ -240,7 +240,10 @@ impl KeptTable {
     }
 
     fn remove_without_reason(&mut self, instance: u64) -> Option<Kept> {
-        self.actors.get(&instance).filter(|kept| !kept.is_retained && kept.names.is_empty())?;
+        let kept = self.actors.get(&instance)?;
+        if kept.is_retained || !kept.names.is_empty() {
+            return None;
+        }
         self.actors.remove(&instance)
     }
 }

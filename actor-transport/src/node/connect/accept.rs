@@ -17,7 +17,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
     announced::retain_meaningful,
-    dial::{not_connected, receive, send},
+    dial::{not_connected, receive, send, unauthorized},
     entrance::{ConnectionSlot, Entrance},
     identity::check,
     login::{PendingUser, log_in},
@@ -107,7 +107,7 @@ async fn welcome(
     slot: ConnectionSlot,
 ) -> Option<Arc<Link>> {
     inbound.inner.unless_closed(turn.comes()).await?;
-    let Some(greeted) = before(pin!(turn.is_lost()), greet(inbound, connection, true)).await else {
+    let Some(greeted) = before(pin!(turn.is_lost()), greet(inbound, connection, Capacity::Available)).await else {
         inbound.refused(RefusedReason::Displaced);
         return None;
     };
@@ -133,16 +133,21 @@ pub(crate) async fn welcome_unlisted(
             Some((turn, slot)) => welcome(&inbound, connection, turn, slot).await,
             None => {
                 inbound.refused(RefusedReason::Rejected(Reject::TooManyConnections));
-                if let Some(_permit) = entrance.refusal() { greet(&inbound, connection, false).await } else { None }
+                if let Some(_permit) = entrance.refusal() {
+                    greet(&inbound, connection, Capacity::Exhausted).await
+                } else {
+                    None
+                }
             }
         }
     } else {
-        greet(&inbound, connection, true).await
+        greet(&inbound, connection, Capacity::Available).await
     };
     link.ok_or_else(|| match inbound.refusal.get() {
-        Some(reason) => not_connected(&inbound.remote, reason.is_about_identity(), reason.to_string()),
+        Some(reason) if reason.is_about_identity() => unauthorized(&inbound.remote, reason.to_string()),
+        Some(reason) => not_connected(&inbound.remote, reason.to_string()),
         None if inner.stage() == NodeStage::Closed => SystemError::ShuttingDown,
-        None => not_connected(&inbound.remote, false, "the connection has failed during the handshake".into()),
+        None => not_connected(&inbound.remote, "the connection has failed during the handshake".into()),
     })
 }
 
@@ -187,16 +192,27 @@ fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Reject {
 
 /// Tells the peer that there is no room for its connection.
 async fn turn_away(inner: Arc<Inner>, connection: Box<dyn Connection>, terms: Terms, _permit: OwnedSemaphorePermit) {
-    greet(&InboundConnection::new(&inner, &*connection, terms), connection, false).await;
+    greet(&InboundConnection::new(&inner, &*connection, terms), connection, Capacity::Exhausted).await;
 }
 
 /// Performs the handshake within its time limit.
-async fn greet(inbound: &InboundConnection<'_>, connection: Box<dyn Connection>, admitted: bool) -> Option<Arc<Link>> {
+async fn greet(
+    inbound: &InboundConnection<'_>,
+    connection: Box<dyn Connection>,
+    capacity: Capacity,
+) -> Option<Arc<Link>> {
     let inner = inbound.inner;
     let time = lock(&inbound.terms).handshake_time(&inner.limits);
-    let shake_hands: BoxFuture<'_, _> = Box::pin(shake_hands(inbound, connection, admitted));
+    let shake_hands: BoxFuture<'_, _> = Box::pin(shake_hands(inbound, connection, capacity));
     let greeted = inner.unless_closed(timeout(time, shake_hands)).await?;
     greeted.map_err(|_| inbound.refused(RefusedReason::TimedOut)).ok()?
+}
+
+/// Whether there is room for an incoming connection. If not, its handshake only tells the peer so.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Capacity {
+    Available,
+    Exhausted,
 }
 
 /// An incoming connection during its handshake.
@@ -223,13 +239,14 @@ impl<'a> InboundConnection<'a> {
 async fn shake_hands(
     inbound: &InboundConnection<'_>,
     mut connection: Box<dyn Connection>,
-    admitted: bool,
+    capacity: Capacity,
 ) -> Option<Arc<Link>> {
     let inner = inbound.inner;
     connection.establish().await.map_err(|error| inbound.refused(error.into())).ok()?;
     let proof = connection.proof();
     let carries = Carries::of(&*connection);
     let mut terms = std::mem::take(&mut *lock(&inbound.terms));
+    let admitted = capacity == Capacity::Available;
     let is_given = terms.made_by == MadeBy::Program;
     let is_guest = terms.standing != Standing::Trusted;
     let mut own = inner.hello(None, 0);

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 use super::{
     backoff,
     closure::Closure,
-    dial::{Connected, Failure, NO_NODE, connect, not_connected},
+    dial::{Connected, Failure, NO_NODE, connect, not_connected, unauthorized},
     known_addresses::{Endpoint, FailedDial},
     terms::Side,
 };
@@ -98,7 +98,7 @@ impl Inner {
     async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, accepts: Accepts) -> Linked {
         let asked_at = now();
         let address = endpoint.address.clone();
-        let fails = |why: &str| not_connected(address.as_str(), false, why.into());
+        let fails = |why: &str| not_connected(address.as_str(), why.into());
         self.caught_up().await;
         if let Some(node) = self.peer_at(&address) {
             return self.given_link(node).ok_or_else(|| fails("the connection that the node was given has ended"));
@@ -160,7 +160,7 @@ impl Inner {
         self.connector.known_at.set_denied(address, true);
         let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
              connection, drop the services and references of the former `Dial`, or start a node for each user";
-        not_connected(address.as_str(), true, why.into())
+        unauthorized(address.as_str(), why.into())
     }
 
     /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
@@ -170,7 +170,7 @@ impl Inner {
         if let Some(closure) = self.connector.closures.get(address) {
             return self.dial_closure(endpoint, &closure).await;
         }
-        let expected = self.peers.may_have_link_at(address).then_some(NO_NODE);
+        let expected = if self.peers.may_have_link_at(address) { Some(NO_NODE) } else { None };
         let mut answer = connect(self, endpoint, expected, 0).await;
         if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
             answer = connect(self, endpoint, Some(NO_NODE), 0).await;
@@ -188,7 +188,7 @@ impl Inner {
         };
         self.connector.known_at.set(endpoint, node);
         if node == self.id {
-            return Err(not_connected(address.as_str(), false, "it is this node itself".into()));
+            return Err(not_connected(address.as_str(), "it is this node itself".into()));
         } else if self.peers.attached(node).is_some_and(|link| !self.may_use(&link, address)) {
             return Err(self.other_login(address));
         }
@@ -230,7 +230,7 @@ impl Inner {
             };
             self.connector.known_at.set(endpoint, node);
             if node == self.id {
-                return Err(not_connected(address, false, "it is this node itself".into()));
+                return Err(not_connected(address, "it is this node itself".into()));
             }
             let link = self.peers.attached(node).ok_or_else(try_again)?;
             if self.may_use(&link, &endpoint.address) {
@@ -273,7 +273,9 @@ impl Inner {
         connection.forget_other_logins(self, &endpoint.address);
         let features = connection.agreed.peer().features;
         let link = self.adopt(connection).ok()?;
-        closure.inspect(|closure| closure.has_connected(&link, features));
+        if let Some(closure) = closure {
+            closure.has_connected(&link, features);
+        }
         Some(link)
     }
 }

@@ -161,7 +161,8 @@ async fn try_addresses(link: &Arc<Link>) {
         inner.peers.replaced(node, new);
         return link.fail(SystemError::NodeReplaced { old: node, new });
     }
-    let error = not_connected(&tried.join(", "), refused, last);
+    let tried = tried.join(", ");
+    let error = if refused { unauthorized(&tried, last) } else { not_connected(&tried, last) };
     let gone = if is_gone { Some(error.clone()) } else { None };
     let time = now().saturating_duration_since(begun);
     if inner.awaits_login_at(node) {
@@ -216,14 +217,14 @@ async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u6
     }
 }
 
-/// Returns the error for calls that wait for a connection. `refused` is `true` if one side did not accept the other's
-/// identity.
-pub(super) fn not_connected(tried: &str, refused: bool, why: String) -> SystemError {
-    if refused {
-        SystemError::Unauthorized { why: format!("{tried}: {why}").into() }
-    } else {
-        SystemError::Connect { address: tried.into(), why: why.into() }
-    }
+/// Returns the error for calls that wait for a connection that could not be made.
+pub(super) fn not_connected(tried: &str, why: String) -> SystemError {
+    SystemError::Connect { address: tried.into(), why: why.into() }
+}
+
+/// Returns the error for calls that wait for a connection, if one node did not accept the other's identity.
+pub(super) fn unauthorized(tried: &str, why: String) -> SystemError {
+    SystemError::Unauthorized { why: format!("{tried}: {why}").into() }
 }
 
 /// Returns half of the exponential pause plus a random part of up to the same length, so that many nodes do not
@@ -303,11 +304,11 @@ impl Failure {
     /// Returns the error for a node that could not be reached at this address.
     pub(super) fn at(self, address: &str) -> SystemError {
         match self {
-            Self::Replaced(node) => not_connected(address, false, format!("node {node} answers there")),
-            Self::Duplicate => not_connected(address, false, Reject::Duplicate.to_string()),
-            Self::Refused(why) | Self::Denied(why) => not_connected(address, true, why),
+            Self::Replaced(node) => not_connected(address, format!("node {node} answers there")),
+            Self::Duplicate => not_connected(address, Reject::Duplicate.to_string()),
+            Self::Refused(why) | Self::Denied(why) => unauthorized(address, why),
             Self::Address(why) => SystemError::BadAddress { address: address.into(), why: why.into() },
-            Self::Gone(why) | Self::Other(why) => not_connected(address, false, why),
+            Self::Gone(why) | Self::Other(why) => not_connected(address, why),
         }
     }
 }
@@ -464,7 +465,7 @@ pub(super) async fn greet_over(
     // No call causes such a connection, so all that wait are older than its login.
     inner.connector.own_users.note_pause(server.node);
     inner.note_login(&address_of_session(server.node)?, begun, server);
-    inner.adopt(connected).map_err(|reject| not_connected(&remote, false, reject.to_string()))
+    inner.adopt(connected).map_err(|reject| not_connected(&remote, reject.to_string()))
 }
 
 fn silent_for(time: Duration, limit: &str) -> Failure {
