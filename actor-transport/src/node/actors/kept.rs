@@ -239,6 +239,7 @@ impl KeptTable {
         names.insert(names.partition_point(|known| **known < *name), name.into());
     }
 
+    /// Removes an actor that is neither retained nor named any more. The caller drops it after unlocking the table.
     fn remove_without_reason(&mut self, instance: u64) -> Option<Kept> {
         let kept = self.actors.get(&instance)?;
         if kept.is_retained || !kept.names.is_empty() {

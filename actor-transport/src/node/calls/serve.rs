@@ -45,7 +45,7 @@ pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
     let served = turn.serve(in_order.is_last());
     let Some(mut reader) = turn.reader else {
-        // Another task has taken over the reading, and has already ended what this guard would end.
+        // Another task has taken over the reading, and has ended this round. Dropping the guard would end it twice.
         std::mem::forget(in_order);
         link.inner.runtimes.stalls.reader_returned();
         return None;

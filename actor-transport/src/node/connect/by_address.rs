@@ -95,6 +95,7 @@ impl Inner {
         self.peer_at(address).is_some() || self.connector.closures.get(address).is_some()
     }
 
+    /// Returns the link for an endpoint. Concurrent requests share one dial, which has its own task and so outlives them.
     async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, accepts: Accepts) -> Linked {
         let asked_at = now();
         let address = endpoint.address.clone();
@@ -163,8 +164,10 @@ impl Inner {
         unauthorized(address.as_str(), why.into())
     }
 
-    /// This takes one connection, unless there may be another one to that node. The node is then first asked for its id, and
-    /// dialed like any other, so that both nodes have a common rule to choose one connection.
+    /// Connects to whichever node answers at an endpoint.
+    ///
+    /// Usually one connection is enough. If there may be another one to that node, it is first asked for its id, and then
+    /// dialed by that id, so that both nodes choose the surviving connection by the same rule.
     async fn dial_endpoint(self: &Arc<Self>, endpoint: &Endpoint) -> Linked {
         let address = &endpoint.address;
         if let Some(closure) = self.connector.closures.get(address) {
