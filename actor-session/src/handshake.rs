@@ -273,7 +273,8 @@ impl Handshake {
     pub fn ask_for_token(&mut self, tag: u64) -> bool {
         match std::mem::replace(&mut self.state, HandshakeState::Over) {
             HandshakeState::Deciding(peer) if peer.connection.token.is_some() => {
-                (self.state, self.transmit) = (HandshakeState::Asking(peer), Some(write_token_question(tag).into()));
+                self.state = HandshakeState::Asking(peer);
+                self.transmit = Some(write_token_question(tag).into());
             }
             state => self.state = state,
         }
@@ -284,7 +285,9 @@ impl Handshake {
     #[doc(hidden)]
     pub fn show_token(&mut self, lost: impl FnOnce(u64) -> Option<SessionToken>) {
         if let HandshakeState::Asked(tag) = self.state {
-            (self.state, self.transmit) = (HandshakeState::Answered, Some(write_token_answer(lost(tag)).into()));
+            let answer = write_token_answer(lost(tag));
+            self.state = HandshakeState::Answered;
+            self.transmit = Some(answer.into());
         }
     }
 

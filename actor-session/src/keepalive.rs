@@ -178,7 +178,9 @@ impl Keepalive {
         if is_fresh || self.timed.is_some() {
             return false;
         }
-        (self.pinged, self.timed, self.unanswered) = (now, Some(now), self.unanswered.saturating_add(1));
+        self.pinged = now;
+        self.timed = Some(now);
+        self.unanswered = self.unanswered.saturating_add(1);
         true
     }
 

@@ -168,7 +168,8 @@ impl Backoff {
     /// Sets the first and the longest pause.
     #[must_use]
     pub const fn between(mut self, first: Duration, longest: Duration) -> Self {
-        (self.first, self.longest) = (first, longest);
+        self.first = first;
+        self.longest = longest;
         self
     }
 

@@ -312,7 +312,9 @@ impl OnceReply {
         let mut buffer = EncodeBuffer::new();
         // The result is dropped before it is decoded, and with it what knows the names of its entities.
         let (encoded, names) = EntityNames::collect(|| encode(&mut buffer));
-        names.to_table().inspect(|table| buffer.put_slice(table.bytes()));
+        if let Some(table) = names.to_table() {
+            buffer.put_slice(table.bytes());
+        }
         match encoded {
             Ok(()) => self.record(is_value, &buffer.into_bytes()),
             Err(error) => {

@@ -165,7 +165,8 @@ impl CallScope {
 
     fn changed(&self, call: u64, metadata: Option<Arc<Metadata>>) -> Self {
         let mut frame = CallFrame::clone(&self.0);
-        (frame.call, frame.metadata) = (call, metadata);
+        frame.call = call;
+        frame.metadata = metadata;
         frame.original.get_or_insert_with(|| self.clone());
         Self(Arc::new(frame))
     }

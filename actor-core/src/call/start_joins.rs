@@ -52,7 +52,8 @@ impl StartJoins {
     }
 
     fn turn_to(&mut self, life: u64) {
-        if mem::replace(&mut self.life, life) != life {
+        if self.life != life {
+            self.life = life;
             self.inherited += mem::take(&mut self.own);
         }
     }

@@ -262,7 +262,8 @@ async fn repeat_untyped<S: ActorSystem>(
     let mut deadline = header.end();
     let given = by.map(|by| given_id(by, callee, info, repeated)).transpose()?;
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
-    let (mut pending, mut pauses) = (UnansweredCall::new(system, id, given), Pauses::OF_CALLS);
+    let mut pending = UnansweredCall::new(system, id, given);
+    let mut pauses = Pauses::OF_CALLS;
     #[cfg(feature = "keys")]
     let mut fingerprints = None;
     // `first_run` is when the first attempt began that may have run.
@@ -288,7 +289,8 @@ async fn repeat_untyped<S: ActorSystem>(
         };
         let Err(error) = ended else { return Ok(()) };
         if first_run.is_none() && error.outcome() != Outcome::NotExecuted {
-            (first_run, deadline) = (Some(on_calendar), deadline.min(begun + REPEAT_TIME_MAX));
+            first_run = Some(on_calendar);
+            deadline = deadline.min(begun + REPEAT_TIME_MAX);
         }
         let may_have_run = first_run.is_some();
         let known = (&error as &dyn Any).downcast_ref::<SystemError>();

@@ -9,8 +9,8 @@ use std::{
 use actor_wire::{Instant, lock};
 
 use crate::{
-    ActorRef, ActorSystem, AnyLocal, CallScope, Callable, CancelToken, Context, Exit, ExitReason, IdOf, Local,
-    MethodInfo, NodeId, Peer, Target, Termination, WeakLocal,
+    ActorRef, ActorSystem, AnyLocal, CallScope, Callable, Context, Exit, ExitReason, IdOf, Local, MethodInfo, NodeId,
+    Peer, Target, Termination, WeakLocal,
     call::enqueue::Stop,
     cell::{ActorCell, CellCore},
     push_and_tidy,
