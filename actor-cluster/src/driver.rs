@@ -81,6 +81,7 @@ impl Driver {
         let packet_length = PACKET_LENGTH.min((host.limits().chunk_length_max as usize).saturating_sub(1));
         let registry = Arc::new(Shared::new(own.id()));
         let reconnect_period = times.reconnect_period;
+        // A node that has no contact but itself, and no discovery, is the first member: there is nothing to catch up with.
         let is_first = host.discoveries().is_empty() && host.contacts().iter().all(|at| own.addresses().contains(at));
         let is_alone = true;
         registry.catch_up_in_time(is_alone, is_first);
@@ -224,6 +225,7 @@ impl Driver {
     /// Asks all members for their load while that is needed. This node's own load is known already.
     fn ask_loads(&mut self) {
         if self.registry.wants_loads() {
+            // Making a summary records this node's own load. The summary itself is not needed.
             self.registry.summary(self.host.load());
             self.tell(vec![Outgoing::ToAll(Packet::AskLoad)]);
         }
@@ -298,6 +300,7 @@ impl Driver {
         self.send_to_each(replaced, &Message::Nothing);
     }
 
+    /// Handles the news that a connection to `node` was made or lost, or could not be made.
     fn connection(&mut self, node: NodeId, lost: Option<SystemError>) {
         match lost {
             _ if self.host.is_connected(node) => {
@@ -327,6 +330,7 @@ impl Driver {
         self.swim.depart(now(), node, MemberState::Replaced);
     }
 
+    /// Tries to connect to the next few unreachable members, in turn.
     fn retry(&mut self) {
         let after = (Bound::Excluded(self.retried), Bound::Unbounded);
         let turn: Vec<_> = self.unreachable.range(after).chain(&self.unreachable).copied().take(RETRIES).collect();
@@ -336,6 +340,7 @@ impl Driver {
         }
     }
 
+    /// Publishes the members and their states, and forgets the nodes that are no longer members.
     fn post(&mut self) {
         let now = now();
         let swim = &self.swim;

@@ -124,6 +124,7 @@ impl OnceNumbers {
         if let Some(lane) = lanes.get_mut(lane) {
             lane.pending.remove(&number);
         }
+        // Tickets refer to lanes by their index, so only empty lanes at the end can go.
         while lanes.pop_if(|lane| lane.pending.is_empty()).is_some() {}
         if lanes.is_empty() {
             numbers.lanes.remove(&target);

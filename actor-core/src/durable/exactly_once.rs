@@ -268,6 +268,7 @@ async fn repeat_untyped<S: ActorSystem>(
     let mut fingerprints = None;
     // `first_run` is when the first attempt began that may have run.
     let mut first_run = None;
+    // The latest failure of the store. It is reported if the time runs out.
     let mut of_store = None;
     loop {
         let begun = now();
@@ -307,6 +308,7 @@ async fn repeat_untyped<S: ActorSystem>(
         if let Some(SystemError::Storage { actor, why, .. }) = known {
             of_store = Some((actor.clone(), why.clone()));
         }
+        // A call that may have run is repeated only if the actor stores its results, and so recognizes the repeat.
         let is_harmless = !may_have_run || system.stores_results(id);
         // The timers of a runtime that has ended complete at once, so there would be no pauses.
         let is_late =
