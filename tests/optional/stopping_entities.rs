@@ -118,7 +118,7 @@ async fn a_stop_follows_an_entity_that_has_moved_since_the_last_call() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_entity_does_not_end_for_a_watcher_that_has_a_reference() {
+async fn an_entity_never_ends_for_a_watcher_on_any_node() {
     let network = Network::seeded(4);
     let nodes = nodes(&network, &MemoryStore::new()).await;
     let lamps = nodes.each_ref().map(|node| node.entity::<Lamp>("hall"));
@@ -132,27 +132,6 @@ async fn an_entity_does_not_end_for_a_watcher_that_has_a_reference() {
         assert!(timeout(60 * SECOND, end).await.is_err());
     }
     assert_eq!(group.members()[0].switch().await, Ok(2));
-}
-
-#[tokio::test(start_paused = true)]
-async fn an_entity_ends_for_a_watcher_on_any_node_when_it_is_unloaded_and_has_no_references() {
-    for (place, node) in nodes(&Network::seeded(7), &MemoryStore::new()).await.iter().enumerate() {
-        for stops in [true, false] {
-            let lamp = node.entity::<Lamp>("hall");
-            lamp.switch().await.unwrap();
-            let mut ended = lamp.terminated();
-            if stops {
-                lamp.stop().await;
-                assert!(timeout(60 * SECOND, &mut ended).await.is_err(), "{place}");
-                drop(lamp);
-            } else {
-                drop(lamp);
-                assert!(timeout(60 * SECOND, &mut ended).await.is_err(), "{place}");
-            }
-            assert_eq!(timeout(300 * SECOND, ended).await, Ok(Terminated::Stopped), "{place}, {stops}");
-            assert_eq!(LOG.take(), ["start", "switch", "stop"], "{place}, {stops}");
-        }
-    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -165,8 +165,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
     /// The actor is watched from this call on, not from the first poll. If it ends in between, the reported reason is
     /// still correct.
     ///
-    /// An entity counts as ended when it is unloaded and no node uses it. So this waits at least until this node has dropped its
-    /// references to the entity.
+    /// An entity never ends, so this waits forever, also if the entity is unloaded or its node is lost.
     ///
     #[doc = include_str!("../examples/terminated.md")]
     pub fn terminated(&self) -> Termination {
@@ -430,7 +429,7 @@ impl Termination {
         }))
     }
 
-    /// Returns the result of a request to stop an entity, which does not end while it has references.
+    /// Returns the result of a request to stop an entity, which has no end to watch.
     fn of_unloading(request: abilities::StopRequest) -> Self {
         let unloaded = async move {
             match request.await {

@@ -7,7 +7,7 @@ use std::{
 
 use actor_core::{
     ActorId, AnyLocal, BoxFuture, CancelToken, EntityNames, Hold, IncomingCall, MethodInfo, MethodTypes, NodeId,
-    SystemError, Terminated,
+    SystemError,
 };
 use bytes::Bytes;
 
@@ -154,9 +154,9 @@ pub(crate) trait Route: Send + Sync {
         true
     }
 
-    /// Returns what waits for the actor's end, if no watch of a plain actor does.
-    fn watch(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        None
+    /// Returns `true` if the actors outlast their states and their nodes, so that a watch has nothing to report.
+    fn is_endless(&self) -> bool {
+        false
     }
 
     /// Returns the locator of the plain actor that takes the watches and signals for this id, if the route has such actors.

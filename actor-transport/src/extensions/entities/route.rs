@@ -3,7 +3,7 @@
 use std::{any::TypeId, sync::Arc, time::Duration};
 
 use actor_core::{
-    ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, SystemError, Terminated, calendar_distance, calendar_time,
+    ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, SystemError, calendar_distance, calendar_time,
 };
 use actor_entity::EntityId;
 
@@ -13,7 +13,7 @@ use super::{
     placement::{arrive, owner_of},
     requests,
     search::ask_behind,
-    stopping::{stop_entity, watch_entity},
+    stopping::stop_entity,
     table::{Entities, table_name},
 };
 use crate::node::{
@@ -104,8 +104,8 @@ impl Route for Entities {
         false
     }
 
-    fn watch(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<BoxFuture<'static, Terminated>> {
-        Some(Box::pin(watch_entity(inner.clone(), self.id_of(id.node())?)))
+    fn is_endless(&self) -> bool {
+        true
     }
 
     fn stop(&self, inner: &Arc<Inner>, id: &ActorId, time: StopTime) -> Option<Killing> {

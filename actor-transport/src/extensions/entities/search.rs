@@ -1,7 +1,7 @@
 //! Looks for an entity that may run on another node.
 
 use std::{
-    sync::{Arc, Mutex, OnceLock},
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
@@ -11,7 +11,7 @@ use actor_wire::{
     compat::{ASK_THERE, ASK_THERE_IF_KNOWN},
     lock, now,
 };
-use tokio::{sync::watch, time::sleep};
+use tokio::time::sleep;
 
 use super::{
     guesses::is_final,
@@ -47,8 +47,6 @@ pub(crate) struct Whereabouts {
     table: Arc<WeakTable<NodeId, Self>>,
     forwarder: Forwarder,
     clues: Mutex<Clues>,
-    /// Sends nothing. Its receivers wait until it is dropped.
-    life: OnceLock<watch::Sender<()>>,
 }
 
 #[derive(Default)]
@@ -126,19 +124,7 @@ impl Locator for Whereabouts {
 
 impl Whereabouts {
     pub(super) fn new(id: EntityId, table: Arc<WeakTable<NodeId, Self>>) -> Self {
-        Self {
-            forwarder: Forwarder::new(id.actor_id(), true),
-            id,
-            table,
-            clues: Mutex::default(),
-            life: OnceLock::new(),
-        }
-    }
-
-    /// Waits until nothing keeps these whereabouts any more.
-    pub(super) fn dropped(&self) -> impl Future<Output = ()> + use<> {
-        let mut life = self.life.get_or_init(|| watch::Sender::new(())).subscribe();
-        async move { _ = life.changed().await }
+        Self { forwarder: Forwarder::new(id.actor_id(), true), id, table, clues: Mutex::default() }
     }
 
     /// Records that a node has sent a reference to the entity.

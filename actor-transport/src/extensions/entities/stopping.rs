@@ -1,17 +1,14 @@
-//! Unloads an entity that is asked to stop, and waits for its end, wherever it runs.
+//! Unloads an entity that is asked to stop, wherever it runs.
 
 use std::sync::Arc;
 
-use actor_core::{ActorId, AnyLocal, BoxFuture, Header, SystemError, Terminated};
+use actor_core::{ActorId, AnyLocal, BoxFuture, Header, SystemError};
 use actor_entity::EntityId;
 
 use super::{guesses::release_found, names::moving, route::ask_at_entity, search::ask_behind, table::Entities};
 use crate::node::{
     Inner, Link, Node,
-    actors::{
-        signals::{self, STOP, STOP_AFTER_QUEUE},
-        watch::{begin_watch, not_reached},
-    },
+    actors::signals::{self, STOP, STOP_AFTER_QUEUE},
     calls::operation::{Handler, Responder},
     extension::{Extension, StopTime},
 };
@@ -62,35 +59,6 @@ fn stop_here(entity: AnyLocal<Node>, time: StopTime) -> impl Future<Output = Res
         entity.unloaded().await;
         Ok(())
     }
-}
-
-/// Waits until an entity is unloaded and has no references, as a watch on its own node does.
-pub(super) async fn watch_entity(inner: Arc<Inner>, id: EntityId) -> Terminated {
-    // The entity's node does not know of all references on this one.
-    if let Some(ended) = end_here(&inner, &id) {
-        ended.await;
-    } else if let Some(dropped) = Entities::of(&inner).existing(&id).map(|whereabouts| whereabouts.dropped()) {
-        dropped.await;
-    }
-    let entity = id.clone();
-    let begin = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
-        let ended = match there {
-            Some(actor) => Some(begin_watch(&node, actor)),
-            None => end_here(&node.inner, &entity),
-        };
-        Box::pin(std::future::ready(ended.ok_or(SystemError::ShuttingDown)))
-    };
-    let node = id.actor_id().node();
-    match ask_at_entity(&inner, id, inner.settings.call_timeout, begin).await {
-        Ok(ended) => ended.await,
-        Err(error) => not_reached(node, &error),
-    }
-}
-
-/// Watches this node's handle of an entity. Returns `None` if the node does not host its type.
-fn end_here(inner: &Inner, id: &EntityId) -> Option<BoxFuture<'static, Terminated>> {
-    let entity = Entities::of(inner).host(id.kind())?.entity(id.key())?;
-    Some(Box::pin(entity.terminated()))
 }
 
 /// Returns the handlers for a peer's requests to stop. For an entity, they answer when it is unloaded.

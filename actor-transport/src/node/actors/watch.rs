@@ -84,9 +84,8 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
                 Err(SystemError::UnknownName { .. } | SystemError::UnknownActor { .. }) => Terminated::NoSuchActor,
                 Err(error) => not_reached(target.node(), &error),
             };
-        } else if let Some(ended) = route.watch(inner, &target) {
-            let closed = || not_reached(target.node(), &SystemError::ShuttingDown);
-            return inner.unless_closed(ended).await.unwrap_or_else(closed);
+        } else if route.is_endless() {
+            return pending().await;
         } else if target.node() == inner.id {
             // No actor is behind the id, so only the end of this node can be reported.
             return inner.unless_closed(pending()).await.unwrap_or(Terminated::Stopped);
@@ -120,13 +119,13 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
 }
 
 /// Begins a watch at once, ahead of later requests.
-pub(crate) fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
+fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
     let node = node.clone();
     let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&node, target).await });
     now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
 }
 
-pub(crate) fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
+fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
