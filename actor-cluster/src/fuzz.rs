@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::{
     digest::PARTS,
     identity::{About, Identity},
-    registry::{Answer, Change, Entry, Kind, Packet, Progress, Shared, Stretch},
+    registry::{Ballot, Change, Entry, Kind, Packet, Progress, Shared, Stretch},
     swim::{PACKET_LENGTH, Swim},
     times::Times,
     wire::Message,
@@ -74,7 +74,7 @@ pub fn seeds() -> Vec<(&'static str, Vec<u8>)> {
     put(&mut registry, &Message::Registry(Packet::AskLoad));
     let name = || String::from("scheduler");
     put(&mut registry, &Message::Registry(Packet::Ask { name: name(), at: 5 }));
-    put(&mut registry, &Message::Registry(Packet::Vote { name: name(), at: 5, answer: Answer::Yes }));
+    put(&mut registry, &Message::Registry(Packet::Vote { name: name(), at: 5, answer: Ballot::Yes }));
     put(&mut registry, &Message::Registry(Packet::Return { name: name(), at: 6, is_vacant: true }));
     let progress = |(reached, as_of)| Progress { reached, as_of };
     for (from, to, asks, removed, added) in [

@@ -32,6 +32,6 @@ pub use self::{
     singleton::Singleton,
 };
 pub(crate) use self::{
-    packet::{Answer, Change, Entry, Kind, Outgoing, Packet, Progress, Stretch},
+    packet::{Ballot, Change, Entry, Kind, Outgoing, Packet, Progress, Stretch},
     shared::Shared,
 };

@@ -80,7 +80,7 @@ pub(crate) enum Packet {
     /// The sender asks for the receiver's vote for a singleton. `at` comes back with the answer.
     Ask { name: String, at: u64 },
     /// Answers an `Ask`.
-    Vote { name: String, at: u64, answer: Answer },
+    Vote { name: String, at: u64, answer: Ballot },
     /// Gives back the votes that the sender has asked for before `at`. With `is_vacant` it also reports that the sender
     /// has run the singleton until then, and knows that the receiver abstained.
     Return { name: String, at: u64, is_vacant: bool },
@@ -88,7 +88,7 @@ pub(crate) enum Packet {
 
 /// A member's answer to a candidate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum Ballot {
     Yes,
     No,
     /// The member abstains, because it has started only recently, though at least [`CANDIDACY`] ago.

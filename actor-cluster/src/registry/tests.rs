@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng, rngs::SmallRng};
 use super::{
     copy::ENTRIES_MAX,
     directory::Directory,
-    packet::{Answer, Change, Entry, Kind, Packet, Progress, Stretch},
+    packet::{Ballot, Change, Entry, Kind, Packet, Progress, Stretch},
 };
 use crate::{digest, wire::Message};
 
@@ -145,7 +145,7 @@ fn bytes_that_make_no_sense_are_no_packet() {
         Packet::AskLoad,
         Packet::Load(1),
         Packet::Ask { name: "scheduler".into(), at: 1 },
-        Packet::Vote { name: "scheduler".into(), at: 1, answer: Answer::Yes },
+        Packet::Vote { name: "scheduler".into(), at: 1, answer: Ballot::Yes },
         Packet::Return { name: "scheduler".into(), at: 1, is_vacant: true },
     ];
     let is_packet = |bytes: Vec<u8>| Message::parse(&bytes.into()).is_some();

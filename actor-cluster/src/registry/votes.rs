@@ -17,7 +17,7 @@ use std::{
 
 use actor_core::NodeId;
 
-use super::packet::{Answer, Outgoing, Packet};
+use super::packet::{Ballot, Outgoing, Packet};
 
 /// How long a member keeps to a vote.
 const PROMISE: Duration = Duration::from_secs(6);
@@ -138,18 +138,18 @@ struct Vote {
 
 impl Voter {
     /// Answers a candidate, which may be the one that this member has voted for before.
-    fn asked(&mut self, now: Instant, name: &str, candidate: NodeId, at: u64) -> Answer {
+    fn asked(&mut self, now: Instant, name: &str, candidate: NodeId, at: u64) -> Ballot {
         let age = now.saturating_duration_since(self.started);
         let given = self.votes.get(name).copied();
         // If a later question has overtaken this one, the later time counts.
         let at = given.filter(|given| given.candidate == candidate).map_or(at, |given| given.at.max(at));
         match given {
-            Some(given) if given.candidate != candidate && given.until > now => Answer::No,
+            Some(given) if given.candidate != candidate && given.until > now => Ballot::No,
             // A member that has just started may have forgotten a vote. See the top of this file.
-            None if age < CANDIDACY => Answer::No,
-            None if age < PROMISE => Answer::Abstained,
-            _ if self.give(now, name, Vote { candidate, at, until: now + PROMISE }) => Answer::Yes,
-            _ => Answer::No,
+            None if age < CANDIDACY => Ballot::No,
+            None if age < PROMISE => Ballot::Abstained,
+            _ if self.give(now, name, Vote { candidate, at, until: now + PROMISE }) => Ballot::Yes,
+            _ => Ballot::No,
         }
     }
 
@@ -223,22 +223,22 @@ impl Candidate {
     }
 
     /// Handles the answer to a question that was asked at the time `asked`.
-    fn answered(&mut self, now: Instant, voter: NodeId, asked: Instant, answer: Answer) {
+    fn answered(&mut self, now: Instant, voter: NodeId, asked: Instant, answer: Ballot) {
         if asked < self.since || asked > now || self.has_lost(now) {
             return;
         }
         match answer {
-            Answer::Yes => {
+            Ballot::Yes => {
                 self.rely_on(voter, asked + RELIANCE);
                 self.abstained.remove(&voter);
                 if self.has_majority(now) {
                     self.has_won = true;
                 }
             }
-            Answer::Abstained => {
+            Ballot::Abstained => {
                 self.abstained.insert(voter);
             }
-            Answer::No => {}
+            Ballot::No => {}
         }
     }
 

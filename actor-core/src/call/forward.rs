@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use super::{
     CallOptions,
-    frame::{Frame, within},
+    frame::{MethodFrame, within},
     peer_answer::PanicPolicy,
     spans,
 };
@@ -225,7 +225,7 @@ async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
     let repeat = call.repeat.take();
     let mut header = call.into_header();
     // The call inherits the metadata, and belongs to the chain of calls that has led here.
-    let mut frame = Frame::from(header.parent.take());
+    let mut frame = MethodFrame::from(header.parent.take());
     let trace = header.trace();
     let mut calling = Call::<M, A>::with(actor.target(), args, CallOptions::passed_on(header));
     if let Some(trace) = trace {
@@ -281,7 +281,7 @@ impl IncomingCall {
         send: impl FnOnce(Header) -> BoxFuture<'a, Result<T, SystemError>>,
     ) -> Result<BoxFuture<'a, Result<T, SystemError>>, SystemError> {
         let mut header = self.into_header();
-        let mut frame = Frame::from(header.parent.take());
+        let mut frame = MethodFrame::from(header.parent.take());
         let mut options = CallOptions::passed_on(header);
         let open = || (options.span(system.settings(), method, actor), options.open(system));
         let (span, header) = within(&mut frame, open);

@@ -23,7 +23,7 @@ thread_local! {
 }
 
 struct Current<'a> {
-    frame: &'a Frame,
+    frame: &'a MethodFrame,
     /// `None` for code that is not a method, but acts for a call.
     actor: Option<&'a dyn OpensScope>,
 }
@@ -75,7 +75,7 @@ pub(crate) enum MethodKind {
 
 /// A running method, as its own calls see it.
 #[derive(Default)]
-pub(crate) struct Frame {
+pub(crate) struct MethodFrame {
     /// `None` for work that is not a method call.
     pub(crate) method: Option<&'static MethodInfo>,
     pub(crate) kind: MethodKind,
@@ -90,10 +90,10 @@ pub(crate) struct Frame {
 /// An actor that runs a method.
 pub(crate) trait OpensScope {
     /// Lets other calls descend from a running method. Returns the number of its call, and the actor.
-    fn open_call(&self, frame: &Frame) -> Option<(u64, Arc<dyn Named>)>;
+    fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)>;
 }
 
-impl Frame {
+impl MethodFrame {
     #[inline(always)]
     pub(crate) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
         Self { method, kind, is_input: false, header: None, scope: OnceCell::new() }
@@ -157,14 +157,14 @@ pub(crate) fn catch_without_frame(run: impl FnOnce()) -> Result<(), PanicText> {
 }
 
 /// The frame of code that acts for the call with this scope.
-impl From<Option<CallScope>> for Frame {
+impl From<Option<CallScope>> for MethodFrame {
     fn from(scope: Option<CallScope>) -> Self {
         Self { kind: MethodKind::Async, scope: scope.map_or_else(OnceCell::new, OnceCell::from), ..Self::default() }
     }
 }
 
 /// Runs `run` as a part of the call with this frame. The frame is not `Sync`, so futures have to borrow it mutably.
-pub(crate) fn within<R>(frame: &mut Frame, run: impl FnOnce() -> R) -> R {
+pub(crate) fn within<R>(frame: &mut MethodFrame, run: impl FnOnce() -> R) -> R {
     frame.enter(None, run)
 }
 
@@ -176,7 +176,7 @@ pub(crate) fn with_scope(scope: CallScope, run: &mut dyn FnMut()) {
     let outer = MODE.get().0 & OF_SCOPE;
     let _restore = OnDrop(|| set_facts(outer));
     set_facts(facts_of(&scope));
-    CURRENT.set(&Current { frame: &Frame::from(Some(scope)), actor: None }, run);
+    CURRENT.set(&Current { frame: &MethodFrame::from(Some(scope)), actor: None }, run);
 }
 
 impl CallScope {
@@ -302,7 +302,7 @@ mod tests {
     #[test]
     fn the_outer_scope_is_back_after_a_panic() {
         let link = actor_wire::compat::link(1, "a".into(), "m".into());
-        let mut inner = Frame::from(CallScope::from_links(vec![link], None));
+        let mut inner = MethodFrame::from(CallScope::from_links(vec![link], None));
         let result =
             std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| within(&mut inner, || panic!("expected"))));
         assert!(result.is_err());

@@ -20,7 +20,7 @@ use crate::{
     call::{
         blocked::may_block_child,
         enqueue::Stop,
-        frame::{Frame, MethodKind, OpensScope, PanicText},
+        frame::{MethodFrame, MethodKind, OpensScope, PanicText},
         parts::Purpose,
         scope::Named,
     },
@@ -601,7 +601,7 @@ impl<S: ActorSystem> ActorCell<S> {
 }
 
 impl<S: ActorSystem> OpensScope for ActorCell<S> {
-    fn open_call(&self, frame: &Frame) -> Option<(u64, Arc<dyn Named>)> {
+    fn open_call(&self, frame: &MethodFrame) -> Option<(u64, Arc<dyn Named>)> {
         // The scope may outlive the method, and an input must not keep its actor alive.
         let me: Arc<dyn Named> = if frame.is_input { Arc::new(self.core.clone()) } else { self.me.upgrade()? };
         let call = self.system.mint_call_id();

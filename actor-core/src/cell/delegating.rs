@@ -9,7 +9,7 @@ use crate::{
     Arguments, BoxFuture, CallScope, Callable, CancelToken, DeclaredOf, Delegated, Method, MethodInfo, OnceReply,
     Outcome, Reply, SystemError,
     call::{
-        delegated::ReplySource, enqueue::panicked, frame::Frame, parts::CallParts, reply_cell::ReplyReceiver,
+        delegated::ReplySource, enqueue::panicked, frame::MethodFrame, parts::CallParts, reply_cell::ReplyReceiver,
         result_to::Receiver,
     },
     system::any_result::ResultSlot,
@@ -110,7 +110,7 @@ impl DelegatedCall {
 
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
-        let frame = Frame::from(self.scope.clone());
+        let frame = MethodFrame::from(self.scope.clone());
         let this = &self;
         let mut pending = reply.as_mut();
         let result = poll_fn(move |cx| {

@@ -17,7 +17,7 @@ use crate::{
     call::{
         deadline::Expiry,
         enqueue::panicked,
-        frame::{Frame, MethodKind, OpensScope, PanicText},
+        frame::{MethodFrame, MethodKind, OpensScope, PanicText},
         header::Header,
         parts::{CallParts, Purpose},
         result_to::Delivering,
@@ -34,7 +34,7 @@ use crate::{
 /// A job that has begun. It has to be [ended](Self::end).
 #[derive(Default)]
 pub(crate) struct RunningJob {
-    pub(crate) frame: Frame,
+    pub(crate) frame: MethodFrame,
     /// `None` for a plain message, and while a method runs on its caller's task.
     call: Option<Box<CallParts>>,
     /// `None` for most short jobs.
@@ -109,7 +109,7 @@ impl RunningJob {
     /// Creates a job that has not begun.
     #[inline(always)]
     pub(super) fn new(method: Option<&'static MethodInfo>, kind: MethodKind) -> Self {
-        Self { frame: Frame::new(method, kind), call: None, record: None, began: None }
+        Self { frame: MethodFrame::new(method, kind), call: None, record: None, began: None }
     }
 
     /// Returns `true` if a `fn` needs a job even though its call has nothing to pass on.

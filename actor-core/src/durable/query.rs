@@ -8,7 +8,7 @@ use crate::{
     FailureOf, IdOf, Method, MethodInfo, SpawnSystem, SystemError, Target, ThrownOf, ValueOf,
     call::{CallStage, begun_already},
     call::{
-        frame::{Frame, within},
+        frame::{MethodFrame, within},
         local_only::check_encodable,
         record,
         trace::TRACE_STATE,
@@ -207,7 +207,7 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
         };
         let parts =
             target.ok_or_else(|| wrong().into()).and_then(|to| Ok((to, copied::<M, A>(&self.target, &self.args)?)));
-        let mut frame = Frame::from(self.scope.clone());
+        let mut frame = MethodFrame::from(self.scope.clone());
         Box::pin(async move {
             let (target, args) = parts.map_err(CallError::System)?;
             let mut call = target.call::<M>(args);

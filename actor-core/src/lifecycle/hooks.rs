@@ -20,7 +20,7 @@ use crate::{
     call::{
         deadline::Expiry,
         enqueue::Stop,
-        frame::{Frame, within},
+        frame::{MethodFrame, within},
     },
     catch_panic,
     cell::{ActorCell, ActorType, CellCore, CellState, Job, access::TypedActor},
@@ -154,7 +154,7 @@ pub(crate) async fn stop<S: ActorSystem>(
     let mut hook = on_stop(&mut *state.actor, &reason);
     // Lets a parent that waits for this actor see what blocks the hook. The clone has to share the listeners.
     actor.listeners();
-    let mut frame = Frame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
+    let mut frame = MethodFrame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
     let guarded = poll_fn(|cx| {
         let is_given_up = given_up(cx.waker());
         // The panic hook has reported a panic; the actor ends all the same.

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use super::draining::{Drain, stop_parents_first};
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, CallScope, Settings, WeakAnyLocal, in_method, poll_without_budget,
-    scheduler::{actor_runtime::ActorRuntime, pool::Pool},
+    scheduler::{actor_runtime::ActorRuntime, pool::ReadyPool},
 };
 
 /// Time for the messages that hooks have sent, if the drain time is used up.
@@ -271,7 +271,7 @@ impl<S: ActorSystem> Shutdown<S> {
 }
 
 /// Returns the pool of a node. Another system may share its settings, so its shutdown must not mark their pool.
-fn own_pool(system: &impl ActorSystem) -> Option<&Pool> {
+fn own_pool(system: &impl ActorSystem) -> Option<&ReadyPool> {
     if system.internals().is_some() { system.settings().pool.as_deref() } else { None }
 }
 

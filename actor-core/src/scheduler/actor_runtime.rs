@@ -19,7 +19,7 @@ use actor_wire::{
 
 #[cfg(not(target_family = "wasm"))]
 use super::watchdog::{self, Finding, Watched};
-use super::{pool::Pool, round::run_work_of, spare_thread::SpareThread};
+use super::{pool::ReadyPool, round::run_work_of, spare_thread::SpareThread};
 use crate::{ActorSystem, BoxFuture, Ending};
 
 /// The runtimes that have not ended.
@@ -43,12 +43,12 @@ pub(crate) struct ActorRuntime {
 
 #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a page has no watchdog"))]
 struct WatchedRound {
-    pool: Arc<Pool>,
+    pool: Arc<ReadyPool>,
     hand_on: Box<HandOn>,
 }
 
 /// Gives the ready work of a pool to another round.
-type HandOn = dyn Fn(&Arc<Pool>) + Send + Sync;
+type HandOn = dyn Fn(&Arc<ReadyPool>) + Send + Sync;
 
 impl ActorRuntime {
     /// Returns the runtime for an actor or a reference that `system` makes now. `None` for a node, which has its own.
@@ -192,10 +192,10 @@ pub(super) struct RoundWatch {
 impl RoundWatch {
     /// Returns `None` for a node, which shows its rounds itself, and if no other thread could take the round's work.
     #[inline(always)]
-    pub(super) fn of(system: &impl ActorSystem, pool: &Arc<Pool>) -> Option<Self> {
+    pub(super) fn of(system: &impl ActorSystem, pool: &Arc<ReadyPool>) -> Option<Self> {
         let runtime = ActorRuntime::of(system).filter(|runtime| runtime.has_workers())?;
         let system = system.unguarded();
-        let hand_on = Box::new(move |pool: &Arc<Pool>| run_work_of(pool, &system));
+        let hand_on = Box::new(move |pool: &Arc<ReadyPool>| run_work_of(pool, &system));
         let round = Arc::new(WatchedRound { pool: pool.clone(), hand_on });
         lock(&runtime.rounds).push(round.clone());
         Some(Self { runtime, round })

@@ -27,7 +27,7 @@ use super::{
     budget::has_budget_remaining,
     future_set::FutureSet,
     inline::begin_to_run,
-    pool::{Pool, Ready},
+    pool::{Ready, ReadyPool},
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX, UNKNOWN_NANOS},
 };
 use crate::{
@@ -362,11 +362,11 @@ struct Strand {
     /// `true` if a woken method goes before the next ready actor.
     woken_first: bool,
     /// Set if it is a task of this pool's system.
-    pool: Option<Arc<Pool>>,
+    pool: Option<Arc<ReadyPool>>,
 }
 
 impl Strand {
-    fn new(shared: Arc<DispatcherState>, is_brief: bool, pool: Option<Arc<Pool>>) -> Self {
+    fn new(shared: Arc<DispatcherState>, is_brief: bool, pool: Option<Arc<ReadyPool>>) -> Self {
         Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false, pool }
     }
 

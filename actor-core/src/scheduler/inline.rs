@@ -26,7 +26,7 @@ use actor_wire::runtime::{self, Handle, IN_PAGE, Id, TaskId};
 use super::{
     coarse_clock::wake_watchdog,
     next_task::note_poll,
-    pool::{Pool, PoolRuntime},
+    pool::{PoolRuntime, ReadyPool},
 };
 use crate::Settings;
 
@@ -95,7 +95,7 @@ pub(crate) fn has_stack_left() -> bool {
 
 /// Notes that a task begins to run actors on this thread. `pool` is set if that is a task of this pool's system.
 #[inline]
-pub(crate) fn begin_to_run(pool: Option<&Pool>) {
+pub(crate) fn begin_to_run(pool: Option<&ReadyPool>) {
     note_poll();
     wake_watchdog();
     THREAD.with(|thread| {

@@ -92,7 +92,7 @@ pub struct RoundsLook {
 
 /// Work that is ready for any round of a system.
 #[derive(Default)]
-pub(crate) struct Pool {
+pub(crate) struct ReadyPool {
     shared: Mutex<PoolState>,
     /// `true` if work waits here. A hint for rounds that have work of their own.
     pub(crate) waiting: AtomicBool,
@@ -136,7 +136,7 @@ pub(crate) struct PoolState {
     pub(crate) coming: bool,
     /// The number of rounds that have begun.
     pub(crate) rounds: usize,
-    /// See [`Pool::is_contended`].
+    /// See [`ReadyPool::is_contended`].
     contended_until: Option<Instant>,
     shelves: Vec<ListedShelf>,
 }
@@ -170,7 +170,7 @@ impl PoolState {
     }
 }
 
-impl Pool {
+impl ReadyPool {
     /// Returns a shelf that no other thread uses.
     pub(crate) fn shelf(&self) -> Arc<Shelf> {
         let shelves = &mut self.lock().shelves;
@@ -253,15 +253,15 @@ pub(crate) fn join(queue: &mut Queue, more: &mut Queue) {
 }
 
 /// A pool is not a setting: systems with different pools may have equal settings.
-impl PartialEq for Pool {
+impl PartialEq for ReadyPool {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Pool {}
+impl Eq for ReadyPool {}
 
-impl std::fmt::Debug for Pool {
+impl std::fmt::Debug for ReadyPool {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Pool")
     }
@@ -273,7 +273,7 @@ mod tests {
 
     #[test]
     fn work_stays_on_one_thread_for_a_while_after_a_round_has_waited() {
-        let pool = Pool::default();
+        let pool = ReadyPool::default();
         let now = Instant::now();
         assert!(!pool.is_contended(false, now));
         assert!(pool.is_contended(true, now));

@@ -1,7 +1,7 @@
 //! Rounds: tasks that run ready actors one after the other.
 //!
 //! An idle actor that gets a short message needs no task of its own. It becomes *ready*: it joins the queue of the thread whose
-//! method has sent the message. Actors that become ready elsewhere wait in the system's [`Pool`], which spawns a *round*
+//! method has sent the message. Actors that become ready elsewhere wait in the system's [`ReadyPool`], which spawns a *round*
 //! unless one is about to begin. A round does this:
 //!
 //! 1. It takes what waits in the pool as the queue of its thread.
@@ -35,7 +35,7 @@ use super::{
     budget::has_budget_remaining,
     inline::{begin_to_run, is_worker},
     next_task::{HeldWakes, free_next_task, note_possible_wake, wake_later},
-    pool::{Pool, PoolState, Queue, Ready, RoundsLook, current_runtime, join, waited},
+    pool::{PoolState, Queue, Ready, ReadyPool, RoundsLook, current_runtime, join, waited},
     shelf::ThreadQueue,
     turns::{NEWEST_FIRST, OVERHEAD, ROUND_MAX, STRETCH, STRETCHES_MAX},
 };
@@ -72,7 +72,7 @@ thread_local! {
     /// ones have to wait for all others.
     static IN_ORDER: Cell<usize> = const { Cell::new(usize::MAX) };
     /// The pool that this thread used last, for systems without a pool of their own.
-    static LAST: RefCell<Option<(PoolKey, Weak<Pool>)>> = const { RefCell::new(None) };
+    static LAST: RefCell<Option<(PoolKey, Weak<ReadyPool>)>> = const { RefCell::new(None) };
 }
 
 /// Runs `ready` soon. If this thread runs a round of the same system, `ready` joins its queue.
@@ -118,7 +118,7 @@ pub fn run_ready_actors<S: ActorSystem>(system: &S) {
     }
 }
 
-pub(super) fn run_work_of<S: ActorSystem>(pool: &Arc<Pool>, system: &S) {
+pub(super) fn run_work_of<S: ActorSystem>(pool: &Arc<ReadyPool>, system: &S) {
     pool.add(system, |shared| {
         shared.clear_shelves();
         // The round that is coming may be stuck on the blocked thread. Forget it, so that `add` spawns another one.
@@ -167,7 +167,7 @@ fn with_thread_queue<R>(run: impl FnOnce(&mut Option<ThreadQueue>) -> R) -> R {
 }
 
 /// Calls `run`, which runs actors on a task of the system with these settings. Meanwhile, `ready` is the queue of this thread.
-fn with_queue(settings: &Settings, pool: &Pool, ready: &mut Queue, run: &mut dyn FnMut()) {
+fn with_queue(settings: &Settings, pool: &ReadyPool, ready: &mut Queue, run: &mut dyn FnMut()) {
     begin_to_run(settings.pool.as_deref());
     let mut queue = ThreadQueue::new(pool.shelf());
     queue.with(|queue| mem::swap(queue, ready));
@@ -196,7 +196,7 @@ fn key(settings: &Settings) -> usize {
 }
 
 /// Returns the system's own pool, or else the pool that this thread used last, or a new one.
-fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
+fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<ReadyPool>> {
     if let Some(pool) = &system.settings().pool {
         return Cow::Borrowed(pool);
     }
@@ -206,12 +206,12 @@ fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<Pool>> {
     if let Ok(Some(pool)) = last {
         return Cow::Owned(pool);
     }
-    let pool = Arc::new(Pool::default());
+    let pool = Arc::new(ReadyPool::default());
     let _ = LAST.try_with(|last| last.replace(Some((key, Arc::downgrade(&pool)))));
     Cow::Owned(pool)
 }
 
-impl Pool {
+impl ReadyPool {
     /// Waits while another thread keeps adding work, until there is a batch of it. The two threads then wait less for
     /// each other's memory. Returns about how many nanoseconds it has waited.
     fn gather(&self) -> u32 {
@@ -264,7 +264,7 @@ impl Pool {
 /// The task that runs ready work, and the work that becomes ready by that.
 struct Round<S: ActorSystem> {
     system: S,
-    pool: Arc<Pool>,
+    pool: Arc<ReadyPool>,
     /// The ready work, while the round is not being polled.
     ready: Queue,
     stage: RoundStage,

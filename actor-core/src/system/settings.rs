@@ -12,7 +12,7 @@ use std::{
 
 use actor_wire::FOR_EVER;
 
-use crate::{TracePropagator, call::trace::spans_are_wanted, scheduler::pool::Pool};
+use crate::{TracePropagator, call::trace::spans_are_wanted, scheduler::pool::ReadyPool};
 
 /// Limits and timeouts of the local runtime.
 ///
@@ -58,7 +58,7 @@ pub struct Settings {
     /// Set if spans are exported: see [`propagate_traces`](Self::propagate_traces).
     propagator: Option<Provided<dyn TracePropagator>>,
     /// Set if all actors of the system run on one runtime: see [`on_one_runtime`](Self::on_one_runtime).
-    pub(crate) pool: Option<Arc<Pool>>,
+    pub(crate) pool: Option<Arc<ReadyPool>>,
     provided: Vec<Provided<dyn Any + Send + Sync>>,
     /// See [`standalone`](Self::standalone).
     pub(crate) is_standalone: bool,

@@ -2,7 +2,7 @@
 
 use actor_wire::{EncodeBuffer, Instant, SystemError, Terminated};
 
-use super::{Answer, Session};
+use super::{Session, WaitingMessage};
 use crate::{
     errors,
     event::{InboundKey, Reply},
@@ -139,7 +139,7 @@ impl Session {
         if !self.window_out.is_long() {
             return false;
         }
-        let candidates = self.answers.iter().map(|Answer { instance, what, body, .. }| {
+        let candidates = self.answers.iter().map(|WaitingMessage { instance, what, body, .. }| {
             // A `Terminated` frame may serve as a receipt, so it must keep its place. Instance 0 ensures that: such a
             // message neither passes nor is passed.
             let instance = if matches!(what, What::Terminated { .. }) { 0 } else { *instance };
@@ -162,7 +162,7 @@ impl Session {
     fn answer(&mut self, instance: u64, what: What, body: EncodeBuffer) {
         let length = body.len() as u64;
         self.answers_bytes = self.answers_bytes.saturating_add(length);
-        self.answers.push_back(Answer { instance, what, body, _counted: self.unsent.count(length) });
+        self.answers.push_back(WaitingMessage { instance, what, body, _counted: self.unsent.count(length) });
         self.pump_answers();
     }
 
@@ -174,8 +174,8 @@ impl Session {
 
     /// Writes a message for which credit was taken. It goes to its actor's lane instead if it needs chunks, or if it
     /// would overtake that lane.
-    fn begin_answer(&mut self, answer: Answer) {
-        let Answer { instance, what, body, .. } = answer;
+    fn begin_answer(&mut self, answer: WaitingMessage) {
+        let WaitingMessage { instance, what, body, .. } = answer;
         let lane = LaneKey::From(instance);
         if what.is_cut(body.len() as u64, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
             return self.queue(lane, what, body);

@@ -176,7 +176,7 @@ pub struct Session {
     /// Received bytes of all incomplete messages: calls, casts and replies.
     buffered: ByteCount,
     /// Replies that wait for credit, in order.
-    answers: VecDeque<Answer>,
+    answers: VecDeque<WaitingMessage>,
     answers_bytes: u64,
     passing_answers: Passing,
     /// The time since which the peer has taken none of them.
@@ -193,7 +193,7 @@ pub struct Session {
 
 /// A message from an actor of this node that waits for the peer's credit, or behind another one that does.
 #[derive(Debug)]
-struct Answer {
+struct WaitingMessage {
     instance: u64,
     what: What,
     body: EncodeBuffer,

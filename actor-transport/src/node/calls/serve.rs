@@ -19,7 +19,7 @@ use super::{
     json,
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
     reply::{NodeReply, Origin},
-    serving::{Arrived, LONG_ARGUMENTS, Serving},
+    serving::{Arrived, LONG_ARGUMENTS, PeerRequests},
 };
 use crate::{
     node::{
@@ -201,7 +201,7 @@ enum Runner {
 /// The hooks' refusal comes before any other error, because those describe this node's actors and methods.
 fn prepare(
     link: &Link,
-    serving: &mut Serving,
+    serving: &mut PeerRequests,
     callee: &mut Option<Callee>,
     call: &mut Arrived,
 ) -> Result<(), SystemError> {
@@ -241,7 +241,7 @@ fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
 /// Finds a method, and what runs it. `last` is what was called before.
 fn find(
     link: &Link,
-    serving: &mut Serving,
+    serving: &mut PeerRequests,
     last: Option<Callee>,
     instance: u64,
     method: &RemoteMethod,

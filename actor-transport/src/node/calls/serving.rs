@@ -24,7 +24,7 @@ const ACTORS_MAX: usize = 1024;
 pub(crate) const LONG_ARGUMENTS: usize = 256 * 1024;
 
 /// One connection's view of this node's actors.
-pub(crate) struct Serving {
+pub(crate) struct PeerRequests {
     inner: Arc<Inner>,
     link: Arc<Link>,
     pub(crate) events: VecDeque<Event>,
@@ -65,7 +65,7 @@ pub(crate) struct Arrived {
 /// Maximum number of compared methods that a reader remembers.
 const CHECKED_MAX: usize = 64;
 
-impl Serving {
+impl PeerRequests {
     pub(crate) fn new(link: Arc<Link>) -> Self {
         Self {
             inner: link.inner.clone(),

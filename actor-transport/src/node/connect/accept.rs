@@ -24,7 +24,7 @@ use super::{
     own_users::{NO_USER, hash_of_user},
     refused::RefusedReason,
     terms::{MadeBy, Side, Standing, Terms},
-    turns::Turn,
+    turns::HandshakeTurn,
 };
 use crate::{
     Address,
@@ -103,7 +103,7 @@ async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: St
 async fn welcome(
     inbound: &InboundConnection<'_>,
     connection: Box<dyn Connection>,
-    mut turn: Turn,
+    mut turn: HandshakeTurn,
     slot: ConnectionSlot,
 ) -> Option<Arc<Link>> {
     inbound.inner.unless_closed(turn.comes()).await?;

@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{
     network::{network_of, site_of},
-    turns::{Turn, Turns},
+    turns::{HandshakeQueue, HandshakeTurn},
 };
 use crate::{Address, Limits, node::Inner};
 
@@ -30,7 +30,7 @@ pub(super) struct Entrance {
     /// `true` if it applies only to IP addresses. The program may describe all its connections by the same text.
     limits_only_ips: bool,
     open: Arc<OpenConnections>,
-    turns: Arc<Turns>,
+    turns: Arc<HandshakeQueue>,
     refusals: Arc<Semaphore>,
 }
 
@@ -56,7 +56,7 @@ impl Entrance {
             spares_loopback: !is_lowered,
             limits_only_ips: listener.is_none(),
             open: Arc::default(),
-            turns: Turns::new(inner.limits.handshakes_pending_max),
+            turns: HandshakeQueue::new(inner.limits.handshakes_pending_max),
             refusals: Arc::new(Semaphore::new(REFUSALS_MAX)),
         }
     }
@@ -66,7 +66,7 @@ impl Entrance {
     ///
     /// Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not wait, or a single
     /// address could keep all others out.
-    pub(super) async fn enter(&self, remote: &str) -> Option<(Turn, ConnectionSlot)> {
+    pub(super) async fn enter(&self, remote: &str) -> Option<(HandshakeTurn, ConnectionSlot)> {
         let network = network_of(remote);
         let site = site_of(remote);
         let is_unlimited = match remote.parse::<IpAddr>() {

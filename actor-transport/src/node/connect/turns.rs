@@ -13,7 +13,7 @@ use tokio::sync::watch;
 ///
 /// When all turns are taken, a connection from an address with fewer turns takes the oldest turn of the address with
 /// the most. So slow clients, however many connections they open, hold up only other clients from the same address.
-pub(crate) struct Turns {
+pub(crate) struct HandshakeQueue {
     at_once_max: usize,
     state: Mutex<TurnQueue>,
 }
@@ -44,20 +44,20 @@ enum TurnStage {
 }
 
 /// One connection's turn. It ends when this is dropped.
-pub(crate) struct Turn {
-    turns: Arc<Turns>,
+pub(crate) struct HandshakeTurn {
+    turns: Arc<HandshakeQueue>,
     remote: String,
     number: u64,
     stage: watch::Receiver<TurnStage>,
 }
 
-impl Turns {
+impl HandshakeQueue {
     pub(crate) fn new(at_once_max: usize) -> Arc<Self> {
         Arc::new(Self { at_once_max, state: Mutex::default() })
     }
 
     /// Queues a connection from `remote`.
-    pub(crate) fn queue(self: &Arc<Self>, remote: &str) -> Turn {
+    pub(crate) fn queue(self: &Arc<Self>, remote: &str) -> HandshakeTurn {
         let mut state = lock(&self.state);
         let number = state.next;
         state.next += 1;
@@ -70,7 +70,7 @@ impl Turns {
         if state.having < self.at_once_max || state.take_from_address_above(here + 1) {
             state.give(remote);
         }
-        Turn { turns: self.clone(), remote: remote.to_owned(), number, stage }
+        HandshakeTurn { turns: self.clone(), remote: remote.to_owned(), number, stage }
     }
 
     /// Gives up a connection that has not finished its handshake, to make room for one from `remote`.
@@ -148,7 +148,7 @@ impl TurnQueue {
     }
 }
 
-impl Turn {
+impl HandshakeTurn {
     /// Waits until the turn has come. If dropped early, it can be called again.
     pub(crate) async fn comes(&mut self) {
         // This cannot fail: the sender exists until the turn is dropped, or is reported as lost.
@@ -161,7 +161,7 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for HandshakeTurn {
     fn drop(&mut self) {
         let mut guard = lock(&self.turns.state);
         let state = &mut *guard;
@@ -188,13 +188,13 @@ impl Drop for Turn {
 mod tests {
     use super::*;
 
-    fn stage(turn: &Turn) -> TurnStage {
+    fn stage(turn: &HandshakeTurn) -> TurnStage {
         *turn.stage.borrow()
     }
 
     #[test]
     fn turns_are_limited_and_go_on_in_order() {
-        let turns = Turns::new(2);
+        let turns = HandshakeQueue::new(2);
         let [first, second, third, fourth] = [(); 4].map(|()| turns.queue("a"));
         assert_eq!(
             [&first, &second, &third, &fourth].map(stage),
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn the_address_with_the_most_turns_loses_its_oldest_turn_to_an_address_with_fewer() {
-        let turns = Turns::new(3);
+        let turns = HandshakeQueue::new(3);
         let many = [(); 5].map(|()| turns.queue("many"));
         let one = turns.queue("one");
         assert_eq!(stage(&one), TurnStage::Has);
@@ -232,7 +232,7 @@ mod tests {
 
     #[test]
     fn a_turn_that_ends_goes_to_the_address_that_has_the_fewest() {
-        let turns = Turns::new(2);
+        let turns = HandshakeQueue::new(2);
         let a = turns.queue("a");
         let b = turns.queue("b");
         let more_of_a = turns.queue("a");
@@ -246,7 +246,7 @@ mod tests {
 
     #[tokio::test]
     async fn room_is_made_by_the_address_with_the_most_handshakes() {
-        let turns = Turns::new(2);
+        let turns = HandshakeQueue::new(2);
         let one = turns.queue("one");
         let [first, second, third] = [(); 3].map(|()| turns.queue("many"));
         assert!(turns.displace("many").is_none(), "no address has more");
@@ -266,7 +266,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_waiting_connection_is_notified_when_it_gets_or_loses_its_turn() {
-        let turns = Turns::new(1);
+        let turns = HandshakeQueue::new(1);
         let first = turns.queue("a");
         let mut second = turns.queue("a");
         let waiting = async {
@@ -278,7 +278,7 @@ mod tests {
         // An address never loses its only turn. If it has two, it can lose one.
         let other = turns.queue("b");
         assert_eq!(stage(&other), TurnStage::Waits);
-        let wide = Turns::new(2);
+        let wide = HandshakeQueue::new(2);
         let [mut old, _new] = [(); 2].map(|()| wide.queue("a"));
         let _other = wide.queue("b");
         old.is_lost().await;

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     node::{
         Link,
-        calls::serving::{Budget, Serving},
+        calls::serving::{Budget, PeerRequests},
     },
     protocol::ByteStreamId,
     transport::{TransportError, connection::Carries},
@@ -26,7 +26,7 @@ pub(crate) struct ReaderState {
     pub(crate) inputs: InboundStreams,
     /// The stream whose data is being processed.
     pub(crate) stream: ByteStreamId,
-    pub(crate) serving: Serving,
+    pub(crate) serving: PeerRequests,
     pub(crate) budget: Budget,
     pub(crate) news: Notifications,
 }
@@ -40,7 +40,7 @@ impl ReaderState {
             guard: LinkGuard::new(link, LinkTask::Reader),
             inputs: InboundStreams { link: link.clone(), main: incoming(rest), bulk, turn: 0 },
             stream: None,
-            serving: Serving::new(link.clone()),
+            serving: PeerRequests::new(link.clone()),
             budget: Budget::new(),
             news: Notifications::default(),
         })
