@@ -121,7 +121,7 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
 }
 
 /// Begins a watch at once, ahead of later requests.
-fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
+pub(super) fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
     let node = node.clone();
     let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&node, target).await });
     now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
