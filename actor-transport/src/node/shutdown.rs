@@ -88,10 +88,15 @@ impl Inner {
         self.take_step(ShutdownStep::Leave).await;
         self.connector.listening.stop(&self.runtimes);
         let deadline = later(now(), self.limits.drain_time_max);
-        let receipts = pin!(leaving::ask_for_receipts(self));
-        let deadline = before(receipts, self.finish_work(deadline, &mut actors)).await.unwrap_or(deadline);
-        leaving::deliver(&self.peers.links(), deadline).await;
+        let mut awaited = leaving::AwaitedReceipts::default();
+        let deadline = {
+            let receipts = pin!(leaving::ask_for_receipts(self, &mut awaited));
+            before(receipts, self.finish_work(deadline, &mut actors)).await.unwrap_or(deadline)
+        };
+        leaving::deliver(&self.peers.links(), deadline, &mut awaited).await;
         let _parting = self.parting.lock().await;
+        // This time runs beside that of the last ends, so it does not add to the longest time of a shutdown.
+        let deadline = awaited.parting_deadline(&self.peers.links(), deadline);
         let ending = self.actors.all();
         // Relayed links go first, because they need the others.
         let (relayed, direct): (Vec<_>, Vec<_>) = self.stop_all().into_iter().partition(|link| link.is_relayed());

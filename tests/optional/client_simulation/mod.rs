@@ -3,6 +3,7 @@
 //! `plan.rs` draws a run and `settings.rs` its limits. `world.rs` has its servers, `traffic.rs` its client, and `rules.rs` what
 //! must hold.
 
+mod parting;
 mod plan;
 mod rules;
 mod settings;
@@ -25,9 +26,13 @@ fn the_same_holds_with_other_settings() {
 }
 
 #[test]
-#[ignore = "fails at seeds 47 and 57: after a drain that is shorter than a round trip, some messages are not reported"]
 fn results_are_true_and_losses_are_reported_with_too_little_time() {
     check_with(actor_testkit::seeds(60), settings::draw_hasty, rules::check_truth);
+}
+
+#[test]
+fn a_flood_that_crosses_a_goodbye_after_a_short_drain_is_reported() {
+    check_with([47, 57, 79, 276], settings::draw_hasty, rules::check_truth);
 }
 
 #[test]

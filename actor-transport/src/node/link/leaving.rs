@@ -1,10 +1,10 @@
 //! The links of a node that shuts down. They deliver what the node has accepted, and then say goodbye.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use actor_core::{Pauses, later};
 use actor_wire::{
-    Instant, now,
+    Instant, NodeId, now,
     runtime::{sleep, timeout, timeout_at},
 };
 
@@ -23,6 +23,8 @@ const GOODBYE_POLL: Duration = Duration::from_millis(1);
 const GOODBYE_TIME: Duration = Duration::from_millis(100);
 /// After the goodbye, the node stops waiting for peers that send nothing for this long.
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
+/// The longest round trip that a goodbye is given after the drain time.
+const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// Time for the tasks of messages that never left to report the next one.
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
 
@@ -37,20 +39,61 @@ impl Link {
     }
 }
 
+/// The peers that have something to confirm. Each has the number of its next receipt, and the time since which that is so.
+#[derive(Default)]
+pub(crate) struct AwaitedReceipts(BTreeMap<NodeId, (u64, Instant)>);
+
+impl AwaitedReceipts {
+    /// Returns the deadline for [`part`], which leaves time for a round trip even if the drain time is used up.
+    ///
+    /// A peer sends until it reads the goodbye, and relies on this node to report those messages. A peer whose receipt is
+    /// overdue would not read the goodbye in time, so it gets no more time.
+    pub(crate) fn parting_deadline(&self, links: &[Arc<Link>], deadline: Instant) -> Instant {
+        if links.iter().all(|link| link.is_closed() || self.is_overdue(link)) {
+            return deadline;
+        }
+        deadline.max(later(now(), ROUND_TRIP_MAX))
+    }
+
+    fn is_overdue(&self, link: &Link) -> bool {
+        // A healthy sender holds its receipt back while its messages to services and entities wait for room.
+        let (_, latest_cast) = link.latest_arrivals();
+        if latest_cast > link.session.begun {
+            return false;
+        }
+        self.0.get(&link.peer).is_some_and(|(_, since)| now() >= later(*since, ROUND_TRIP_MAX))
+    }
+
+    fn update(&mut self, link: &Link) {
+        if link.session.peek(Session::has_delivered) {
+            self.0.remove(&link.peer);
+            return;
+        }
+        let number = link.session.peek(Session::next_receipt);
+        if self.0.get(&link.peer).is_none_or(|(known, _)| *known != number) {
+            self.0.insert(link.peer, (number, now()));
+        }
+    }
+}
+
 /// Keeps asking the peers to confirm what they have received, so that a slow call leaves nothing in doubt.
-pub(crate) async fn ask_for_receipts(inner: &Inner) {
+pub(crate) async fn ask_for_receipts(inner: &Inner, awaited: &mut AwaitedReceipts) {
     loop {
-        inner.peers.links().iter().for_each(|link| link.with(Session::ask_for_receipt));
+        for link in inner.peers.links() {
+            link.with(Session::ask_for_receipt);
+            awaited.update(&link);
+        }
         sleep(RECEIPT_POLL).await;
     }
 }
 
 /// Accepts no more messages, and waits until the peers have received the others, or until `deadline`.
-pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant) {
+pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant, awaited: &mut AwaitedReceipts) {
     links.iter().for_each(|link| link.with(Session::finish_sending));
     let mut pending = links.to_vec();
     loop {
         pending.retain(|link| !link.is_closed() && !link.with(has_finished));
+        links.iter().for_each(|link| awaited.update(link));
         if pending.is_empty() || now() >= deadline {
             break;
         }
