@@ -28,6 +28,8 @@ def shutdown_time():
     # Relayed connections end before the others. The wait for quiet peers is a part of the drain time.
     counts |= {"GOODBYE_TIME": 4, "GOODBYE_POLL": 3, "REPORT_TIME_MAX": 1, "QUIET_TIME_MAX": 0}
     counts |= {"END_TIME_MAX": 1, "ENDING_POLL": 1}
+    # The round trip of a late goodbye runs beside the last ends, so only the longer one counts.
+    steps["END_TIME_MAX"] = max(steps["END_TIME_MAX"], steps.pop("ROUND_TRIP_MAX"))
     return math.ceil(
         durations("actor-gateway/src/server/shared.rs")["DRAIN_TIME_MAX"]
         + durations("actor-transport/src/extensions/cluster/state.rs")["LEAVE_TIME_MAX"]
