@@ -1,6 +1,8 @@
 //! The casts that were sent, and are not known to have arrived (`docs/protocol.md`, section 7).
 //!
 //! No frame acknowledges a cast. But a byte stream keeps its order, so the answer to anything that was sent later does.
+//!
+//! The session remembers where these casts went, so that the node can report them if no receipt comes.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -2,6 +2,10 @@
 //!
 //! A small message cannot overtake bytes that were already sent: it waits behind everything in the buffers below. So
 //! the sender keeps little in flight, and the receiver reports what has arrived.
+//!
+//! Large messages travel in chunks. The window limits the chunks in flight to what the path carries
+//! (`delivery_rate.rs`). On a long path, the sender also paces them (`pacer.rs`), and backs off when the reports come
+//! late (`congestion.rs`).
 
 use std::time::Duration;
 

@@ -1,4 +1,10 @@
 //! Children whose functions get the references of their siblings.
+//!
+//! Such a child is *wired*. A supervisor that has one creates the cells of its local children before it starts any of
+//! them. Each cell waits for its first state as it does between two restarts, so a child can refer to later siblings.
+//!
+//! A wired child remembers the siblings that it got. If it has a start hook, its restart waits until the earlier ones
+//! among them are running.
 
 use std::{
     any::type_name,

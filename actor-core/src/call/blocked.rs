@@ -1,4 +1,7 @@
 //! Records when a child actor waits for another actor, which may in turn wait for the end of the child's parent.
+//!
+//! Queued calls, remote calls and waits for the end of an actor record a `Wait` with the children in their chain of
+//! calls. A parent does not wait for a child that is blocked in this way (`cell/children.rs`).
 
 use std::{
     pin::Pin,

@@ -2,6 +2,9 @@
 //!
 //! A thread-local points to the frame while the method is polled. A task that the method starts with `tokio::spawn` does
 //! not inherit it.
+//!
+//! The frame holds the header of the method's own call. Nested calls take their deadline, their trace and their chain
+//! of calls from there.
 
 use std::{
     cell::{Cell, OnceCell},

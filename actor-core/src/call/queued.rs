@@ -1,4 +1,7 @@
 //! A local call that waits for its result.
+//!
+//! The caller waits at a `ReplyCell`, and sets no timer at first. The system's next tick wakes it within 20 ms
+//! (`scheduler/tick.rs`). Only a caller that still has to wait then sets a timer for its deadline.
 
 use std::{
     mem,

@@ -1,4 +1,7 @@
 //! How calls and messages reach an actor: they run at once on their caller's task, wait in the mailbox, or are refused.
+//!
+//! A call begins on its caller's task if the actor is idle, and the method has been short so far. The caller's thread
+//! has to qualify, too: see `scheduler/inline.rs`.
 
 use std::{
     any::Any,

@@ -2,6 +2,11 @@
 //!
 //! Every method goes through one of them, whether it runs on its caller's task (`admission.rs`) or from the mailbox
 //! (`activity.rs`). Its [`RunningJob`] is on the stack, and moves to the heap only if the method waits.
+//!
+//! `run_sync` runs a `fn`, or an `async fn` in which the macro sees no await. The method borrows the state.
+//! `begin_alone` begins any other `async fn`, whose future takes the state and gives it back at its end. `begin_shared`
+//! begins a `&self` method of a reentrant actor, which shares the state with the other pending methods
+//! (`interleaving.rs`).
 
 use std::{
     mem,

@@ -1,4 +1,9 @@
 //! One piece of work for an actor.
+//!
+//! A queued call is a `Job`, and so is a one-way message with options. A job whose deadline has passed does not begin.
+//!
+//! A message without options needs no `Job`. It is a variant of an enum that the macro generates, so short arguments
+//! need no allocation (`system/packed.rs`). That does not hold for messages through a protocol, or to a generic actor.
 
 use std::{any::Any, marker::PhantomData, sync::Arc, task::Context as TaskContext};
 

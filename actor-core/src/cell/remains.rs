@@ -2,6 +2,13 @@
 //!
 //! The state is dropped by its holder. Its inputs, timers, tasks and workers run elsewhere, so they are cancelled, and the
 //! announcement of the end waits for them. It also waits for the children that end with the state.
+//!
+//! `CellState::end` drops the state, and returns these as its `Remains`.
+//!
+//! An actor without references leaves its node's table at once. Until its stop hook and its `Drop` have run, it holds
+//! an `Ending`, for which a shutdown and `all_actors_ended` wait. They also wait for the node's ready work, so a plain
+//! state that a round drops needs no `Ending`. Other actor systems know only ids. There, an actor with a stop hook,
+//! tasks or children keeps its id until it has ended.
 
 use std::{any::Any, mem, sync::Arc};
 

@@ -1,4 +1,7 @@
 //! A running job: its frame, its caller, and what can end it early.
+//!
+//! Most running methods have a `RunningJob` on the stack. A `fn` that has proved short runs without one if its call has
+//! nothing to pass on, and is neither timed nor traced: see `RunningJob::is_needed`.
 
 use std::{
     collections::BTreeSet,

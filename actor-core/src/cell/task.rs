@@ -1,6 +1,9 @@
 //! The task of a busy or slow actor. It keeps the state, and works through the mailbox until that is empty.
 //!
 //! It is a plain task of the runtime: a wake goes straight to it, and tokio chooses its thread.
+//!
+//! An actor gets a task for a call that cannot begin on its caller, and for a method that is long, or that waits while
+//! other work is queued. Pools and cloned servers always use tasks.
 
 use std::{
     future::poll_fn,

@@ -2,6 +2,8 @@
 //!
 //! Such an actor has a cell for as long as there are references to it, or its state is loaded. Without a state, calls
 //! wait in its mailbox. A panic, or a change that could not be saved, ends only the state.
+//!
+//! The cell knows nothing of stores. It leaves loading and saving to a `StateOwner`, the trait that restarts use, too.
 
 use std::{
     any::Any,

@@ -1,4 +1,7 @@
 //! Inputs: streams, futures and timers that call methods of their actor.
+//!
+//! An input is a task. It queues one job for an item, and takes the next item only when that job has ended. A timer is
+//! an input whose items are times (`timers.rs`).
 
 use std::{
     fmt,

@@ -1,4 +1,6 @@
 //! References that exist before their actors.
+//!
+//! A reservation is a cell whose state has not arrived yet. To its mailbox the actor is busy, so calls wait there.
 
 use std::{
     fmt,

@@ -2,6 +2,14 @@
 //!
 //! The default of [`ActorSystem::execute`] uses the current runtime, and a plain thread has none. So each actor remembers the
 //! runtime that has spawned it, and enters that before it starts a task.
+//!
+//! All systems with the defaults share one `Settings`, so the core cannot keep their state there. A node has its
+//! runtimes in `Runtimes`, and its spare thread and its rounds in the `ReadyPool` of its settings. For other systems,
+//! these are in an `ActorRuntime`, of which each tokio runtime has one. Their methods never run on a caller that is on
+//! another runtime.
+//!
+//! A node's `ReadyPool` also has its delegated replies, and records that it shuts down. For other systems, each actor
+//! keeps both in its `EndListeners`.
 
 use std::{
     cell::RefCell,

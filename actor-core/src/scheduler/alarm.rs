@@ -2,6 +2,8 @@
 //!
 //! One thread of the process wakes them, so they are on time even if all threads of the actors' runtime are busy. It ends
 //! when no timer is left.
+//!
+//! A node does not need them. It uses the timers of its own runtime, and the watchdog if that runtime stalls.
 
 use std::{
     collections::BTreeMap,

@@ -4,6 +4,9 @@
 //! the sockets and timers unattended if the thread that has looked after them last is blocked, and the others sleep.
 //!
 //! The thread sleeps while no node has a connection, nothing runs, and no deadline is near. It ends when nothing is watched.
+//!
+//! If a worker stalls, the watchdog wakes another one, hands the ready actors on, and ends overdue calls. Its looks
+//! also advance the clock by which blocked methods are listed as stuck (`coarse_clock.rs`).
 
 use std::{
     collections::BTreeMap,

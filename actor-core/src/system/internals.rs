@@ -1,4 +1,8 @@
 //! What only a node does: it checks the references that peers pass, finds services again, and shuts down.
+//!
+//! The core gets these from the hidden method `ActorSystem::internals`, which returns `None` for other systems. The
+//! node overrides one more hidden method, `untyped_remote_call`, to send a call without a future for each type of
+//! result.
 
 use std::sync::Arc;
 

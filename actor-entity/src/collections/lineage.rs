@@ -2,6 +2,8 @@
 //!
 //! After a restore, a log gives the positions of its lost lines to new ones. So the lines that are pushed between a load
 //! and an unload form a *run* with a random mark, and a cursor has the mark of the line before it.
+//!
+//! The log refuses a cursor whose mark differs from that of the line. `cursor.rs` explains how the mark is written.
 
 use std::collections::VecDeque;
 

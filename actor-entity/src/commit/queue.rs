@@ -1,4 +1,7 @@
 //! The requests that are queued at a committer, and those that wait for a row that another transaction has locked.
+//!
+//! A batch waits for a locked row for 50 ms. The store then reports which rows are locked, and the committer retries
+//! those separately, so that they do not delay the rest.
 
 use std::{
     collections::{HashMap, VecDeque},

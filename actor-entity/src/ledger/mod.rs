@@ -1,7 +1,7 @@
 //! What a row has beside the state and its reminders: posts, marks, results of calls, an expiry, and the list of its tables.
 //!
 //! The ledger is written before the encoded state, and only if it has something. It changes without a method running, and
-//! is encoded once for each commit.
+//! is encoded once for each commit. A ledger of up to 1 KiB is *short*, and a larger one is *long*.
 //!
 //! # A short ledger
 //!

@@ -1,4 +1,8 @@
 //! The trait for stores.
+//!
+//! A removed row loses its epoch, but the epoch of a former owner must never become valid again. So most stores of this
+//! crate remember the highest epoch of all removed rows, and start each new row above it. `EtcdStore` need not, because
+//! its epochs are revisions of etcd, which never repeat.
 
 pub(crate) mod edit;
 #[cfg(any(feature = "etcd", feature = "file"))]

@@ -6,6 +6,9 @@
 //!
 //! Each store chooses what its versions are. They travel with the task, so that they pass through the stores with which
 //! users wrap another one, even through those that change the records.
+//!
+//! If a store reports no versions, the entity takes a new epoch after each change of entries instead. After a restore,
+//! the row then has an earlier epoch, and the store refuses the next change.
 
 use std::{
     collections::HashMap,

@@ -1,4 +1,7 @@
 //! The last steps of a node that shuts down: it learns what the peer has received (`docs/protocol.md`, section 7).
+//!
+//! The node asks for a *receipt* by watching an actor that does not exist. The peer's answer shows that it has read all
+//! that was sent before. So a receipt needs nothing of transports, and earlier releases give one, too.
 
 use std::collections::BTreeSet;
 

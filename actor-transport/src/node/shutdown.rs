@@ -1,4 +1,8 @@
 //! Ends a node, at once or gracefully.
+//!
+//! `lifecycle/shutdown.rs` of `actor-core` drains and stops the actors of any system. This file adds the steps of a
+//! node between those stages. The node waits for each peer's receipt (`link/leaving.rs`), and reports the ends of
+//! watched actors. It then says goodbye, and reads until the peer closes the connection.
 
 use std::{
     pin::pin,

@@ -1,6 +1,9 @@
 //! The nodes of standalone actors: at most one for each runtime, which exists as long as it is in use.
 //!
 //! Dropping a handle does not close such a node. Its actors keep it in memory, and it is dropped with the last of them.
+//!
+//! A table finds the node by the id of its runtime, and holds it weakly. If the runtime ends first, it drops an idle
+//! task of the node, and that closes the node.
 
 use std::{
     future::pending,

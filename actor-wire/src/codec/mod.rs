@@ -1,4 +1,9 @@
 //! Encoding and decoding of values that are sent between nodes.
+//!
+//! Each user's type is compiled for two serializers and two deserializers. Those of the compact encoding (`postcard/`)
+//! are generic. The others are the `Writer` of the encoding with names (`named/`), and `SourceDeserializer`. A type
+//! that asks what comes next also reads from an `Untyped`. All other code sees a type as a `UserType`, and a value as a
+//! `Subject` or a `Slot` (`erased.rs`).
 
 mod buffer;
 mod context;

@@ -1,6 +1,9 @@
 //! Other encodings of the values in a message: for readers of earlier releases, and for a message that is too long.
 //!
 //! Arguments are encoded before there is a connection, so it is not known yet what their reader knows.
+//!
+//! So an `EncodeBuffer` keeps substitutes for earlier releases, and the session chooses among them. If the message is
+//! too long, the session has its values packed (`named/packed.rs`).
 
 use std::{
     ops::Range,

@@ -1,4 +1,8 @@
 //! The actors that a node itself keeps alive, each with the reasons for it.
+//!
+//! The node answers the look-up of a service with an id that stands for the name, whichever actor has it. Once a call
+//! to that id was refused, the id is no longer valid. So no later call overtakes the refused one, which its caller
+//! sends again.
 
 use std::{
     collections::HashMap,

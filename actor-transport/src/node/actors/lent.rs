@@ -1,4 +1,7 @@
 //! Actors that this node keeps alive for its peers, because it has sent them references.
+//!
+//! The node *lends* an actor to each peer that it sends a reference, until that peer has released it. The borrower may
+//! lend the actor on (`held.rs`), so the loans of one actor form a tree. `cycles.rs` handles references that come back.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},

@@ -1,6 +1,9 @@
 //! Connects to whichever node answers at an address.
 //!
 //! Requests for an address share one dial. It has a task of its own, so it goes on when they give up.
+//!
+//! A session that has a user serves only the closure or the address that has made it: see `Inner::may_use`. If a login
+//! is refused, the node remembers that for the address, and from then on dials it only when there is a request.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,6 @@
 //! Connections that a closure of the program makes whenever the node needs one.
+//!
+//! To the rest of the node, a `Dial` is an address that stands for its closure.
 
 use std::{
     any::Any,

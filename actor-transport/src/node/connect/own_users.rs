@@ -3,6 +3,8 @@
 //! One `Dial` or URL may log in as another user after a lost connection, for example because a cookie has changed. The calls of
 //! the former user must not run then. The node does not see when the login changes, so a call counts as the new user's only if
 //! it is younger than the last sign of the former one, and has not waited through an outage.
+//!
+//! The server announces a hash of the user, by which the node notices the change when it connects again.
 
 use std::{
     collections::VecDeque,

@@ -3,6 +3,15 @@
 //! Requests keep their order. While the actor's place is known, each is sent at once. Otherwise it waits in the queue
 //! (`queue.rs`), and one task searches for the actor and sends the requests (`search.rs`). A request that was refused
 //! without running waits again, ahead of later ones.
+//!
+//! Services and entities each give their forwarder a `Locator`, which finds the actor. An entity's former node passes
+//! messages on to the new one. So the sender lets the former node confirm that it has done so, before it sends anything
+//! to another node.
+//!
+//! A one-way message has no reply that could refuse it. So the sender keeps asking for the actor's place while messages
+//! wait in the session, and a server that shuts down serves them until the last one has arrived (`promise.rs`). When a
+//! look-up is refused, the forwarder takes back the requests that have not left. It then waits until the former server
+//! has run the rest.
 
 pub(crate) mod promise;
 mod queue;

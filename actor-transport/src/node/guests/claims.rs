@@ -1,6 +1,8 @@
 //! What the node believes of a peer's calls, and what it shows a guest of the users of its own calls.
 //!
 //! A trusted peer may speak for any user, as a gateway does. A guest speaks for none, and a connection with a user only for that one.
+//!
+//! The node puts the user of a connection into the metadata of each call, and into the hash of its idempotency key.
 
 use std::sync::atomic::Ordering;
 

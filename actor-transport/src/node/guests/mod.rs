@@ -1,6 +1,8 @@
 //! Guests: peers that reach only what they were given.
 //!
 //! A guest can claim any node id. So the node finds a guest's link only through its [`Guest`], and never by an id alone.
+//!
+//! A `Guest` outlasts its connections, and has the same user in all of them.
 
 mod claims;
 pub(crate) mod loans;

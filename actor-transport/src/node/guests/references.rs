@@ -3,6 +3,13 @@
 //! Each remote reference has a handle of the node. If its actor belongs to a guest, that handle names the [`Guest`], and its
 //! calls go to no other peer with the same id. Bytes have no handle, so there the guest's alias takes the place of its id.
 //! Only guests are sent the id itself, and the node knows from its loans what they mean by it.
+//!
+//! When the node decodes a reference from a guest, it checks that it has lent that reference to the guest. So it also
+//! lends references to entities that are not open to guests. A guest never releases those, so the node keeps asking
+//! whether the guest still has them.
+//!
+//! A stored result is decoded when it is repeated, so that its references can be lent again (`call/once.rs` of
+//! `actor-core`).
 
 use std::sync::{Arc, atomic::Ordering};
 

@@ -1,4 +1,6 @@
 //! The end of a link: goodbyes, failures, and what depends on the peer.
+//!
+//! A link holds both halves of its connection. So it can drop them at its end, without waiting for a task.
 
 use std::{
     collections::HashMap,

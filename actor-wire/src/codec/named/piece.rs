@@ -2,6 +2,9 @@
 //!
 //! Each type is compiled for the encoding with names anyway. So gateways run the types' serde impls on JSON without
 //! another serializer that every program would have to compile.
+//!
+//! A flag selects a dialect of that encoding whose tokens are those of JSON. The gateway converts between tokens and
+//! text.
 
 use super::token::{Token, tag, take_end};
 use crate::codec::postcard::Reader;

@@ -5,6 +5,8 @@
 //! the compiler, which leaves one comparison for each struct.
 //!
 //! A plan follows from its type alone. Its atomics only save the time of looking a signature or a name up again.
+//!
+//! If a value is not written as the plan expects, the sender reads it back (`choice.rs`).
 
 use std::{
     any::TypeId,

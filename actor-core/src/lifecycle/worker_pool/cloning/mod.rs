@@ -3,6 +3,8 @@
 //! The front is an ordinary actor whose state is the original. It runs only the hooks for starting and stopping itself. For
 //! each other job it makes a clone, and hands both to a worker (`serving.rs`). The workers keep no state of the user's between
 //! two calls (`call.rs`), so a panic costs nothing but its own call, and no worker has to be chosen, started or replaced.
+//!
+//! The workers have the id of the front.
 
 mod call;
 mod calls;

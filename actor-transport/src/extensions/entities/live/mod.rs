@@ -3,6 +3,10 @@
 //! A node with subscribers watches the entity: the entity's node reports that something was committed, and learns who is
 //! present (`watch.rs`, `feed.rs`). The subscribers' node then reads the entity with an ordinary call, once for all equal
 //! subscriptions (`shared.rs`). So versions, permissions and commits work as for any call.
+//!
+//! The entity can be unloaded while it has subscribers. A new subscription first waits for a *check*, in which the
+//! entity's node asks the store whether another node has had the entity. So its first value is at least as new as any
+//! that the subscriber has seen before.
 
 mod audience;
 pub(crate) mod feed;
