@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::{
     Outcome,
     actors::Worker,
-    meter::{LEVEL, Meter, settle, until},
+    meter::{Limit, Meter, settle, until},
 };
 
 const ADDRESS: &str = "mem://shop";
@@ -107,7 +107,8 @@ pub(crate) async fn carts(meter: &mut Meter, size: usize) -> Outcome {
         tokio::spawn(async move { shop.greet().await });
     }
     let time = until("all carts have ended", || server.actor_count() == 1).await?;
-    meter.record("time", time.as_secs_f64(), LEVEL);
+    // A lost release is made up for when the node next asks its peers, which it does every 30 s, and all at once.
+    meter.record("time", time.as_secs_f64(), Limit::AtMost(32.0));
     Ok(())
 }
 
