@@ -207,14 +207,16 @@ async fn a_handshake_whose_answer_never_leaves_leaves_no_session() {
 #[tokio::test(start_paused = true)]
 async fn a_session_that_ends_during_its_handshake_closes_its_connection() {
     let mut limits = Limits::default();
-    (limits.ping_interval, limits.silence_max) = (MOMENT * 10, MOMENT * 20);
+    // The client accepts ten pings a second, so shorter times would be raised.
+    limits.ping_interval = MOMENT * 200;
+    limits.silence_max = MOMENT * 400;
     let client = node().await;
     let server = Node::builder().limits(limits).start().await.unwrap();
     let valve = Valve::default();
     let (held, other) = valve.connection();
     valve.state().holds_flush = true;
     let open_late = async {
-        sleep(MOMENT * 50).await;
+        sleep(MOMENT * 1000).await;
         valve.open();
     };
     let (dialed, _accepted, ()) = tokio::join!(client.connect_over(other), server.accept(held), open_late);
