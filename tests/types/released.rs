@@ -33,8 +33,7 @@ async fn results_and_items_reach_an_older_peer_only_if_they_are_compact() {
         let request = RawPeer::request(keeper.id(), method, arguments);
         peer.send(&Frame::Call { id: CallId { slot, generation: 0 }, request }).await.unwrap();
     }
-    let mut values = Vec::new();
-    let mut refusals = 0;
+    let (mut values, mut refusals) = (Vec::new(), 0);
     while refusals < 2 {
         match peer.receive().await.unwrap().expect("the connection stays").frame().unwrap() {
             Frame::Reply { id, payload, .. } if id.slot < 2 => values.push(payload.to_vec()),
@@ -51,8 +50,7 @@ async fn results_and_items_reach_an_older_peer_only_if_they_are_compact() {
 
 #[tokio::test(start_paused = true)]
 async fn a_part_of_unknown_structure_reaches_an_older_peer_without_names() {
-    let memory = MemoryTransport::new();
-    let peer_id = NodeId::from_bits(7);
+    let (memory, peer_id) = (MemoryTransport::new(), NodeId::from_bits(7));
     let node = Node::builder().transport(memory.clone()).listen("mem://node").start().await.unwrap();
     let years = || [(Year(2024), Totals { paid: 90, owed: 10 })].into();
     let compact = [1, 0xe8, 0x0f, 90, 10];

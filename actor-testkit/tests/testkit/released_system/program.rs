@@ -253,8 +253,7 @@ impl Greeter {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let hub = Arc::default();
-    let server = Station::join(&hub);
-    let client = Station::join(&hub);
+    let (server, client) = (Station::join(&hub), Station::join(&hub));
     let greeter = spawn(&server, Greeter);
     let remote = ActorRef::<Greeter>::resolve(&client, *greeter.id())?;
     assert_eq!(remote.hello("world".to_owned()).await?, "Hello, world!");
