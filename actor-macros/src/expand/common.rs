@@ -21,7 +21,7 @@ pub(crate) struct Common<'a> {
     pub(crate) support: TokenStream,
     /// The actor's type.
     pub(crate) ty: TokenStream,
-    /// The same type, as an alias that depends on the actor's checks. If they fail, rustc reports no further errors
+    /// An alias of the actor's type that depends on its checks. If they fail, rustc reports no further errors
     /// about code that uses the alias: see `assertions.rs`.
     pub(crate) checked: TokenStream,
     /// The type that the actor's traits are implemented for. It is the actor, except in a second own impl: see

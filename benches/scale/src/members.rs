@@ -18,7 +18,7 @@ use crate::{
 const WORKERS: Key<Worker> = Key::new("workers");
 /// The seconds in which all members agree after a change, as `docs/clusters.md` promises.
 const AGREEMENT: Limit = Limit::AtMost(10.0);
-/// The same after a step of a rolling restart, which varies much between runs.
+/// The seconds in which all members agree after a step of a rolling restart. That time varies much between runs.
 const AGREEMENT_AFTER_RESTART: Limit = Limit::AtMost(20.0);
 /// Ten times the members have a hundred times the connections, which take over a gigabyte and fit into no cache.
 const ABOUT_LEVEL: Limit = Limit::Growth(5.0);

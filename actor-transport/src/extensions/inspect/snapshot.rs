@@ -277,7 +277,7 @@ struct Census<'a> {
     stuck: Vec<ActorSummary>,
     /// From the previous snapshot, by instance number: the first call in the queue, and when it was first seen there.
     waited: HashMap<u64, (u64, Instant)>,
-    /// The same for this snapshot, which the next one compares with.
+    /// The first calls in the queues of this snapshot, which the next one compares with.
     waiting: HashMap<u64, (u64, Instant)>,
 }
 
