@@ -4,7 +4,7 @@ from dataclasses import replace
 from html import escape
 
 from .markdown import digits
-from .tables import BY_HAND, OURS, TABLES, Data, Excerpt, Failure, Row, Table
+from .tables import BY_HAND, OURS, TABLES, Data, Failure, Row, Table
 
 LABEL, FIGURE, LINE = 150, 70, 17
 # The picture has a background of its own, because the page's theme need not be that of the reader's system.
@@ -22,13 +22,13 @@ def of_tables(tables: list[Table]) -> str:
     return picture([(row, Data.load(table).medians(row)) for table in tables for row in table.rows], 1040, LEGEND)
 
 
-def of_excerpt(excerpt: Excerpt) -> str:
+def of_excerpt(excerpt: dict[str, str]) -> str:
     """Returns a picture of the excerpt's rows, with the frameworks in the order of their figures."""
     rows = {row.id: (table, row) for table in TABLES.values() for row in table.rows}
-    if unknown := excerpt.chart.keys() - rows.keys():
-        raise Failure(f"tables.toml: the excerpt's chart names rows that no table has: {', '.join(sorted(unknown))}")
+    if unknown := excerpt.keys() - rows.keys():
+        raise Failure(f"tables.toml: the excerpt names rows that no table has: {', '.join(sorted(unknown))}")
     panels = []
-    for id, title in excerpt.chart.items():
+    for id, title in excerpt.items():
         table, row = rows[id]
         figures = [item for item in Data.load(table).medians(row).items() if item[0] not in BY_HAND]
         figures.sort(key=lambda item: item[1], reverse=row.better == "more")

@@ -37,7 +37,7 @@ def generated() -> dict[str, str]:
     machine = statistics.mode(one.machine for one in data.values())
     blocks = {name: markdown.table(table, data[name], machine) for name, table in TABLES.items()}
     blocks["machine"] = markdown.paragraph(f"Unless a table names another machine, it was measured on {machine}.")
-    blocks["summary"] = markdown.summary(EXCERPT)
+    blocks["summary"] = markdown.summary()
     files, placed = {}, set()
     for path in DOCUMENTS:
         text = (ROOT / path).read_text()

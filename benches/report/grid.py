@@ -25,13 +25,18 @@ def cell(data: Data, row: Row) -> str:
     return f"{ratios[PEER]:.2f} ({ratios[BY_HAND]:.2f})"
 
 
+def over_peer(table: Table, data: Data) -> dict[str, float]:
+    """Returns our rate over the peer's, by the title of each cell."""
+    return {row.title: data.ratios(row)[PEER] for row in table.rows}
+
+
 def summary(table: Table, data: Data) -> str:
     """Returns sentences about the median cell and the worst one."""
-    over_peer = {row.title: data.ratios(row)[PEER] for row in table.rows}
+    rates = over_peer(table, data)
     over_by_hand = [data.ratios(row)[BY_HAND] for row in table.rows]
-    worst = min(over_peer, key=over_peer.__getitem__)
+    worst = min(rates, key=rates.__getitem__)
     return (
-        f"The median of these {len(over_peer)} cells is {statistics.median(over_peer.values()):.2f} times {PEER}'s rate, "
+        f"The median of these {len(rates)} cells is {statistics.median(rates.values()):.2f} times {PEER}'s rate, "
         f"and {statistics.median(over_by_hand):.2f} times the channel's. "
-        f"The worst cell is `{worst}`, with {over_peer[worst]:.2f} times {PEER}'s rate."
+        f"The worst cell is `{worst}`, with {rates[worst]:.2f} times {PEER}'s rate."
     )

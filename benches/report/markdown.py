@@ -1,9 +1,10 @@
 """Figures as Markdown."""
 
+import statistics
 import textwrap
 
 from . import grid as cell_grid
-from .tables import BY_HAND, NO_WINNER, OURS, TABLES, Data, Excerpt, Row, Table
+from .tables import BY_HAND, OURS, TABLES, Data, Row, Table
 
 
 def table(table: Table, data: Data, usual_machine: str = "") -> str:
@@ -31,30 +32,34 @@ def cells(row: Row, data: Data, columns: list[str]) -> list[str]:
     return [texts.get(column, "") for column in columns]
 
 
-def summary(excerpt: Excerpt) -> str:
-    """Counts the wins, ties and losses against the best peer of each row, and says where peers win."""
-    topics = {id: topic for topic, ids in excerpt.topics.items() for id in ids}
-    wins, ties, losses = 0, 0, 0
-    peers_by_topic: dict[str, set[str]] = {}
-    for source in (TABLES[name] for name in excerpt.tables):
-        data = Data.load(source)
-        for row in source.rows:
-            if row.id in NO_WINNER or not (peers := data.peers(row)):
-                continue
-            winners = data.winners(row, [OURS, *peers])
-            if winners == [OURS]:
-                wins += 1
-            elif OURS in winners:
-                ties += 1
-            else:
-                losses += 1
-                peers_by_topic.setdefault(topics.get(row.id, f'"{row.title}"'), set()).add(winners[0].split(",")[0])
-    text = f"Against the fastest other library in each of {wins + ties + losses} benchmarks of calls and messages, "
-    text += f"this one wins {wins}, ties {ties} and loses {losses}."
-    if peers_by_topic:
-        *others, last = (f"{topic} ({', '.join(sorted(peers))})" for topic, peers in peers_by_topic.items())
-        text += f" Others are faster with {', '.join(others)}{', and ' if others else ''}{last}."
-    return paragraph(text)
+def summary() -> str:
+    """Returns the README's figures: those of the grid for local calls, and those of the remote table."""
+    return f"{paragraph(local_summary())}\n\n{paragraph(remote_summary())}"
+
+
+def local_summary() -> str:
+    source = TABLES["grid"]
+    rates = cell_grid.over_peer(source, Data.load(source))
+    worst = min(rates, key=rates.__getitem__)
+    return (
+        f"**Local calls.** In a [grid of {len(rates)} workloads](docs/benchmarks.md#a-grid-of-local-workloads), the median is "
+        f"{statistics.median(rates.values()):.2f} times {cell_grid.PEER}'s rate. The best cell has {max(rates.values()):.1f} "
+        f"times that rate, and the worst one, `{worst}`, has {rates[worst]:.2f} times."
+    )
+
+
+def remote_summary() -> str:
+    source = TABLES["remote"]
+    data = Data.load(source)
+    rows = {row.id: row for row in source.rows}
+    small = data.ratios(rows["remote-64"])
+    large = data.ratios(rows["remote-1m"])
+    fastest = min(data.peers(rows["remote-1m"]), key=large.__getitem__)
+    return (
+        f"**Remote calls.** With [64 small calls in flight](docs/benchmarks.md#remote-calls) over TCP, this library has "
+        f"{small['tarpc']:.1f} times tarpc's rate, and {small['tonic']:.1f} times tonic's. With messages of 1 MiB, it has "
+        f"{large[fastest]:.2f} times the rate of {fastest.split(',')[0]}, which is the fastest other library there."
+    )
 
 
 def grid(row_is: str, columns: list[str], lines: list[tuple[Row, list[str]]]) -> str:

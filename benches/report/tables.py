@@ -67,15 +67,6 @@ class Table:
 
 
 @dataclass(frozen=True)
-class Excerpt:
-    """The README's chart and its count of wins. See the end of `tables.toml`."""
-
-    tables: list[str]
-    chart: dict[str, str]
-    topics: dict[str, list[str]]
-
-
-@dataclass(frozen=True)
 class Data:
     commit: str
     machine: str
@@ -145,4 +136,4 @@ NO_WINNER: list[str] = DEFINITIONS["no_winner"]
 EXACT_UNITS: list[str] = DEFINITIONS["exact_units"]
 TABLES = {name: read_table(name, fields) for name, fields in DEFINITIONS["tables"].items()}
 NO_WINNER.extend(row.id for name in DEFINITIONS["no_contest"] for row in TABLES[name].rows)
-EXCERPT = Excerpt(**DEFINITIONS["excerpt"])
+EXCERPT: dict[str, str] = DEFINITIONS["excerpt"]

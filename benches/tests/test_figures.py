@@ -1,7 +1,6 @@
 """Shows that the checks of `benches/figures` can fail. The tests work on a copy, whose programs only print numbers."""
 
 import json
-import re
 import shutil
 import subprocess
 import tempfile
@@ -45,7 +44,7 @@ class Figures(unittest.TestCase):
 
     def test_an_edited_block_fails_until_it_is_written_again(self):
         charts = [(f"docs/{name}.svg", '"figure">') for name in ["benchmarks", "speed"]]
-        for name, old in [("README.md", "this one wins "), ("docs/benchmarks.md", "| **"), *charts]:
+        for name, old in [("README.md", "the median is "), ("docs/benchmarks.md", "| **"), *charts]:
             self.replace(name, old, old + "1")
             self.figures("check", fails_with=name)
             self.figures("write")
@@ -103,27 +102,21 @@ class Figures(unittest.TestCase):
             self.assertFalse((self.root / "benches/data/new.json").exists())
             previous = run
 
-    def readme_when_kameo_takes(self, factor):
-        """Returns the README's text and counts, if kameo takes this multiple of our time for one row."""
-        file = self.root / "benches/data/savina.json"
+    def readme_with_rate(self, table, row, column, factor):
+        """Returns the README's text, if a contender has this multiple of our rate in one row."""
+        file = self.root / f"benches/data/{table}.json"
         data = json.loads(file.read_text())
-        ours = data["figures"]["savina-barber"]["distributed-actor"]
-        data["figures"]["savina-barber"] = {"distributed-actor": ours, "kameo": [time * factor for time in ours]}
+        figures = data["figures"][row]
+        figures[column] = [rate * factor for rate in figures["distributed-actor"]]
         file.write_text(json.dumps(data))
         self.figures("write")
-        text = " ".join((self.root / "README.md").read_text().split())
-        return text, [int(count) for count in re.findall(r"wins (\d+), ties (\d+) and loses (\d+)", text)[0]]
+        return " ".join((self.root / "README.md").read_text().split())
 
-    def test_the_readme_counts_a_tie_for_neither_side(self):
-        _, (wins, ties, losses) = self.readme_when_kameo_takes(2)
-        for factor in [0.9, 1.1]:
-            self.assertEqual(self.readme_when_kameo_takes(factor)[1], [wins - 1, ties + 1, losses])
-        self.assertEqual(self.readme_when_kameo_takes(0.5)[1], [wins - 1, ties, losses + 1])
+    def test_the_readme_names_the_worst_cell_of_the_grid(self):
+        self.assertIn("`ask 8 1 long`, has 0.10 times", self.readme_with_rate("grid", "grid/ask/8/1/long", "kameo", 10))
 
-    def test_the_readme_names_a_row_that_a_peer_wins(self):
-        self.assertIn('"Sleeping barber: 50,000 actors queue for one" (kameo)', self.readme_when_kameo_takes(0.5)[0])
-        self.replace("benches/tables.toml", "[excerpt.topics]", '[excerpt.topics]\nqueues = ["savina-barber"]')
-        self.assertIn(" queues (kameo)", self.readme_when_kameo_takes(0.5)[0])
+    def test_the_readme_names_the_fastest_peer_with_large_messages(self):
+        self.assertIn("0.05 times the rate of tonic,", self.readme_with_rate("remote", "remote-1m", "tonic", 20))
 
     def speed(self, count, recorded, released, fails_with=None):
         file = self.root / "benches/data/instructions.json"
