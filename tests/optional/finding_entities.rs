@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{MemoryStore, Node, distributed_actor};
+use distributed_actor::{ActorRef, MemoryStore, Node, distributed_actor};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -18,6 +18,11 @@ impl Tally {
     fn add(&mut self) -> u64 {
         self.0 += 1;
         self.0
+    }
+
+    #[distributed]
+    async fn work(&mut self, time: Duration) {
+        sleep(time).await;
     }
 }
 
@@ -81,4 +86,48 @@ async fn a_client_finds_the_host_among_many_peers_at_once_and_asks_only_it_for_f
     let began = Instant::now();
     client.entity::<Tally>("b").add().await.unwrap();
     assert!(began.elapsed() < MOMENT, "{:?}", began.elapsed());
+}
+
+/// Shuts the host down while a call keeps it draining for 8 s. The client sends a message early in that time.
+async fn send_during_drain(host: &Node, client: &Node) -> ActorRef<Tally> {
+    let tally = client.entity::<Tally>("a");
+    tally.add().await.unwrap();
+    let busy = client.entity::<Tally>("busy");
+    let work = async { busy.work(Duration::from_secs(8)).await.unwrap() };
+    let shutdown = async {
+        sleep(MOMENT).await;
+        host.shutdown().await;
+    };
+    let send = async {
+        sleep(10 * MOMENT).await;
+        tally.add().send().unwrap();
+    };
+    tokio::join!(work, shutdown, send);
+    tally
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_drain_of_a_host_does_not_use_up_the_time_of_a_message() {
+    for peer_count in [0, 3] {
+        let network = Network::seeded(1);
+        let store = MemoryStore::new();
+        let host = network.node_with(|node| node.entities::<Tally>(store.clone())).await;
+        let client = network.node().await;
+        let _peers = other_peers(&network, &client, peer_count).await;
+        let tally = send_during_drain(&host, &client).await;
+        sleep(Duration::from_secs(6)).await;
+        let _host = network.restart_with(&host, |node| node.entities::<Tally>(store)).await;
+        assert_eq!(tally.add().await, Ok(3), "{peer_count} peers");
+        assert_eq!(client.dead_letters(), 0, "{peer_count} peers");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_is_a_dead_letter_if_its_host_does_not_return_after_a_drain() {
+    let network = Network::seeded(1);
+    let host = network.node_with(|node| node.entities::<Tally>(MemoryStore::new())).await;
+    let client = network.node().await;
+    let _tally = send_during_drain(&host, &client).await;
+    sleep(Duration::from_secs(10) + MOMENT).await;
+    assert_eq!(client.dead_letters(), 1);
 }

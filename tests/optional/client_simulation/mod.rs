@@ -50,6 +50,11 @@ fn two_dials_of_one_search_keep_connections_bounded() {
     check([1_294_281_306]);
 }
 
+#[test]
+fn messages_to_an_entity_outlast_a_drain_and_a_long_pause() {
+    check_with([200_553], settings::draw, rules::check);
+}
+
 fn check(seeds: impl IntoIterator<Item = u64>) {
     check_with(seeds, |_| Default::default(), rules::check);
 }

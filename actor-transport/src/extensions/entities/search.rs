@@ -236,8 +236,13 @@ impl Whereabouts {
         };
         let mut queue = self.forwarder.queue();
         let is_late = matches!(error, SystemError::Deadline { .. });
-        if is_late && queue.unconfirmed.is_some() {
-            // The node is busy with the messages, so the entity is still there.
+        // A node that is busy with the messages still has the entity.
+        let is_busy = is_late && queue.unconfirmed.is_some();
+        // The successor of a host may start only after its shutdown, so that time does not count against the messages.
+        if is_busy || matches!(error, SystemError::ShuttingDown) {
+            queue.reached_at = Some(now());
+        }
+        if is_busy {
             queue.misses = queue.misses.saturating_add(1);
             return Ok(());
         }
