@@ -57,13 +57,15 @@ async fn time(counter: &ActorRef<Counter>, calls: u32) -> f64 {
 /// Calls actors all the time, and does something this many times. Returns how long it took each time, and how long the
 /// longest call took meanwhile.
 async fn longest_call(actors: &[ActorRef<Counter>], times: usize, work: impl AsyncFn()) -> (Vec<u64>, Vec<u64>) {
-    let (is_over, longest) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+    let is_over = Arc::new(AtomicBool::new(false));
+    let longest = Arc::new(AtomicU64::new(0));
     let callers: Vec<_> = actors
         .iter()
         .step_by(actors.len() / 4)
         .cloned()
         .map(|actor| {
-            let (is_over, longest) = (is_over.clone(), longest.clone());
+            let is_over = is_over.clone();
+            let longest = longest.clone();
             tokio::spawn(async move {
                 while !is_over.load(Relaxed) {
                     for _ in 0..50 {
@@ -76,7 +78,8 @@ async fn longest_call(actors: &[ActorRef<Counter>], times: usize, work: impl Asy
             })
         })
         .collect();
-    let (mut took, mut waited) = (Vec::new(), Vec::new());
+    let mut took = Vec::new();
+    let mut waited = Vec::new();
     for _ in 0..times {
         sleep(Duration::from_millis(5)).await;
         longest.store(0, Relaxed);

@@ -48,7 +48,8 @@ async fn main() {
     // `cargo test` runs this without `--bench`, and without optimization.
     let (pairs, calls) = if std::env::args().any(|argument| argument == "--bench") { (15, 40) } else { (1, 1) };
     let node = Node::builder().start().await.unwrap();
-    let (one, two) = (node.spawn(Worker), node.spawn_pool(2, || Worker));
+    let one = node.spawn(Worker);
+    let two = node.spawn_pool(2, || Worker);
     time(&two, 1).await;
     let mut ratios = Vec::new();
     for _ in 0..pairs {
@@ -56,7 +57,9 @@ async fn main() {
         ratios.push(alone.div_duration_f64(time(&two, calls).await));
     }
     ratios.sort_by(f64::total_cmp);
-    let (least, median, most) = (ratios[0], ratios[pairs / 2], ratios[pairs - 1]);
+    let least = ratios[0];
+    let median = ratios[pairs / 2];
+    let most = ratios[pairs - 1];
     println!(
         "a pool of two beside one worker: {median:.2} times the throughput (median of {pairs}, {least:.2} to {most:.2})"
     );

@@ -112,7 +112,8 @@ impl Caller for Multiplexer {
 async fn spread(count: u64, in_flight: u64, caller: impl Caller, body: Bytes) -> Duration {
     let began = Instant::now();
     let callers = (0..in_flight).map(|_| {
-        let (caller, body) = (caller.clone(), body.clone());
+        let caller = caller.clone();
+        let body = body.clone();
         tokio::spawn(async move {
             for _ in 0..count.div_ceil(in_flight) {
                 drop(black_box(caller.call(body.clone()).await));

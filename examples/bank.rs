@@ -82,7 +82,8 @@ async fn keep_accounts(address: &str, folder: &str) -> Result<(), Box<dyn Error>
 /// A process whose customer pays 500 cents to anna, in 100 transfers.
 async fn run_branch(contact: &str, own: &str) -> Result<(), Box<dyn Error>> {
     let node = Node::builder().listen("tcp://127.0.0.1:0").join([contact]).start().await?;
-    let (account, patience): (ActorRef<Account>, _) = (node.entity(own), Duration::from_secs(60));
+    let account: ActorRef<Account> = node.entity(own);
+    let patience = Duration::from_secs(60);
     for round in 1..=100 {
         // Repeated until there is a reply, and yet executed once.
         account.pay("anna".into(), 5).exactly_once().timeout(patience).await?;

@@ -95,7 +95,9 @@ async fn submit() -> Result<(), Box<dyn Error>> {
 /// Runs all jobs of the queue, up to eight at a time.
 async fn run_all(registry: &Registry, queue: &ActorRef<Queue>) -> Result<String, Box<dyn Error>> {
     let workers = registry.router(&WORKERS);
-    let (mut running, mut nodes, mut sum) = (JoinSet::new(), BTreeSet::new(), 0);
+    let mut running = JoinSet::new();
+    let mut nodes = BTreeSet::new();
+    let mut sum = 0;
     while let Some(job) = queue.take().await? {
         let worker = workers.least_busy().ok_or("there are no workers")?;
         nodes.insert(worker.id().node());

@@ -70,7 +70,8 @@ async fn run(listen: &str, name: &str, peer: &str, contact: Option<&String>) -> 
 async fn both() -> Result<(), Box<dyn Error>> {
     for contact_is_late in [false, true] {
         let [first, second] = [free_address()?, free_address()?];
-        let (node0, node1) = (&[first.as_str(), "node0", "node1"], &[second.as_str(), "node1", "node0", &first]);
+        let node0 = &[first.as_str(), "node0", "node1"];
+        let node1 = &[second.as_str(), "node1", "node0", &first];
         let (earlier, later): (&[&str], &[&str]) = if contact_is_late { (node1, node0) } else { (node0, node1) };
         let earlier = parent::start(earlier, Stdio::piped())?;
         tokio::time::sleep(Duration::from_millis(700)).await;

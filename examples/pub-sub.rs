@@ -46,7 +46,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let here = Node::builder().listen("tcp://127.0.0.1:0").join(None::<&str>).start().await?;
     let there = Node::builder().listen("tcp://127.0.0.1:0").join([here.address()]).start().await?;
 
-    let (ada, bob) = (here.spawn(Subscriber::default()), there.spawn(Subscriber::default()));
+    let ada = here.spawn(Subscriber::default());
+    let bob = there.spawn(Subscriber::default());
     Registry::of(&here)?.join(&topic("weather"), &ada)?;
     Registry::of(&there)?.join(&topic("weather"), &bob)?;
     Registry::of(&there)?.join(&topic("sport"), &bob)?;

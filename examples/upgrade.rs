@@ -57,7 +57,8 @@ mod v2 {
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let old = Node::builder().listen("tcp://127.0.0.1:0").start().await?;
     let new = Node::builder().listen("tcp://127.0.0.1:0").start().await?;
-    let (old_greeter, new_greeter) = (old.spawn(v1::Greeter), new.spawn(v2::Greeter));
+    let old_greeter = old.spawn(v1::Greeter);
+    let new_greeter = new.spawn(v2::Greeter);
     old.register("greeter", &old_greeter)?;
     new.register("greeter", &new_greeter)?;
 

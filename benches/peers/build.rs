@@ -18,7 +18,8 @@ fn main() {
         let body = "crate::contenders::tonic::Body";
         let echo = method("echo", "Echo", body, body).build();
         services.push(Service::builder().package("peers").name("Echo").method(echo).build());
-        let (body, order) = ("crate::waiting::tonic::Body", "crate::waiting::tonic::Order");
+        let body = "crate::waiting::tonic::Body";
+        let order = "crate::waiting::tonic::Order";
         let desk = Service::builder()
             .package("peers")
             .name("Desk")
@@ -28,7 +29,8 @@ fn main() {
         services.push(desk.build());
     }
     if cfg!(feature = "streams") {
-        let (number, block) = ("crate::streams::tonic::Number", "crate::streams::tonic::Block");
+        let number = "crate::streams::tonic::Number";
+        let block = "crate::streams::tonic::Block";
         let source = Service::builder()
             .package("peers")
             .name("Source")

@@ -28,7 +28,8 @@ impl JsonSystem {
             (Ok(local), Question::Call(invocation)) => self.call(&local, asker, actor, invocation),
             (Ok(local), Question::Stop) => local.stop(),
             (Ok(local), Question::Watch) => {
-                let (system, ended) = (self.clone(), local.terminated());
+                let system = self.clone();
+                let ended = local.terminated();
                 tokio::spawn(async move { system.answer(asker, Answer::Ended(ended.await)) });
             }
             (Err(_), Question::Watch) => self.answer(asker, Answer::Ended(Terminated::NoSuchActor)),

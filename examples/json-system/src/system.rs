@@ -180,7 +180,8 @@ impl ActorSystem for JsonSystem {
     }
 
     fn remote_terminated(&self, target: &SampleId) -> BoxFuture<'static, Terminated> {
-        let (system, target) = (self.clone(), target.clone());
+        let system = self.clone();
+        let target = target.clone();
         Box::pin(async move {
             match system.ask(&target, Question::Watch).await {
                 Ok(Answer::Ended(how)) => how,

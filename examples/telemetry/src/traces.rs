@@ -18,7 +18,8 @@ impl TracePropagator for OpenTelemetry {
     fn current(&self) -> Option<TraceParent> {
         let context = Span::current().context();
         let span = context.span().span_context().clone();
-        let (trace, id) = (span.trace_id().to_bytes(), span.span_id().to_bytes());
+        let trace = span.trace_id().to_bytes();
+        let id = span.span_id().to_bytes();
         TraceParent::new(u128::from_be_bytes(trace), u64::from_be_bytes(id), span.trace_flags().to_u8())
     }
 

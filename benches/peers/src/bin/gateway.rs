@@ -110,11 +110,14 @@ fn gateway() -> SocketAddr {
 async fn load<F: Future<Output = ()> + Send + 'static>(
     mut call: impl FnMut(usize) -> Box<dyn FnMut() -> F + Send>,
 ) -> f64 {
-    let (over, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+    let over = Arc::new(AtomicBool::new(false));
+    let calls = Arc::new(AtomicU64::new(0));
     let begun = Instant::now();
     let callers: Vec<_> = (0..IN_FLIGHT)
         .map(|caller| {
-            let (over, calls, mut call) = (over.clone(), calls.clone(), call(caller));
+            let over = over.clone();
+            let calls = calls.clone();
+            let mut call = call(caller);
             tokio::spawn(async move {
                 while !over.load(Ordering::Relaxed) {
                     call().await;
@@ -206,8 +209,10 @@ fn main() {
     let runtime = runtime_with(1);
     if is_wanted("grpc") {
         runtime.block_on(async {
-            let (ours, peer) = (grpc(gateway()).await, grpc(plain_grpc()).await);
-            let (mut a, mut b) = (Vec::new(), Vec::new());
+            let ours = grpc(gateway()).await;
+            let peer = grpc(plain_grpc()).await;
+            let mut a = Vec::new();
+            let mut b = Vec::new();
             grpc_round(&ours).await;
             grpc_round(&peer).await;
             for _ in 0..ROUNDS {
@@ -219,8 +224,10 @@ fn main() {
     }
     if is_wanted("http") {
         runtime.block_on(async {
-            let (ours, peer) = (http(gateway()).await, http(plain_http()).await);
-            let (mut a, mut b) = (Vec::new(), Vec::new());
+            let ours = http(gateway()).await;
+            let peer = http(plain_http()).await;
+            let mut a = Vec::new();
+            let mut b = Vec::new();
             http_round(&ours).await;
             http_round(&peer).await;
             for _ in 0..ROUNDS {
@@ -326,7 +333,8 @@ async fn nats(threads: usize) {
             })
         })
     };
-    let (mut a, mut b) = (Vec::new(), Vec::new());
+    let mut a = Vec::new();
+    let mut b = Vec::new();
     ours_round().await;
     peer_round().await;
     for _ in 0..ROUNDS {

@@ -73,7 +73,8 @@ struct Client {
 
 impl Client {
     async fn new(node: &Node, mut me: Handle, others_wait: bool) -> Self {
-        let (requests, replies) = (Mailbox::local(), Mailbox::local());
+        let requests = Mailbox::local();
+        let replies = Mailbox::local();
         let server = spawn(node, move |me| serve(me, requests, replies));
         let others = if others_wait { 10_000 } else { 0 };
         for n in 0..others {

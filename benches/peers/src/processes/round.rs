@@ -31,7 +31,8 @@ pub(super) async fn nanoseconds<R: Round>(mut round: R, time: Duration) -> f64 {
 }
 
 async fn repeat<R: Round>(round: &mut R, time: Duration) -> f64 {
-    let (began, mut count) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut count = 0;
     while began.elapsed() < time {
         round.run().await;
         count += R::COUNT;

@@ -25,7 +25,8 @@ impl Member {
 
     #[distributed]
     async fn begin(&self) {
-        let (mut random, mut pongs) = (Random::new(self.number), 0);
+        let mut random = Random::new(self.number);
+        let mut pongs = 0;
         for _ in 0..PINGS {
             pongs += self.members[random.below(MEMBERS) as usize].ping().await.unwrap();
         }

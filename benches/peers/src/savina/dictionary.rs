@@ -103,7 +103,8 @@ impl<F: Framework> Actor<F> for PeerWorker<F> {
     type Reply = ();
 
     fn handle(&mut self, Begin: Begin, _: impl Fn() -> F::Ref<Self>) -> Response<()> {
-        let (dictionary, tally) = (self.dictionary.clone(), self.tally.clone());
+        let dictionary = self.dictionary.clone();
+        let tally = self.tally.clone();
         let mut random = Random::new(self.number);
         Response::later(async move {
             for _ in 0..REQUESTS {

@@ -27,9 +27,11 @@ const fn digits(term: f64) -> u64 {
 }
 
 const fn result() -> u64 {
-    let (mut sum, mut number) = (0, 0);
+    let mut sum = 0;
+    let mut number = 0;
     while number < SERIES {
-        let (mut term, mut terms) = (FIRST, 0);
+        let mut term = FIRST;
+        let mut terms = 0;
         while terms < TERMS {
             term = next(rate(number), term);
             terms += 1;
@@ -130,7 +132,8 @@ impl<F: Framework> Actor<F> for PeerSeries<F> {
     fn handle(&mut self, message: Message, _: impl Fn() -> F::Ref<Self>) -> Response<f64> {
         match message {
             Message::Advance => {
-                let (computer, term) = (self.computer.clone(), self.term);
+                let computer = self.computer.clone();
+                let term = self.term;
                 Response::later(async move { F::ask(&computer, Compute(term)).await })
             }
             Message::Report => {

@@ -61,7 +61,8 @@ impl<F: Framework> Actor<F> for PeerPinger<F> {
     type Reply = ();
 
     fn handle(&mut self, Begin: Begin, _: impl Fn() -> F::Ref<Self>) -> Response<()> {
-        let (ponger, tally) = (self.ponger.clone(), self.tally.clone());
+        let ponger = self.ponger.clone();
+        let tally = self.tally.clone();
         Response::later(async move {
             let mut pongs = 0;
             while pongs < PINGS {

@@ -53,7 +53,8 @@ impl Streams for Ours {
     }
 
     async fn read_numbers(&self, until: Instant) -> u64 {
-        let (mut numbers, mut count) = (self.source.numbers().await.unwrap(), 0);
+        let mut numbers = self.source.numbers().await.unwrap();
+        let mut count = 0;
         while !is_over(count, until) {
             assert_eq!(numbers.next().await.unwrap().unwrap(), count);
             count += 1;
@@ -62,7 +63,8 @@ impl Streams for Ours {
     }
 
     async fn read_blocks(&self, until: Instant) -> u64 {
-        let (mut blocks, mut count) = (self.source.blocks().await.unwrap(), 0);
+        let mut blocks = self.source.blocks().await.unwrap();
+        let mut count = 0;
         while Instant::now() < until {
             assert_eq!(blocks.next().await.unwrap().unwrap().len(), LONG);
             count += 1;

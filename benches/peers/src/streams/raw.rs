@@ -53,7 +53,9 @@ impl Streams for Raw {
 
     async fn read_blocks(&self, until: Instant) -> u64 {
         let mut socket = TcpStream::connect(&self.0).await.unwrap();
-        let (mut buffer, mut filled, mut count) = (vec![0; 4 * LONG], 0, 0);
+        let mut buffer = vec![0; 4 * LONG];
+        let mut filled = 0;
+        let mut count = 0;
         while Instant::now() < until {
             // A new block of memory for each item, as a reader gets it elsewhere.
             let mut block = Vec::with_capacity(LONG);

@@ -105,7 +105,8 @@ fn microseconds<T>(message: &Bytes, context: &DecodeContext, time: Duration) -> 
 where
     Postcard: Codec<T>,
 {
-    let (began, mut count) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut count = 0;
     while began.elapsed() < time / 2 {
         for _ in 0..1000 {
             let decoded: T = Postcard::decode(&mut message.clone(), context).unwrap();

@@ -114,11 +114,13 @@ async fn rate<C: Callee>(server: &Server, callees: Vec<C>, kind: Kind, time: Dur
 /// Returns p50 and p99 of the latency, and the server's processor time for a call, in microseconds. A latency counts
 /// from the time at which its call was due, so that a slow reply also shows in the calls that it delays.
 async fn at_fixed_rate<C: Callee>(server: &Server, callee: &C, time: Duration) -> Vec<f64> {
-    let (began, before) = (Instant::now() + SERVICE_PERIOD / 10, server.processor_time());
+    let began = Instant::now() + SERVICE_PERIOD / 10;
+    let before = server.processor_time();
     let callers = (0..SERVICE_CALLERS).map(|number| {
         let callee = callee.clone();
         tokio::spawn(async move {
-            let (mut due, mut latencies) = (began + SERVICE_PERIOD * number / SERVICE_CALLERS, Vec::new());
+            let mut due = began + SERVICE_PERIOD * number / SERVICE_CALLERS;
+            let mut latencies = Vec::new();
             while due < began + time {
                 tokio::time::sleep_until(due.into()).await;
                 assert_eq!(callee.store(Order::new(number.into())).await, u64::from(number));

@@ -72,7 +72,8 @@ impl Callee for Ours {
     async fn connect_checked(address: String) -> Self {
         let socket = TcpStream::connect(address.trim_start_matches("tcp://")).await.unwrap();
         socket.set_nodelay(true).unwrap();
-        let (node, (reader, writer)) = (Node::builder().start().await.unwrap(), socket.into_split());
+        let node = Node::builder().start().await.unwrap();
+        let (reader, writer) = socket.into_split();
         let server = node.connect_over(stream_connection(reader, writer, address, false)).await.unwrap();
         let desk = node.lookup(&server, "desk-0").await.unwrap();
         Self { desk, orders: node.lookup(&server, "orders").await.unwrap() }

@@ -42,7 +42,8 @@ macro_rules! message {
             }
 
             fn decode<T: TInputProtocol>(input: &mut T, _: &TMessageIdentifier) -> Result<Self, ThriftException> {
-                let (mut body, mut order) = (None, Order::default());
+                let mut body = None;
+                let mut order = Order::default();
                 input.read_struct_begin()?;
                 loop {
                     let field = input.read_field_begin()?;

@@ -112,7 +112,8 @@ async fn a_reference_does_not_reach_actors_of_a_node_that_was_started_again() {
     let a = JsonSystem::start("node-a", &wire).unwrap();
     let b = JsonSystem::start("node-b", &wire).unwrap();
     let actor = spawn(&a, Greeter::default());
-    let (stale, ended) = (actor.id().clone(), actor.terminated());
+    let stale = actor.id().clone();
+    let ended = actor.terminated();
     drop((actor, a));
     // Until its state has been dropped an actor holds its system.
     ended.await;

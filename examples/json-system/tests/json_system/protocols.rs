@@ -39,7 +39,8 @@ impl Counter<JsonSystem> for Abacus {
 async fn a_protocol_of_another_crate_works_on_a_system_of_ones_own() {
     let wire = Wire::new();
     let [server, caller] = ["server", "caller"].map(|name| JsonSystem::start(name, &wire).unwrap());
-    let (tally, abacus) = (spawn(&server, Tally::<JsonSystem>::default()), spawn(&server, Abacus(0)));
+    let tally = spawn(&server, Tally::<JsonSystem>::default());
+    let abacus = spawn(&server, Abacus(0));
     client(&caller, [tally.id(), abacus.id()]).await;
 }
 
@@ -76,7 +77,8 @@ impl Describe for Tally<Node> {
 #[tokio::test]
 async fn a_protocol_is_implemented_for_the_actors_of_another_crate() {
     let [server, caller] = Network::seeded(2).nodes().await;
-    let (meter, tally) = (server.spawn(Meter(3)), server.spawn(Tally::<Node>::default()));
+    let meter = server.spawn(Meter(3));
+    let tally = server.spawn(Tally::<Node>::default());
     for (id, text) in [(meter.id(), "a meter at 3"), (tally.id(), "a tally")] {
         assert_eq!(caller.resolve::<dyn Describe>(id).unwrap().describe().await.unwrap(), text);
     }

@@ -52,7 +52,8 @@ async fn a_front_actor_serves_an_actor_of_another_system_in_its_own_codec() {
     let stock = server.spawn(Stock { left: 10 });
     server.register("stock", &stock).unwrap();
     let wire = Wire::new();
-    let (shop, customer) = (JsonSystem::start("shop", &wire).unwrap(), JsonSystem::start("customer", &wire).unwrap());
+    let shop = JsonSystem::start("shop", &wire).unwrap();
+    let customer = JsonSystem::start("customer", &wire).unwrap();
     let counter = spawn(&shop, Counter { stock: stock.clone() });
 
     let client = Node::builder().start().await.unwrap();

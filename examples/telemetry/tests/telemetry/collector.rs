@@ -83,7 +83,8 @@ impl Collector {
             .output()
             .expect("Python starts");
         let free = || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a free port");
-        let (address, http) = (free().to_string(), free().to_string());
+        let address = free().to_string();
+        let http = free().to_string();
         let mut process = Command::new(String::from_utf8_lossy(&found.stdout).as_ref())
             .args(["start", "--exporter", "blackhole", "--debug-log", "traces", "--debug-log-verbosity", "detailed"])
             .args(["--otlp-grpc-endpoint", &address, "--otlp-http-endpoint", &http])
@@ -104,7 +105,8 @@ impl Collector {
 
     /// Waits until the collector has printed this many spans.
     fn spans(&mut self, count: usize) -> Vec<Span> {
-        let (mut resource, mut spans) = (Span::new(), Vec::<Span>::new());
+        let mut resource = Span::new();
+        let mut spans = Vec::<Span>::new();
         let mut is_resource = true;
         loop {
             let line = match self.lines.recv_timeout(Duration::from_secs(30)) {
