@@ -146,7 +146,8 @@ impl MethodFrame {
 #[inline(always)]
 fn facts_of(scope: &CallScope) -> u32 {
     let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
-    HAS_FRAME | has_metadata | if scope.trace().is_some() { HAS_TRACE } else { 0 }
+    let has_trace = if scope.trace().is_some() { HAS_TRACE } else { 0 };
+    HAS_FRAME | has_metadata | has_trace
 }
 
 /// The message of a panic, if it has one.
@@ -254,7 +255,8 @@ pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
 pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
     let mode = MODE.get();
     let _restore = RestoreMode(mode);
-    MODE.replace(Mode(mode.0 & !(IN_STORED_METHOD | IN_UNLOADING) | IN_METHOD));
+    let kept = mode.0 & !(IN_STORED_METHOD | IN_UNLOADING);
+    MODE.replace(Mode(kept | IN_METHOD));
     run()
 }
 
@@ -278,7 +280,8 @@ pub(crate) fn in_unloading() -> bool {
 }
 
 fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
-    let _restore = RestoreMode(MODE.replace(Mode(MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING) | flag)));
+    let kept = MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING);
+    let _restore = RestoreMode(MODE.replace(Mode(kept | flag)));
     run()
 }
 

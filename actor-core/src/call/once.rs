@@ -246,12 +246,11 @@ impl OnceReply {
 
     /// Returns the result as the sender of a post keeps it, and the types of its method.
     pub(crate) fn to_posted(&self) -> Option<(Bytes, MethodTypes)> {
-        let lost = |error| Self::lost(&failure_in_words(&error));
         let result = self.result()?;
         if !self.wants_result {
             return None;
         }
-        let result = result.unwrap_or_else(lost);
+        let result = result.unwrap_or_else(|error| Self::lost(&failure_in_words(&error)));
         Some((result, self.types()?))
     }
 
@@ -334,8 +333,10 @@ impl OnceReply {
 
     /// Reports that the method did not run, or has no result. Does nothing if there is a result.
     pub fn fail(&self, error: SystemError) {
+        if self.result().is_some() {
+            return;
+        }
         match error {
-            _ if self.result().is_some() => {}
             SystemError::BadReply { .. } => self.record_failure(error),
             _ => ReplyReceiver::fail(self, error),
         }
@@ -344,11 +345,12 @@ impl OnceReply {
     /// Records that the method has returned, but its result is lost. Its changes are saved, so it must not run again.
     pub(crate) fn record_failure(&self, error: SystemError) {
         let is_stored = lock(&self.state).is_held;
-        self.set_result(Err(if is_stored && is_transient(&error) {
+        let recorded = if is_stored && is_transient(&error) {
             SystemError::Opaque { text: failure_in_words(&error).into() }
         } else {
             error
-        }));
+        };
+        self.set_result(Err(recorded));
     }
 
     pub(crate) fn id(&self) -> OnceId {
@@ -421,7 +423,8 @@ impl OnceReply {
         context: &DecodeContext,
         schema_of: &dyn Fn(u64) -> Option<MethodSchema>,
     ) -> Result<(), String> {
-        let (method, theirs) = (lock(&self.state).method, stored.try_get_u64_le().ok().and_then(schema_of));
+        let method = lock(&self.state).method;
+        let theirs = stored.try_get_u64_le().ok().and_then(schema_of);
         let (method, theirs) = method.zip(theirs).ok_or(UNDESCRIBED)?;
         let (is_value, _) = Self::split(stored.clone());
         let written = method.types.schema(context).result_of(&theirs, is_value).map_err(|why| why.to_string())?;

@@ -202,7 +202,8 @@ impl<A: ?Sized + Callable> ActorRef<A> {
             return true;
         }
         let mut watch = lock(&remote.notes.get_or_init(Arc::default).watch);
-        let end = now_or_never(unconstrained(watch.get_or_insert_with(|| this.terminated())));
+        let termination = watch.get_or_insert_with(|| this.terminated());
+        let end = now_or_never(unconstrained(termination));
         let is_back = is_connected && matches!(end, Some(Terminated::NodeLost(_)));
         if is_back {
             *watch = Some(this.terminated());
@@ -237,7 +238,10 @@ pub(crate) fn stop_remote<A: ?Sized + Callable>(
 /// Watches a remote actor from now on. Polls the future once, because a system begins to watch at the first poll.
 fn watched<A: ?Sized + Callable>(target: &Target<A>) -> Termination {
     let mut ended = target.system().remote_terminated(target.id());
-    Termination { ended: now_or_never(ended.as_mut()).map_or(Ended::Waiting(ended), Ended::Known) }
+    match now_or_never(ended.as_mut()) {
+        Some(how) => Termination { ended: Ended::Known(how) },
+        None => Termination { ended: Ended::Waiting(ended) },
+    }
 }
 
 /// For implementers of actor systems.
@@ -424,7 +428,8 @@ pub struct Termination {
 impl Termination {
     /// Returns the result of a request to stop an actor of this system.
     pub(crate) fn after_stop<S: ActorSystem>(cell: &Arc<ActorCell<S>>) -> Self {
-        if cell.owner().is_none_or(|owner| owner.presence().is_none()) {
+        let is_entity = cell.owner().is_some_and(|owner| owner.presence().is_some());
+        if !is_entity {
             return Self { ended: Ended::Waiting(cell.ended()) };
         }
         let entity = AnyLocal(cell.clone());
@@ -453,11 +458,13 @@ impl Termination {
             if matches!(&ended, Poll::Ready(how) if !abilities::is_unwatched(how)) {
                 return ended;
             }
-            let Some(Poll::Ready(answer)) = request.as_mut().map(|request| request.as_mut().poll(cx)) else {
-                return ended;
-            };
+            let Some(unanswered) = &mut request else { return ended };
+            let Poll::Ready(answer) = unanswered.as_mut().poll(cx) else { return ended };
             request = None;
-            answer.err().and_then(abilities::not_stopped).map_or(ended, Poll::Ready)
+            match answer.err().and_then(abilities::not_stopped) {
+                Some(refusal) => Poll::Ready(refusal),
+                None => ended,
+            }
         });
         Self { ended: Ended::Waiting(Box::pin(either)) }
     }

@@ -203,7 +203,10 @@ impl CallScope {
     #[must_use]
     pub fn and_trace_state(self, state: &str) -> Self {
         let state = checked_trace_state(state);
-        if state.is_empty() { self } else { self.clone().and_metadata(TRACE_STATE, &state).unwrap_or(self) }
+        if state.is_empty() {
+            return self;
+        }
+        self.clone().and_metadata(TRACE_STATE, &state).unwrap_or(self)
     }
 
     /// Returns the W3C `tracestate` that travels with the call, if there is one.
@@ -226,12 +229,20 @@ impl CallScope {
     #[must_use]
     pub fn from_links(mut links: Vec<ChainLink>, peer: Option<Peer>) -> Option<Self> {
         let mut metadata = Metadata::default();
-        links.retain(|link| compat::metadata_in(link).map(|(key, value)| metadata.push(key, value)).is_none());
-        let outside = (!metadata.is_empty()).then(|| Self::outside(peer.clone(), Some(Arc::new(metadata))));
-        links.into_iter().fold(outside, |parent, ChainLink { call, actor, method, .. }| {
-            let header = Header { parent, ..Header::default() };
-            Some(Self::enter(call, ActorName::Elsewhere(actor.into()), method.into(), header, peer.clone()))
-        })
+        links.retain(|link| {
+            let Some((key, value)) = compat::metadata_in(link) else { return true };
+            metadata.push(key, value);
+            false
+        });
+        let mut scope = None;
+        if !metadata.is_empty() {
+            scope = Some(Self::outside(peer.clone(), Some(Arc::new(metadata))));
+        }
+        for ChainLink { call, actor, method, .. } in links {
+            let header = Header { parent: scope, ..Header::default() };
+            scope = Some(Self::enter(call, ActorName::Elsewhere(actor.into()), method.into(), header, peer.clone()));
+        }
+        scope
     }
 
     /// Returns the chain in the form that is sent to other nodes, root first.
@@ -297,9 +308,9 @@ impl CallScope {
         &self.0.method
     }
 
-    /// Returns `true` if `those` accepts this call or one that led to it.
-    pub(crate) fn descends_from(&self, those: impl Fn(u64) -> bool) -> bool {
-        self.chain().any(|scope| those(scope.0.call))
+    /// Returns `true` if `is_wanted` accepts the number of this call, or of one that led to it.
+    pub(crate) fn descends_from(&self, is_wanted: impl Fn(u64) -> bool) -> bool {
+        self.chain().any(|scope| is_wanted(scope.0.call))
     }
 
     /// Returns the child actors that wait for this call, including the one that runs it.
@@ -354,7 +365,9 @@ pub(crate) fn random_call_id() -> u64 {
     thread_local! {
         static NEXT: Cell<u64> = Cell::new(actor_wire::runtime::random());
     }
-    actor_wire::split_mix(NEXT.replace(NEXT.get().wrapping_add(actor_wire::SPLIT_MIX_STEP)))
+    let next = NEXT.get().wrapping_add(actor_wire::SPLIT_MIX_STEP);
+    let current = NEXT.replace(next);
+    actor_wire::split_mix(current)
 }
 
 #[cfg(test)]

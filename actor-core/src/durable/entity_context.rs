@@ -86,7 +86,8 @@ impl<A: DistributedActor> Context<A> {
         A::System: EntitySystem,
     {
         let actor = self.system.service_ref::<P>(name);
-        let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(true))));
+        let is_here = true;
+        let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(is_here))));
         let id = actor.id().clone();
         let system = self.system.clone();
         let service = Service { address: PostAddress::service(name), _hold: system.hold(&id) };

@@ -97,7 +97,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
     pub(crate) fn repeated(self, by: Repeat) -> Repeating<'a, M, A> {
         Box::pin(repeat(self, Some(by), |target, args| {
             let context = DecodeContext::new(target.system().clone());
-            let copy = arguments::encode(args, false).and_then(|bytes| arguments::decode(bytes, None, &context));
+            let is_json = false;
+            let copy = arguments::encode(args, is_json).and_then(|bytes| arguments::decode(bytes, None, &context));
             copy.map_err(|error| arguments::unencodable(info_of!(M, A), &error).into())
         }))
     }
@@ -319,15 +320,15 @@ async fn repeat_untyped<S: ActorSystem>(
             return Err(SystemError::Storage { actor, why, outcome }.into());
         }
         if !is_harmless || !is_transient(&error) || is_late {
-            return Err(if !may_have_run || error.outcome() != Outcome::NotExecuted {
-                error
-            } else if is_late {
-                SystemError::Deadline { after: header.timeout, outcome: Outcome::Unknown }.into()
-            } else {
-                let why = format!("an earlier attempt may have run, and the last one has failed: {error}");
-                let actor = id.to_string().into();
-                SystemError::Storage { actor, why: why.into(), outcome: Outcome::Unknown }.into()
-            });
+            if !may_have_run || error.outcome() != Outcome::NotExecuted {
+                return Err(error);
+            }
+            if is_late {
+                return Err(SystemError::Deadline { after: header.timeout, outcome: Outcome::Unknown }.into());
+            }
+            let why = format!("an earlier attempt may have run, and the last one has failed: {error}");
+            let actor = id.to_string().into();
+            return Err(SystemError::Storage { actor, why: why.into(), outcome: Outcome::Unknown }.into());
         }
         system.sleep_until(now() + pauses.take()).await;
     }
@@ -348,10 +349,10 @@ fn given_id<S: ActorSystem>(
     #[cfg_attr(not(feature = "keys"), expect(unused_variables))] call: &dyn Repeatable<S>,
 ) -> Result<OnceId, SystemError> {
     let refused = |why: &str| Err(SystemError::BadArguments { method: method.name().into(), why: why.into() });
+    if !callee.system.stores_results(callee.id) {
+        return refused("it has an idempotency key, but only entities keep those");
+    }
     match by {
-        _ if !callee.system.stores_results(callee.id) => {
-            refused("it has an idempotency key, but only entities keep those")
-        }
         Repeat::Id(id) if id.oldest > id.number => refused("its number is below that of its caller's oldest call"),
         Repeat::Id(id) => Ok(id),
         #[cfg(feature = "keys")]
@@ -414,9 +415,10 @@ async fn call_here<S: ActorSystem>(
     let (is_value, mut result) = OnceReply::split(result.await.map_err(SystemError::from)?);
     let names = NameTable::at_end_of(&result);
     let context = DecodeContext::new(system.clone());
-    NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context)).map_err(
-        |why| SystemError::BadReply { method: method.info().name().into(), why: why.to_string().into() }.into(),
-    )
+    let decoded = NameTable::scope(names.as_ref(), || repeated.call().result().decode(is_value, &mut result, &context));
+    decoded.map_err(|why| {
+        SystemError::BadReply { method: method.info().name().into(), why: why.to_string().into() }.into()
+    })
 }
 
 /// A call without a result, which is over when this is dropped.

@@ -14,7 +14,8 @@ use crate::{
 /// Forwards a one-way message. A call fails with `moved`, and its caller sends it again.
 pub(super) fn pass_on<S: ActorSystem>(cell: &ActorCell<S>, mail: Envelope<S>, moved: &SystemError) {
     let Envelope::Job(mut job) = mail else { return cell.refuse(mail, moved.clone()) };
-    let is_one_way = job.head.call.as_ref().and_then(|call| call.answer.as_ref()).is_none_or(|to| to.is_one_way());
+    let reply_to = job.head.call.as_ref().and_then(|call| call.answer.as_ref());
+    let is_one_way = reply_to.is_none_or(|to| to.is_one_way());
     if let Some(method) = job.head.method
         && is_one_way
         && let Some(args) = job.work.take_arguments()

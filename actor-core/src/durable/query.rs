@@ -205,8 +205,10 @@ impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
             actor: self.actor().to_string().into(),
             expected: std::any::type_name::<A>().into(),
         };
-        let parts =
-            target.ok_or_else(|| wrong().into()).and_then(|to| Ok((to, copied::<M, A>(&self.target, &self.args)?)));
+        let parts: Result<_, FailureOf<A>> = match target {
+            Some(target) => copied::<M, A>(&self.target, &self.args).map(|args| (target, args)),
+            None => Err(wrong().into()),
+        };
         let mut frame = MethodFrame::from(self.scope.clone());
         Box::pin(async move {
             let (target, args) = parts.map_err(CallError::System)?;

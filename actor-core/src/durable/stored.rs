@@ -57,8 +57,8 @@ pub fn spawn_stored<A: DistributedActor>(system: &A::System, id: IdOf<A>, storag
     };
     let core = CellCore::new(id, system.unguarded());
     let options = SpawnOptions::<A>::new().into();
-    let local: Local<A> =
-        Local(ActorCell::spawn(core, TypedActor::<A>::TYPE, options, Some(Arc::new(stored)), &mut |_| None), None);
+    let cell = ActorCell::spawn(core, TypedActor::<A>::TYPE, options, Some(Arc::new(stored)), &mut |_| None);
+    let local: Local<A> = Local(cell, None);
     local.0.system.actor_ready::<A>(&local.0.id, local.downgrade());
     local
 }
@@ -289,10 +289,11 @@ fn saves_after<A: DistributedActor>(
     let kind = job.head.kind;
     let call = job.head.call.take();
     let once = call.as_ref().and_then(|call| call.once.clone());
-    let user = user_in(match &call {
+    let caller = match &call {
         Some(call) if once.is_some() => call.header.parent.as_ref(),
         _ => None,
-    });
+    };
+    let user = user_in(caller);
     // A message has no caller. If its change cannot be saved, it becomes a dead letter.
     let of_caller = call.as_ref().and_then(|call| call.answer.clone());
     let answer = of_caller.unwrap_or_else(|| {
