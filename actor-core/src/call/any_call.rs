@@ -106,6 +106,7 @@ impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
         can_wait: M::CAN_WAIT,
         may_begin_now: may_begin_now::<M, A>(),
         actor: std::any::type_name::<A>,
+        // A method under `#[local]` has no stored results. Its stand-in is shared, and adds no code.
         #[cfg(feature = "keys")]
         convert: match M::INFO.is_local() {
             true => super::recorder::record_converted::<crate::Postcard, crate::As<(), false>>,
@@ -118,7 +119,7 @@ impl<M: Method<A>, A: ?Sized + Callable> TypedCall<M, A> {
         Self { view, args, result: ResultSlot(None) }
     }
 
-    /// Returns the result of a call that has ended this way.
+    /// Returns the result for the caller: the system's error in `ended`, or else what the method has returned.
     #[inline(always)]
     pub(crate) fn into_result(self, ended: Result<(), FailureOf<A>>) -> CallResult<M, A> {
         self.result.into_result(ended)

@@ -42,7 +42,7 @@ impl Wait {
         Some(wait)
     }
 
-    /// Returns `true` if the wait has lasted for long since the first call of this method.
+    /// Returns `true` if the wait goes on, and `BLOCKED_MIN` has passed since the first call of this method.
     pub(crate) fn blocks(&self) -> bool {
         let first_seen = *self.first_seen.get_or_init(now);
         (self.lasts)() && now().saturating_duration_since(first_seen) >= BLOCKED_MIN

@@ -67,10 +67,12 @@ impl CancelToken {
         self.or_cancelled(future).await;
     }
 
+    /// Cancels the token, but leaves a queued call in its mailbox.
     pub(crate) fn set_cancelled(&self) {
         self.0.cancelled.set();
     }
 
+    /// Notes where the call is queued, so that `cancel` can remove it from there.
     pub(crate) fn set_ticket(&self, actor: Weak<impl QueuesCalls + 'static>, ticket: u64) {
         let _ = self.0.queued.set((actor, ticket));
     }

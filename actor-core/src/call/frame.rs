@@ -25,6 +25,7 @@ thread_local! {
     static HAS_YIELDED: Cell<bool> = const { Cell::new(false) };
 }
 
+/// The frame that this thread runs in, and the actor that can create its scope on demand.
 struct Current<'a> {
     frame: &'a MethodFrame,
     /// `None` for code that is not a method, but acts for a call.
@@ -53,9 +54,11 @@ const HAS_TRACE: u32 = 16;
 const IN_STORED_METHOD: u32 = 32;
 /// Set while this thread drops the state of a stored actor.
 const IN_UNLOADING: u32 = 64;
+/// One call in the count of a [`Mode`]: the first bit above the flags.
 const STEP: u32 = 128;
 
 impl Mode {
+    /// Returns `true` if any bit of `flag` is set.
     fn has(self, flag: u32) -> bool {
         self.0 & flag != 0
     }
@@ -130,6 +133,7 @@ impl MethodFrame {
         self.enter(actor, || catch_panic(run))
     }
 
+    /// Makes this the thread's current frame while `run` runs. The count of calls begins at zero.
     #[inline(always)]
     fn enter<R>(&self, actor: Option<&dyn OpensScope>, run: impl FnOnce() -> R) -> R {
         let facts = match self.scope() {
@@ -143,6 +147,7 @@ impl MethodFrame {
     }
 }
 
+/// Returns the flags of a [`Mode`] for code that runs with this scope.
 #[inline(always)]
 fn facts_of(scope: &CallScope) -> u32 {
     let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };
@@ -192,6 +197,7 @@ impl CallScope {
     }
 }
 
+/// Returns the scope of the current frame, and creates it at the first use. Requires `HAS_FRAME`.
 fn current_scope() -> Option<CallScope> {
     CURRENT.with(|&Current { frame, actor }| frame.scope().or_else(|| frame.open(actor?)).cloned())
 }
@@ -236,6 +242,7 @@ pub(crate) fn may_go_on() -> bool {
     if may {
         MODE.replace(Mode(mode.0 + STEP));
     } else {
+        // Reset the count, and keep the flags.
         MODE.replace(Mode(mode.0 % STEP));
         HAS_YIELDED.set(true);
     }
@@ -250,7 +257,8 @@ pub(crate) fn notice_yield<R>(poll: impl FnOnce() -> R) -> (R, bool) {
     (polled, HAS_YIELDED.get())
 }
 
-/// Runs `run` as a part of a method.
+/// Runs `run` as a part of a method, without a frame of its own. It does not inherit the flags of a stored actor that
+/// this thread may be running.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn as_method<R>(run: impl FnOnce() -> R) -> R {
     let mode = MODE.get();
@@ -279,6 +287,7 @@ pub(crate) fn in_unloading() -> bool {
     MODE.get().has(IN_UNLOADING)
 }
 
+/// Runs `run` with `IN_STORED_METHOD` or `IN_UNLOADING`, and without the other of the two.
 fn with_flag<R>(flag: u32, run: impl FnOnce() -> R) -> R {
     let kept = MODE.get().0 & !(IN_STORED_METHOD | IN_UNLOADING);
     let _restore = RestoreMode(MODE.replace(Mode(kept | flag)));
@@ -292,6 +301,7 @@ pub(crate) fn as_main<R>(run: impl FnOnce() -> R) -> R {
     run()
 }
 
+/// Puts the thread's previous mode back when it is dropped, also after a panic.
 struct RestoreMode(Mode);
 
 impl Drop for RestoreMode {

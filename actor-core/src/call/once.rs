@@ -1,4 +1,8 @@
 //! The ids and the replies of calls that are to take effect once.
+//!
+//! The caller gives each attempt of such a call the same number (`OnceNumbers`). The actor encodes its result into a
+//! `OnceReply`. An entity stores those bytes with its state, and answers a later attempt with them instead of running the
+//! method again. The loop that makes the attempts is in `durable/exactly_once.rs`.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -66,13 +70,16 @@ pub struct OnceNumbers(Mutex<Numbers>);
 struct Numbers {
     /// Tells this system's lanes from those of others.
     seed: u64,
+    /// The number of the latest call, in any lane.
     last: u64,
     /// The lanes of the actors that have pending calls, by the hash of their ids.
     lanes: HashMap<u64, Vec<Lane>>,
 }
 
+/// A series of calls to one actor, which that actor sees as one caller.
 #[derive(Debug, Default)]
 struct Lane {
+    /// How many calls have begun in this lane.
     begun: usize,
     /// The numbers of the pending calls, each with the count of calls that began in this lane before it.
     pending: BTreeMap<u64, usize>,
@@ -136,6 +143,7 @@ impl Lane {
     /// Returns `false` if many calls have overtaken the oldest one.
     fn has_room(&self) -> bool {
         let Some(before_oldest) = self.pending.values().next() else { return true };
+        // The calls that began after the oldest one and are over. The actor still has to keep their results.
         let overtakers = self.begun - before_oldest - self.pending.len();
         overtakers < OVERTAKERS_MAX + 2 * self.pending.len()
     }
@@ -173,6 +181,7 @@ pub struct OnceReply {
     state: Mutex<OnceState>,
 }
 
+/// Sends the encoded result, or the failure, to the caller.
 type Deliver = Box<dyn FnOnce(Result<Bytes, SystemError>) + Send>;
 
 /// Writes a result.
@@ -345,6 +354,7 @@ impl OnceReply {
     /// Records that the method has returned, but its result is lost. Its changes are saved, so it must not run again.
     pub(crate) fn record_failure(&self, error: SystemError) {
         let is_stored = lock(&self.state).is_held;
+        // The caller would repeat the call after a transient error, although the stored failure cannot change.
         let recorded = if is_stored && is_transient(&error) {
             SystemError::Opaque { text: failure_in_words(&error).into() }
         } else {
@@ -379,6 +389,8 @@ impl OnceReply {
         schema_of: &dyn Fn(u64) -> Option<MethodSchema>,
     ) {
         let structure = self.structure(context);
+        // The stored bytes are one of these, in this order: a result in this program's types, the text of a failure, the
+        // mark of a key that another call has used, nothing, or a result in the types of another version.
         if stored.starts_with(&structure) {
             let result = stored.split_off(structure.len());
             self.set_result(self.hand_over(&result, context).map(|()| result));
@@ -403,6 +415,7 @@ impl OnceReply {
         let method = lock(&self.state).method;
         let on_repeat = lock(&self.state).on_repeat.take();
         let (Some(method), Some(on_repeat)) = (method, on_repeat) else { return Ok(()) };
+        // `encode` is what calls `on_repeat`. A throwaway reply goes through it, so that this reply keeps the stored bytes.
         let wants_result = false;
         let copy = Self::of_post(None, wants_result, drop);
         copy.on_repeat(on_repeat);
@@ -416,6 +429,7 @@ impl OnceReply {
         Ok(())
     }
 
+    /// Decodes a result that another version of the method has stored, and records it in this version's types.
     #[cfg(feature = "keys")]
     fn convert(
         self: &Arc<Self>,
@@ -453,10 +467,12 @@ impl OnceReply {
         Err(UNDESCRIBED.into())
     }
 
+    /// Returns the hash of the structure of the method's results, with which a stored result begins.
     fn structure(&self, context: &DecodeContext) -> [u8; 8] {
         self.types().map_or(0, |types| types.structure_of_results(context)).to_le_bytes()
     }
 
+    /// Records the result, and delivers it unless it is held until the state is saved.
     fn set_result(&self, result: Result<Bytes, SystemError>) {
         let mut state = lock(&self.state);
         state.result = Some(result);
@@ -472,6 +488,7 @@ impl OnceReply {
         if state.has_begun { Outcome::Unknown } else { Outcome::NotExecuted }
     }
 
+    /// Sends the recorded result, at most once. The callback runs without the lock.
     fn deliver(&self, mut state: MutexGuard<'_, OnceState>) {
         let result = state.result.clone();
         let deliver = state.deliver.take();
@@ -483,6 +500,7 @@ impl OnceReply {
     }
 }
 
+/// Returns the text that is stored in place of a result that was lost after the method had run.
 fn failure_in_words(error: &SystemError) -> String {
     match error {
         // A panic's text is not for every peer.

@@ -197,13 +197,17 @@ impl<A: ?Sized + Callable> ActorRef<A> {
         };
         // Only a node knows its connections. Any other system watches again after each loss.
         let is_connected = remote.system.internals().map_or(Some(true), |node| node.is_connected_to(&remote.id));
+        // No watch can tell, so the actor counts as alive.
         let Some(is_connected) = is_connected else { return true };
+        // The reference leads to a service or an entity, which the next call finds again.
         if remote.home.is_some() {
             return true;
         }
         let mut watch = lock(&remote.notes.get_or_init(Arc::default).watch);
+        // Without `unconstrained`, a task that has used up tokio's budget would see a finished watch as pending.
         let termination = watch.get_or_insert_with(|| this.terminated());
         let end = now_or_never(unconstrained(termination));
+        // The watch has ended with an earlier connection, and says nothing about the actor now. Watch again.
         let is_back = is_connected && matches!(end, Some(Terminated::NodeLost(_)));
         if is_back {
             *watch = Some(this.terminated());
@@ -330,6 +334,7 @@ impl<A: ?Sized + Callable> fmt::Display for ActorRef<A> {
 
 impl<A: ?Sized + Callable> Serialize for ActorRef<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // A trial encoding is never sent, so it must not keep the actor alive for a receiver.
         if !Trial::meets(self.system()) {
             if self.system().settings().is_standalone && self.is_local() {
                 return Err(S::Error::custom(UNREACHABLE));
@@ -348,6 +353,7 @@ impl<'de, A: ?Sized + Callable + 'static> Deserialize<'de> for ActorRef<A> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let mut id = IdOf::<A>::deserialize(deserializer)?;
         let system = DecodeContext::current_system::<A::System>().map_err(D::Error::custom)?;
+        // The result of a trial is thrown away, so the id is neither resolved nor held.
         if Trial::is_running() {
             return Ok(Self::from_target(Target::inert(id, system)));
         }
@@ -389,6 +395,7 @@ impl<A: ?Sized + Callable> WeakRef<A> {
             None => Target::remote(self.id.clone(), self.system.clone()),
         };
         let target = target.with_credential(self.credential.clone());
+        // Share the watch of `is_alive` with the reference that was downgraded.
         if let (Some(own), Some(notes)) = (target.notes(), &self.notes) {
             own.get_or_init(|| notes.clone());
         }
@@ -455,6 +462,7 @@ impl Termination {
         let mut request = Some(request);
         let either = poll_fn(move |cx| {
             let ended = Pin::new(&mut self).poll(cx);
+            // If the system cannot watch, the failure of the request is the better report, so look at that first.
             if matches!(&ended, Poll::Ready(how) if !abilities::is_unwatched(how)) {
                 return ended;
             }

@@ -20,6 +20,7 @@ use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, Tr
 #[derive(Clone)]
 pub struct CallScope(pub(crate) Arc<CallFrame>);
 
+/// The data of a [`CallScope`]. `header.parent` is the scope of the caller, so the scopes form a list up to the first call.
 #[derive(Clone)]
 pub(crate) struct CallFrame {
     call: u64,
@@ -54,6 +55,7 @@ pub(crate) trait Named: Send + Sync {
     }
 }
 
+/// The actor that runs a call: one of this process, or the id of a remote one as text. Empty outside of any actor.
 #[derive(Clone)]
 enum ActorName {
     Here(Arc<dyn Named>),
@@ -61,11 +63,13 @@ enum ActorName {
 }
 
 impl CallScope {
+    /// Creates the scope of a method that runs in this process.
     pub(crate) fn enter_method(call: u64, actor: Arc<dyn Named>, method: &'static str, header: Header) -> Self {
         // Calls made by this method come from this node, wherever the chain began.
         Self::enter(call, ActorName::Here(actor), method.into(), header, None)
     }
 
+    /// Creates a scope one level below `header.parent`, whose metadata it inherits.
     fn enter(call: u64, actor: ActorName, method: Cow<'static, str>, header: Header, peer: Option<Peer>) -> Self {
         let depth = header.parent.as_ref().map_or(0, Self::depth) + 1;
         let metadata = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
@@ -109,6 +113,7 @@ impl CallScope {
         Self::without_call(ActorName::Elsewhere("".into()), peer, metadata)
     }
 
+    /// Creates a scope of depth zero, which carries a peer and metadata, but appears in no chain.
     fn without_call(actor: ActorName, peer: Option<Peer>, metadata: Option<Arc<Metadata>>) -> Self {
         Self(Arc::new(CallFrame {
             call: 0,
@@ -158,11 +163,13 @@ impl CallScope {
         let _ = self.0.given_up.set(given_up);
     }
 
-    /// Returns this scope for calls that its actor does not wait for. They may call the actor.
+    /// Returns this scope for calls that its actor does not wait for. It has a new number, so that they can call the actor
+    /// without being taken for a cycle.
     pub(crate) fn beside(&self) -> Self {
         self.changed(random_call_id(), self.0.metadata.clone())
     }
 
+    /// Returns a copy with this number and metadata. It remembers its original, to learn when the caller gives up.
     fn changed(&self, call: u64, metadata: Option<Arc<Metadata>>) -> Self {
         let mut frame = CallFrame::clone(&self.0);
         frame.call = call;
@@ -229,6 +236,7 @@ impl CallScope {
     #[must_use]
     pub fn from_links(mut links: Vec<ChainLink>, peer: Option<Peer>) -> Option<Self> {
         let mut metadata = Metadata::default();
+        // On the wire, metadata has the form of further links. Separate it from the calls.
         links.retain(|link| {
             let Some((key, value)) = compat::metadata_in(link) else { return true };
             metadata.push(key, value);
@@ -334,6 +342,7 @@ impl CallScope {
         std::iter::successors(Some(self), |scope| scope.waiting_parent()).take_while(|scope| scope.0.depth > 0)
     }
 
+    /// Returns the scope of the caller, unless the caller has given up on this call.
     fn waiting_parent(&self) -> Option<&Self> {
         let original = self.0.original.as_ref().unwrap_or(self);
         let parent = self.parent()?;

@@ -16,6 +16,7 @@ pub(super) struct EntityPart {
 }
 
 impl EntityPart {
+    /// Returns the part, if the context has one. It is added only when a method first needs it.
     pub(super) fn of<A: ?Sized + Callable>(context: &Context<A>) -> Option<&Self> {
         context.shared.get()?.entity.get()?.downcast_ref()
     }

@@ -230,6 +230,8 @@ impl<A: DistributedActor> Context<A> {
         self.entity_part("with_effects").with_effects(run)
     }
 
+    /// Returns the entity's part of the context, and adds it at the first use. For an ordinary actor, it panics with a
+    /// message that names `method`.
     fn entity_part(&self, method: &str) -> &EntityPart {
         if EntityPart::of(self).is_none()
             && let Some(key) = self.storage().and_then(|storage| storage.key())
@@ -248,7 +250,7 @@ impl<A: DistributedActor> Context<A> {
     }
 }
 
-/// What a reference to a service keeps.
+/// The `Hold` of a reference from `ctx.service`. `address_of` finds the service's name in it, to address a post.
 struct Service {
     address: PostAddress,
     _hold: Option<crate::Hold>,
@@ -298,6 +300,7 @@ where
         self.change(|post| post.at = Some(at))
     }
 
+    /// Edits the post among the method's effects. Does nothing if the call was refused.
     fn change(self, change: impl FnOnce(&mut Post)) -> Self {
         self.context.with_effects(|effects| {
             if let Some(position) = self.position
@@ -342,6 +345,7 @@ impl Post {
     }
 }
 
+/// Encodes a call as a post, or says why it cannot be stored.
 fn post_of<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(
     call: &Call<'_, M, B>,
 ) -> Result<Post, SystemError> {
@@ -356,6 +360,7 @@ fn post_of<M: Method<B>, B: Callable<System: EntitySystem> + ?Sized>(
     Ok(Post { to, call, reply: None, at: None, arguments_type: TypeId::of::<M::Args>() })
 }
 
+/// Returns the lasting address of a service or an entity, and `None` for any other actor.
 fn address_of<B: Callable<System: EntitySystem> + ?Sized>(target: &Target<B>) -> Option<PostAddress> {
     let TargetPlace::Remote(remote) = &target.0 else { return None };
     match remote.hold.as_ref().and_then(|hold| hold.downcast_ref::<Service>()) {
@@ -364,6 +369,8 @@ fn address_of<B: Callable<System: EntitySystem> + ?Sized>(target: &Target<B>) ->
     }
 }
 
+/// Encodes arguments for the store: followed by the names of their entities, and with the signature by which another
+/// version of the program reads them.
 fn stored<S: EntitySystem>(
     system: &S,
     method: &'static MethodInfo,

@@ -47,6 +47,7 @@ pub struct ExactlyOnce<'a, M: Method<A>, A: ?Sized + Callable> {
     /// `None` once the call has begun.
     call: Option<Call<'a, M, A>>,
     key: Option<OnceKey>,
+    /// Starts the attempts. It is chosen in `exactly_once`, so that `poll` does not need the bound `SpawnSystem`.
     begin: BeginRepeating<'a, M, A>,
     running: Option<Repeating<'a, M, A>>,
 }
@@ -184,6 +185,7 @@ impl<M: Method<A>, A: ?Sized + Callable> fmt::Debug for ExactlyOnce<'_, M, A> {
 /// Copies arguments.
 type Copying<M, A> = fn(&Target<A>, &<M as Method<A>>::Args) -> Result<<M as Method<A>>::Args, FailureOf<A>>;
 
+/// Hides the types of a call, and runs `repeat_untyped`, which is compiled once for all methods.
 async fn repeat<M: Method<A>, A: ?Sized + Callable>(
     call: Call<'_, M, A>,
     by: Option<Repeat>,
@@ -265,6 +267,7 @@ async fn repeat_untyped<S: ActorSystem>(
     #[cfg_attr(not(feature = "keys"), expect(unused_mut))]
     let mut pending = UnansweredCall::new(system, id, given);
     let mut pauses = Pauses::OF_CALLS;
+    // The fingerprints that other versions give this call, and that are still to be tried.
     #[cfg(feature = "keys")]
     let mut fingerprints = None;
     // `first_run` is when the first attempt began that may have run.
@@ -323,6 +326,7 @@ async fn repeat_untyped<S: ActorSystem>(
             if !may_have_run || error.outcome() != Outcome::NotExecuted {
                 return Err(error);
             }
+            // The last attempt has not run, but an earlier one may have. The caller must not see `NotExecuted`.
             if is_late {
                 return Err(SystemError::Deadline { after: header.timeout, outcome: Outcome::Unknown }.into());
             }
@@ -421,7 +425,7 @@ async fn call_here<S: ActorSystem>(
     })
 }
 
-/// A call without a result, which is over when this is dropped.
+/// Counts a call among its system's pending ones until it is dropped. The actor keeps the call's result for that long.
 struct UnansweredCall<S: ActorSystem> {
     system: S,
     /// `None` if the call has an id of its own.

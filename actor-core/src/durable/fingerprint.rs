@@ -114,6 +114,7 @@ fn with_sorted_maps(mut pieces: &[u8], is_kept: &mut dyn FnMut(&[u8]) -> bool) -
                 let mut inner = std::mem::replace(&mut parts, around);
                 if kind != Piece::List {
                     // The parts of an object or a map are keys and values in turn.
+                    // An object's field without a value is left out unless `is_kept` wants it. A map keeps all entries.
                     let counts = |entry: &&[Vec<u8>]| {
                         kind == Piece::Map || entry.get(1).is_none_or(|value| value != NONE) || is_kept(&entry[0])
                     };

@@ -22,12 +22,14 @@ pub(super) fn pass_on<S: ActorSystem>(cell: &ActorCell<S>, mail: Envelope<S>, mo
     {
         return forward(cell, method, args, job.head.call.take());
     }
+    // Give the arguments back to a local caller, which needs them to send the call again.
     if let Some(unsent) = job.head.call.as_ref().and_then(|call| call.unsent.as_ref()) {
         *lock(&unsent.0) = job.work.take_arguments();
     }
     cell.refuse(job.into(), moved.clone());
 }
 
+/// Encodes a one-way message, and sends it through the system to the actor's new node.
 fn forward<S: ActorSystem>(
     cell: &ActorCell<S>,
     method: &'static MethodInfo,

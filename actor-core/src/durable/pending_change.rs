@@ -73,6 +73,7 @@ impl OpenChange {
         as_stored_method(run)
     }
 
+    /// Records whether the change was saved, and wakes the tasks that wait for that. Only the first call counts.
     pub(crate) fn decide(&mut self, is_saved: bool) {
         let Some(change) = self.0.take() else { return };
         let before = mem::replace(&mut *lock(&change.0), Fate::Decided { is_saved });

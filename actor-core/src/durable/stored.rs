@@ -80,6 +80,7 @@ impl<A: DistributedActor> Local<A> {
         self.in_turn(Purpose::Load, run).await
     }
 
+    /// Queues `run` behind the waiting jobs, and waits until it has run or was refused.
     async fn in_turn(&self, purpose: Purpose, run: impl FnOnce() + Send + 'static) -> Result<(), SystemError> {
         let cell = Arc::new(ReplyCell::<(), Never, SystemError>::new());
         let reply_to = cell.clone();
@@ -304,6 +305,7 @@ fn saves_after<A: DistributedActor>(
     Envelope::Job(Job::new(JobHead { method, kind, call }, work))
 }
 
+/// Empties the mailbox, and fails each job with `error`.
 fn refuse_all<S: ActorSystem>(cell: &ActorCell<S>, error: &SystemError) {
     while let Some(job) = cell.mailbox.displace() {
         cell.refuse(job, error.clone());
@@ -326,6 +328,7 @@ struct Loading<A: DistributedActor> {
     has_state: Option<bool>,
 }
 
+/// Loads the state and puts it into the cell. If that fails, the waiting jobs fail, or follow the actor to its new node.
 async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     let cell = loading.cell.clone();
     let Some(stored) = Stored::<A>::of(&cell) else { return };
@@ -355,6 +358,7 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
     }
 }
 
+/// Returns to `Unloaded` unless a state was loaded, also if the task of `load` was dropped.
 impl<A: DistributedActor> Drop for Loading<A> {
     fn drop(&mut self) {
         let Some(stored) = Stored::<A>::of(&self.cell) else { return };
@@ -419,11 +423,12 @@ impl<A: DistributedActor> Saving<A> {
         self.job.take()
     }
 
-    /// Called when a method, or other work on the state, has returned.
+    /// Passes the state, the effects and the held reply to the storage, after a method or other work has returned.
     fn save(&self, method: Option<&'static MethodInfo>, actor: &A, context: &Context<A>, mut change: OpenChange) {
         let Self { answer, once, user, cell, purpose, .. } = self;
         let Some(stored) = Stored::<A>::of(cell) else { return answer.release() };
         let mut effects = EntityPart::of(context).and_then(EntityPart::take_effects);
+        // The mark of a post is saved with the change, so that the post does not run again.
         if let Some((once, method)) = once.as_ref().zip(method)
             && let Some(mark) = once.mark
         {
@@ -443,6 +448,7 @@ impl<A: DistributedActor> Saving<A> {
             change.decide(is_saved);
             return answer.release();
         }
+        // The result of an `exactly_once` call is saved with the change, to answer its later attempts.
         if may_have_changed
             && let Some(once) = once.as_ref().filter(|once| once.mark.is_none())
             && let context = DecodeContext::new(cell.system.clone())
@@ -471,6 +477,7 @@ impl<A: DistributedActor> AnyWork<A::System> for Saving<A> {
     }
 
     fn begin<'a>(&mut self, access: &'a mut Access<A::System>) -> BoxFuture<'a, ()> {
+        // The future cannot borrow `self`, so it gets a copy of what `save` needs.
         let job = self.take();
         let answer = self.answer.clone();
         let once = self.once.clone();

@@ -109,6 +109,7 @@ pub(super) fn check_reply<R: Reply<S::Requirement>, S: ActorSystem>(
     check_once(TypeId::of::<(R, S::Requirement)>(), method, &has_stream)
 }
 
+/// Returns `true` if this rest of a type's name begins with the path of `Streaming`.
 fn is_path_of_streaming(path: &str) -> bool {
     path.split(['<', '>', ',']).next().is_some_and(|name| name.ends_with("::Streaming"))
 }

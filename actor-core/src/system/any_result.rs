@@ -30,7 +30,7 @@ pub trait AnyResult<S: ActorSystem>: Any + Send {
 pub(crate) struct ResultSlot<R: Reply<S::Requirement>, S: ActorSystem>(pub(crate) Option<Result<R::Value, R::Error>>);
 
 impl<R: Reply<S::Requirement>, S: ActorSystem> ResultSlot<R, S> {
-    /// Returns the result of a call that has ended this way.
+    /// Returns the result for the caller: the system's error in `ended`, or else what the method has left in this slot.
     #[inline]
     pub(crate) fn into_result(self, ended: Result<(), S::Error>) -> Result<R::Value, CallError<R::Error, S::Error>> {
         match (ended, self.0) {

@@ -94,6 +94,7 @@ pub(crate) struct MethodKinds {
 }
 
 impl MethodKinds {
+    /// Looks through a dispatch table at compile time, where iterators are not available.
     pub(crate) const fn of<A: Callable>(mut methods: &[Entry<A>]) -> Self {
         let mut kinds = Self { has_async: false, has_interleaving: false, has_conditions: false };
         while let [Entry { any: first, .. }, rest @ ..] = methods {

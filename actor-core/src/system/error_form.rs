@@ -137,13 +137,14 @@ impl<Q: Codec<TextError>, R: Fallible<Error: AroundNever>> Forms<Q, R> {
     pub const AROUND_NEVER: Option<u8> = Some(ERROR);
 }
 
+/// Gives `Forms` an inherent constant for each of these forms, and declares `NoForm` with the fallbacks.
 macro_rules! forms {
     ($($form:ident)*) => {
         /// See [`Forms`].
         pub trait NoForm {
             /// The error cannot be encoded.
             const ENCODED: Option<u8> = None;
-            /// The error is not such a one.
+            /// The error does not wrap the `CallError` of a method without an error of its own.
             const AROUND_NEVER: Option<u8> = None;
             /// The error is no `CallError`.
             const NESTED_LOCALLY: Option<u8> = None;
@@ -305,6 +306,7 @@ macro_rules! nested {
 nested!(NESTED_IO: IO);
 nested!(NESTED_WRAPPER: WRAPPER);
 
+/// Converts the method's own error, and leaves an error of the system as it is.
 fn map_own<E, G, F>(error: CallError<E, F>, map: fn(E) -> G) -> CallError<G, F> {
     match error {
         CallError::Actor(error) => CallError::Actor(map(error)),
@@ -312,7 +314,8 @@ fn map_own<E, G, F>(error: CallError<E, F>, map: fn(E) -> G) -> CallError<G, F> 
     }
 }
 
-/// Returns the error of a nested call as that of the method which has made the call, and so has run.
+/// Adjusts the error of a nested call that a method returns as its own. That method has run, so its caller must not see
+/// `NotExecuted`.
 fn after_execution<E, F: SystemFailure>(error: CallError<E, F>) -> CallError<E, F> {
     match error {
         CallError::System(error) if error.outcome() == Outcome::NotExecuted => {
@@ -355,6 +358,7 @@ impl<R, const IS_RESULT: bool> InForm<ENCODED> for As<R, IS_RESULT> {
     }
 }
 
+/// Implements `InForm` for the forms in which the error is converted.
 macro_rules! converted {
     ($($form:ident)*) => {$(
         impl<T: 'static, E: ErrorForm<$form>> InForm<$form> for As<Result<T, E>, true> {

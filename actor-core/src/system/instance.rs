@@ -35,7 +35,7 @@ pub(crate) use info_of;
 static INSTANCES: Mutex<BTreeMap<TypeId, Methods>> = Mutex::new(BTreeMap::new());
 
 thread_local! {
-    /// Those that this thread has used, so that calls share no lock.
+    /// This thread's cache of `INSTANCES`, so that calls share no lock.
     static USED: RefCell<BTreeMap<TypeId, Methods>> = const { RefCell::new(BTreeMap::new()) };
 }
 
@@ -52,6 +52,8 @@ pub fn find_instance_method(name: &str) -> Option<&'static MethodInfo> {
     lock(&INSTANCES).values().flat_map(|methods| methods.iter().copied()).find(|method| method.name() == name)
 }
 
+/// Looks up the descriptions of an instance, and creates them at its first use. They are leaked, because calls need
+/// them as `'static`.
 #[inline(never)]
 fn methods_of(id: TypeId, name: &str, generic: Methods) -> Methods {
     let shared = || {

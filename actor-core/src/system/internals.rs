@@ -27,7 +27,8 @@ pub trait Internals<S: ActorSystem> {
     /// Asks a remote actor to stop after its queue, and reports a refusal like [`request_stop`](Self::request_stop).
     fn request_stop_after_queue(&self, target: &S::ActorId) -> BoxFuture<'static, Result<(), SystemError>>;
 
-    /// Returns this handle of a reference if no other one leads to its actor. Such a handle is unguarded.
+    /// Returns this handle of the node if the actor can be reached only through it, so that a reference has to keep it.
+    /// Such a handle does not keep the node running.
     fn only_way_to(&self, id: &S::ActorId) -> Option<&S>;
 
     /// Returns the handle for a reference that is decoded. May replace an id that its sender must not use.
@@ -49,6 +50,7 @@ pub trait Internals<S: ActorSystem> {
     fn hold_name(&self, id: &S::ActorId) -> Option<Hold>;
 }
 
+/// Runs a task that a node's shutdown waits for. Any other system runs it as an ordinary task.
 pub(crate) fn execute_delivery(
     system: &impl ActorSystem,
     task: BoxFuture<'static, ()>,

@@ -42,7 +42,8 @@ use crate::{
 /// A guard that a reference to a remote actor keeps until its last clone is dropped: see [`ActorSystem::hold`].
 pub type Hold = Arc<dyn Any + Send + Sync>;
 
-/// The ends of actors without references that are under way. Notifies its system when the last of them drops this.
+/// A guard that actors share while they end after losing their last reference. Its drop notifies the system that all of
+/// them have ended.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Ending(pub Arc<Notify>);
