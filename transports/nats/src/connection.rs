@@ -8,11 +8,11 @@ use actor_transport::{
 };
 
 use crate::{
+    addressees::Opening,
     fault::Fault,
     halves::End,
     message::{Kind, PROTOCOL},
     pipe::{Pipe, WINDOW_MIN},
-    routes::Opening,
     uplink::Uplink,
 };
 

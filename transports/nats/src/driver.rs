@@ -18,9 +18,9 @@ use tokio::{
 };
 
 use crate::{
+    addressees::Addressees,
     announcements::follow,
     message::{Kind, compose},
-    routes::Routes,
     servers::{Server, Servers},
 };
 
@@ -43,7 +43,7 @@ pub(crate) enum Command {
 pub(crate) struct Driver {
     server: Server,
     servers: Arc<Servers>,
-    routes: Arc<Routes>,
+    addressees: Arc<Addressees>,
     subscribers: Vec<(Subject, Subscriber)>,
 }
 
@@ -51,14 +51,14 @@ pub(crate) struct Driver {
 struct Lost;
 
 impl Driver {
-    pub(crate) fn new(server: Server, servers: Arc<Servers>, routes: Arc<Routes>) -> Self {
-        Self { server, servers, routes, subscribers: Vec::new() }
+    pub(crate) fn new(server: Server, servers: Arc<Servers>, addressees: Arc<Addressees>) -> Self {
+        Self { server, servers, addressees, subscribers: Vec::new() }
     }
 
     /// Runs until the uplink is dropped or its server is lost.
     pub(crate) async fn run(mut self, mut commands: UnboundedReceiver<Command>) {
         if self.serve(&mut commands).await.is_err() {
-            return self.routes.fail("the server has closed it, or does not answer");
+            return self.addressees.fail("the server has closed it, or does not answer");
         }
         // A client that is dropped does not write what it holds.
         let _ = timeout(LINGER_TIME, self.server.client.flush()).await;
@@ -76,8 +76,8 @@ impl Driver {
                 },
                 message = poll_fn(|cx| poll_message(&mut self.subscribers, cx)) => self.deliver(message).await,
                 event = self.server.events.recv() => match event {
-                    Some(Event::ServerError(ServerError::Other(error))) => self.routes.complain(&error),
-                    Some(Event::ServerError(error)) => self.routes.complain(&error.to_string()),
+                    Some(Event::ServerError(ServerError::Other(error))) => self.addressees.complain(&error),
+                    Some(Event::ServerError(error)) => self.addressees.complain(&error.to_string()),
                     Some(Event::LameDuckMode) if successor.is_empty() => {
                         let servers = self.servers.clone();
                         let retiring = self.server.authority.clone();
@@ -128,7 +128,7 @@ impl Driver {
     }
 
     async fn deliver(&mut self, message: Message) {
-        let Some(sender) = self.routes.deliver(message) else { return };
+        let Some(sender) = self.addressees.deliver(message) else { return };
         let refusal = compose(&sender, None, Kind::Refuse, 0, &[]);
         // This fails for a subject that a stranger has made up, too. The events report a lost server.
         let _ = self.server.client.publish_message(refusal).await;
@@ -168,7 +168,7 @@ impl Driver {
 impl Drop for Driver {
     /// The task also ends with its runtime.
     fn drop(&mut self) {
-        self.routes.fail("it was closed");
+        self.addressees.fail("it was closed");
     }
 }
 

@@ -22,6 +22,7 @@
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
+mod addressees;
 mod announcements;
 mod connection;
 mod driver;
@@ -30,7 +31,6 @@ mod halves;
 mod login;
 mod message;
 mod pipe;
-mod routes;
 mod servers;
 mod transport;
 mod uplink;

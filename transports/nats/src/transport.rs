@@ -10,11 +10,11 @@ use tokio::{
 };
 
 use crate::{
+    addressees::Opening,
     connection::{Security, ask, asked, dial},
     fault::Fault,
     login::Login,
     message::Kind,
-    routes::Opening,
     servers::Access,
     uplink::{Subscription, Uplink},
     uplinks::Uplinks,
@@ -247,7 +247,7 @@ impl NatsListener {
         if !self.is_answered(&uplink).await? {
             // The reason may arrive after the answer. It ends the listener.
             if let (Ok(None), Some(complaint)) =
-                (timeout(PROBE_TIME, listening.openings.recv()).await, uplink.routes.complaint())
+                (timeout(PROBE_TIME, listening.openings.recv()).await, uplink.addressees.complaint())
             {
                 return Err(Fault::Denied(complaint).into());
             }

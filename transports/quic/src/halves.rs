@@ -22,17 +22,17 @@ const READ_LENGTH: usize = 64 * 1024;
 /// Time that a dropped connection has to deliver the last data.
 const LINGER_TIME: Duration = Duration::from_secs(1);
 
-type Opening<S> = Pin<Box<dyn Future<Output = Result<S, ConnectionError>> + Send>>;
+type NextStream<S> = Pin<Box<dyn Future<Output = Result<S, ConnectionError>> + Send>>;
 
 /// The streams for large messages in one direction. The sender opens them one after the other, each when it first has
 /// something to send on it.
-struct Late<S> {
+struct BulkStreams<S> {
     streams: Vec<S>,
-    next: Option<Opening<S>>,
-    open: Box<dyn Fn() -> Opening<S> + Send>,
+    next: Option<NextStream<S>>,
+    open: Box<dyn Fn() -> NextStream<S> + Send>,
 }
 
-impl<S: Send> Late<S> {
+impl<S: Send> BulkStreams<S> {
     fn new<F: Future<Output = Result<S, ConnectionError>> + Send + 'static>(
         connection: quinn::Connection,
         open: impl Fn(quinn::Connection) -> F + Send + 'static,
@@ -76,14 +76,14 @@ impl<S: Send> Late<S> {
 
 pub(crate) struct QuicReceiver {
     stream: RecvStream,
-    bulk: Late<RecvStream>,
+    bulk: BulkStreams<RecvStream>,
     /// `true` once the main stream has ended or failed.
     has_ended: bool,
 }
 
 impl QuicReceiver {
     pub(crate) fn new(stream: RecvStream, connection: quinn::Connection) -> Self {
-        let bulk = Late::new(connection, |connection| async move { connection.accept_uni().await });
+        let bulk = BulkStreams::new(connection, |connection| async move { connection.accept_uni().await });
         Self { stream, bulk, has_ended: false }
     }
 }
@@ -134,7 +134,7 @@ fn received(read: Result<Option<Bytes>, ReadError>, into: &mut BytesMut) -> Poll
 
 pub(crate) struct QuicSender {
     stream: SendStream,
-    bulk: Late<SendStream>,
+    bulk: BulkStreams<SendStream>,
     /// Kept because quinn closes a connection and discards unsent data when its last handle is dropped.
     connection: quinn::Connection,
     /// The listener's port, if the connection was accepted.
@@ -146,7 +146,7 @@ impl QuicSender {
     pub(crate) fn new(stream: SendStream, connection: quinn::Connection, port: Option<PortUse>) -> Self {
         // The main stream takes precedence over large messages.
         let _ = stream.set_priority(1);
-        let bulk = Late::new(connection.clone(), |connection| async move { connection.open_uni().await });
+        let bulk = BulkStreams::new(connection.clone(), |connection| async move { connection.open_uni().await });
         Self { stream, bulk, connection, port, runtime: Handle::current() }
     }
 

@@ -30,7 +30,7 @@ impl OpenPort {
     /// Binds a port, and returns it with its endpoint.
     pub(crate) fn bind(local: SocketAddr, config: ServerConfig) -> io::Result<(PortUse, Endpoint)> {
         let socket = Arc::new(ClosableSocket::new(TokioRuntime.wrap_udp_socket(UdpSocket::bind(local)?)?));
-        let drivers = Arc::new(Drivers { runtime: Handle::current(), tasks: Slots::default() });
+        let drivers = Arc::new(Drivers { runtime: Handle::current(), tasks: Revocables::default() });
         let endpoint = Endpoint::new_with_abstract_socket(
             EndpointConfig::default(),
             Some(config),
@@ -77,31 +77,31 @@ impl Port {
 }
 
 /// A value that its holder uses until the port takes it away.
-type Slot<T> = Arc<Mutex<Option<T>>>;
+type Revocable<T> = Arc<Mutex<Option<T>>>;
 
-struct Slots<T>(Mutex<Vec<Weak<Mutex<Option<T>>>>>);
+struct Revocables<T>(Mutex<Vec<Weak<Mutex<Option<T>>>>>);
 
-impl<T> Default for Slots<T> {
+impl<T> Default for Revocables<T> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T> Slots<T> {
-    fn add(&self, value: T) -> Slot<T> {
-        let slot = Arc::new(Mutex::new(Some(value)));
-        let mut slots = lock(&self.0);
-        // Remove dead slots only when the list is full, so that adding takes constant time on average.
-        if slots.len() == slots.capacity() {
-            slots.retain(|slot| slot.strong_count() > 0);
-            let used = slots.len();
-            slots.reserve(used);
+impl<T> Revocables<T> {
+    fn add(&self, value: T) -> Revocable<T> {
+        let revocable = Arc::new(Mutex::new(Some(value)));
+        let mut entries = lock(&self.0);
+        // Remove dead entries only when the list is full, so that adding takes constant time on average.
+        if entries.len() == entries.capacity() {
+            entries.retain(|revocable| revocable.strong_count() > 0);
+            let used = entries.len();
+            entries.reserve(used);
         }
-        slots.push(Arc::downgrade(&slot));
-        slot
+        entries.push(Arc::downgrade(&revocable));
+        revocable
     }
 
-    fn all(&self) -> Vec<Slot<T>> {
+    fn all(&self) -> Vec<Revocable<T>> {
         lock(&self.0).iter().filter_map(Weak::upgrade).collect()
     }
 }
@@ -109,7 +109,7 @@ impl<T> Slots<T> {
 /// The runtime of one endpoint, which knows the tasks that drive it and its connections.
 struct Drivers {
     runtime: Handle,
-    tasks: Slots<Driver>,
+    tasks: Revocables<Driver>,
 }
 
 struct Driver {
@@ -126,19 +126,19 @@ impl Drivers {
             return;
         }
         let _entered = self.runtime.enter();
-        for slot in self.tasks.all() {
-            let mut slot = lock(&slot);
-            let Some(Driver { future, task }) = &mut *slot else { continue };
+        for revocable in self.tasks.all() {
+            let mut revocable = lock(&revocable);
+            let Some(Driver { future, task }) = &mut *revocable else { continue };
             if pin!(unconstrained(future)).poll(&mut Context::from_waker(task)).is_ready() {
                 task.wake_by_ref();
-                *slot = None;
+                *revocable = None;
             }
         }
     }
 
     fn end(&self) {
-        for slot in self.tasks.all() {
-            let driver = lock(&slot).take();
+        for revocable in self.tasks.all() {
+            let driver = lock(&revocable).take();
             if let Some(driver) = driver {
                 driver.task.wake();
             }
@@ -148,20 +148,20 @@ impl Drivers {
 
 impl Runtime for Drivers {
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        let slot = self.tasks.add(Driver { future, task: Waker::noop().clone() });
+        let revocable = self.tasks.add(Driver { future, task: Waker::noop().clone() });
         // A runtime that shuts down drops this guard, which waits for the lock that `run_once` holds while it polls.
         // So `run_once` never polls a driver after the shutdown, when its timers would panic.
-        let task_slot = slot.clone();
-        let empty_slot = OnDrop(move || *lock(&task_slot) = None);
+        let of_task = revocable.clone();
+        let drop_driver = OnDrop(move || *lock(&of_task) = None);
         self.runtime.spawn(std::future::poll_fn(move |cx| {
-            // Moves the guard into the closure, so that it empties the slot when the task is dropped.
-            let _ = &empty_slot;
-            let mut slot = lock(&slot);
-            let Some(driver) = &mut *slot else { return Poll::Ready(()) };
+            // Moves the guard into the closure, so that it drops the driver when the task is dropped.
+            let _ = &drop_driver;
+            let mut revocable = lock(&revocable);
+            let Some(driver) = &mut *revocable else { return Poll::Ready(()) };
             driver.task.clone_from(cx.waker());
             let polled = driver.future.as_mut().poll(cx);
             if polled.is_ready() {
-                *slot = None;
+                *revocable = None;
             }
             polled
         }));
@@ -190,12 +190,12 @@ impl fmt::Debug for Drivers {
 struct ClosableSocket {
     socket: RwLock<Option<Arc<dyn AsyncUdpSocket>>>,
     /// Each of these keeps the socket open, too.
-    pollers: Slots<Pin<Box<dyn UdpPoller>>>,
+    pollers: Revocables<Pin<Box<dyn UdpPoller>>>,
 }
 
 impl ClosableSocket {
     fn new(socket: Arc<dyn AsyncUdpSocket>) -> Self {
-        Self { socket: RwLock::new(Some(socket)), pollers: Slots::default() }
+        Self { socket: RwLock::new(Some(socket)), pollers: Revocables::default() }
     }
 
     fn close(&self) {
@@ -254,7 +254,7 @@ impl fmt::Debug for ClosableSocket {
 
 /// Waits until the socket can send again.
 #[derive(Debug)]
-struct Writable(Slot<Pin<Box<dyn UdpPoller>>>);
+struct Writable(Revocable<Pin<Box<dyn UdpPoller>>>);
 
 impl UdpPoller for Writable {
     fn poll_writable(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

@@ -48,7 +48,7 @@ pub async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         Ok(stream) => Ok(TlsStream::from(stream)),
         Err((error, mut stream)) => {
             // The time limit ensures that the reason is returned before the node's own handshake timeout.
-            let _ = timeout(LINGER_TIME, part(&mut stream)).await;
+            let _ = timeout(LINGER_TIME, linger(&mut stream)).await;
             Err(transport_error(error))
         }
     }
@@ -68,7 +68,7 @@ pub fn secured(stream: TlsStream<impl AsyncRead + AsyncWrite + Send + Unpin + 's
 
 /// Shuts the stream down, then reads its remaining input. If a socket is closed with unread input, the data that was
 /// sent last can be lost: here, the reason for the refusal.
-async fn part<S: AsyncRead + AsyncWrite + Unpin>(stream: &mut S) {
+async fn linger<S: AsyncRead + AsyncWrite + Unpin>(stream: &mut S) {
     let mut ignored = [0; 1024];
     if stream.shutdown().await.is_ok() {
         // A well-behaved client cannot have sent more than this by now. The caller limits the time.

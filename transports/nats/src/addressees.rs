@@ -19,7 +19,7 @@ use crate::{
 /// publishes to a very long subject.
 const REPLY_LENGTH_MAX: usize = 256;
 
-pub(crate) struct Routes {
+pub(crate) struct Addressees {
     /// The wildcard for all inboxes of the uplink.
     inboxes: Subject,
     table: Mutex<Table>,
@@ -27,7 +27,7 @@ pub(crate) struct Routes {
 
 #[derive(Default)]
 struct Table {
-    by_subject: HashMap<String, Route>,
+    by_subject: HashMap<String, Addressee>,
     /// Why the uplink has ended.
     fault: Option<Fault>,
     /// What the server complained about last. It then often closes the connection.
@@ -36,7 +36,7 @@ struct Table {
 
 /// Where the messages at a subject go.
 #[derive(Clone)]
-pub(crate) enum Route {
+pub(crate) enum Addressee {
     Listener(Sender<Opening>),
     Pipe(Arc<Pipe>),
 }
@@ -50,7 +50,7 @@ pub(crate) struct Opening {
     pub(crate) sendable: u64,
 }
 
-impl Routes {
+impl Addressees {
     pub(crate) fn new(inboxes: Subject) -> Self {
         Self { inboxes, table: Mutex::default() }
     }
@@ -63,31 +63,31 @@ impl Routes {
         lock(&self.table).complaint.clone()
     }
 
-    pub(crate) fn add(&self, subject: &Subject, route: Route) -> Result<(), Fault> {
+    pub(crate) fn add(&self, subject: &Subject, addressee: Addressee) -> Result<(), Fault> {
         let mut table = lock(&self.table);
         if let Some(fault) = &table.fault {
             return Err(fault.clone());
         }
-        table.by_subject.insert(subject.to_string(), route);
+        table.by_subject.insert(subject.to_string(), addressee);
         Ok(())
     }
 
-    pub(crate) fn remove(&self, subject: &Subject) -> Option<Route> {
+    pub(crate) fn remove(&self, subject: &Subject) -> Option<Addressee> {
         lock(&self.table).by_subject.remove(subject.as_str())
     }
 
     /// Delivers a message. Returns the inbox of its sender, if the caller has to send a refusal there.
     pub(crate) fn deliver(&self, message: Message) -> Option<Subject> {
-        let route = lock(&self.table).by_subject.get(message.subject.as_str()).cloned();
+        let addressee = lock(&self.table).by_subject.get(message.subject.as_str()).cloned();
         let reply = message.reply.filter(|reply| (1..=REPLY_LENGTH_MAX).contains(&reply.len()));
         let parsed = parse(message.payload);
-        let is_taken = match (route, parsed) {
-            (Some(Route::Pipe(pipe)), _) if message.status == Some(StatusCode::NO_RESPONDERS) => {
+        let is_taken = match (addressee, parsed) {
+            (Some(Addressee::Pipe(pipe)), _) if message.status == Some(StatusCode::NO_RESPONDERS) => {
                 pipe.fail(&Fault::Unanswered);
                 true
             }
-            (Some(Route::Pipe(pipe)), parsed) => pipe.receive(reply.as_ref(), parsed).is_ok(),
-            (Some(Route::Listener(openings)), Some((Kind::Open, sendable, content))) if content == PROTOCOL => {
+            (Some(Addressee::Pipe(pipe)), parsed) => pipe.receive(reply.as_ref(), parsed).is_ok(),
+            (Some(Addressee::Listener(openings)), Some((Kind::Open, sendable, content))) if content == PROTOCOL => {
                 openings.try_send(Opening { peer: reply.clone()?, sendable }).is_ok()
             }
             _ => false,
@@ -105,9 +105,9 @@ impl Routes {
         if subject == self.inboxes.as_str() {
             return table.end(denied);
         }
-        table.by_subject.retain(|own, route| match route {
-            Route::Listener(_) => own.as_str() != subject,
-            Route::Pipe(pipe) => {
+        table.by_subject.retain(|own, addressee| match addressee {
+            Addressee::Listener(_) => own.as_str() != subject,
+            Addressee::Pipe(pipe) => {
                 if pipe.uses(subject) {
                     pipe.fail(&denied);
                 }
@@ -127,8 +127,8 @@ impl Routes {
 impl Table {
     fn end(&mut self, fault: Fault) {
         let fault = self.fault.get_or_insert(fault);
-        for (_, route) in self.by_subject.drain() {
-            if let Route::Pipe(pipe) = route {
+        for (_, addressee) in self.by_subject.drain() {
+            if let Addressee::Pipe(pipe) = addressee {
                 pipe.fail(fault);
             }
         }
