@@ -21,10 +21,12 @@ impl NodeBuilder {
         transports: &Transports,
         joined: Option<&Joined>,
     ) -> Result<(Option<OwnRuntime>, Vec<Box<dyn Listener>>), SystemError> {
-        let own_runtime = joined.filter(|joined| !joined.shares_threads).and_then(|_| OwnRuntime::start());
+        let needs_own_threads = joined.is_some_and(|joined| !joined.shares_threads);
+        let own_runtime = if needs_own_threads { OwnRuntime::start() } else { None };
         let mut listeners = Vec::new();
         for (place, address) in listen.iter().enumerate() {
-            if joined.is_some() && place >= self.guest_listeners && !advertised.replaces(address, listen) {
+            let is_for_members = joined.is_some() && place >= self.guest_listeners;
+            if is_for_members && !advertised.replaces(address, listen) {
                 Joined::check_listen(address)?;
             }
             let wrong = |why: String| SystemError::BadAddress { address: address.to_string().into(), why: why.into() };
@@ -42,11 +44,12 @@ impl NodeBuilder {
                 }
                 None => OwnRuntime::listen(own_runtime.as_ref(), transport, address).await,
             };
-            listeners.push(listener.map_err(|error| match error {
+            let listener = listener.map_err(|error| match error {
                 // The full text of this error would repeat the address.
                 TransportError::Address { why, .. } => wrong(why),
                 error => wrong(error.to_string()),
-            })?);
+            })?;
+            listeners.push(listener);
         }
         Ok((own_runtime, listeners))
     }

@@ -117,10 +117,13 @@ impl NodeBuilder {
         #[cfg(unix)] listener: impl std::os::fd::AsFd,
         #[cfg(windows)] listener: impl std::os::windows::io::AsSocket,
     ) -> Self {
-        self.listen.push(BoundSocket::of(&listener).map(|(address, socket)| {
-            self.sockets.insert(address.clone(), socket);
-            address
-        }));
+        match BoundSocket::of(&listener) {
+            Ok((address, socket)) => {
+                self.sockets.insert(address.clone(), socket);
+                self.listen.push(Ok(address));
+            }
+            Err(error) => self.listen.push(Err(error)),
+        }
         self
     }
 

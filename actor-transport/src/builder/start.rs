@@ -58,8 +58,8 @@ impl NodeBuilder {
             self.node.limits.mailbox_length_max = u32::MAX;
         }
         let transports = Transports::new(mem::take(&mut self.transports));
-        if let Some(name) =
-            self.node.connector.cluster_name.as_ref().filter(|name| !CLUSTER_NAME_LENGTHS.contains(&name.len()))
+        if let Some(name) = &self.node.connector.cluster_name
+            && !CLUSTER_NAME_LENGTHS.contains(&name.len())
         {
             let length = name.len();
             let most = CLUSTER_NAME_LENGTHS.end();
@@ -67,11 +67,12 @@ impl NodeBuilder {
             return Err(SystemError::BadLimits { why: why.into() });
         }
         let listen = mem::take(&mut self.listen).into_iter().collect::<Result<Vec<_>, _>>()?;
-        let advertised =
-            Advertised::new(mem::take(&mut self.advertise).into_iter().collect::<Result<_, _>>()?, &listen)?;
+        let advertise = mem::take(&mut self.advertise).into_iter().collect::<Result<Vec<_>, _>>()?;
+        let advertised = Advertised::new(advertise, &listen)?;
         let (name, proven) = transports.name_in_certificates(mem::take(&mut self.node.name), advertised.addresses())?;
         self.node.name = name;
-        let joined = mem::take(&mut self.joining).prepare(listen.len() > self.guest_listeners, &transports)?;
+        let has_ordinary_listener = listen.len() > self.guest_listeners;
+        let joined = mem::take(&mut self.joining).prepare(has_ordinary_listener, &transports)?;
         #[cfg(target_family = "wasm")]
         let (own_runtime, listeners) = match listen.first() {
             None => (None, <[Box<dyn crate::Listener>; 0]>::default()),
@@ -85,9 +86,12 @@ impl NodeBuilder {
         #[cfg(not(target_family = "wasm"))]
         let (own_runtime, listeners) = self.bind(&listen, &advertised, &transports, joined.as_ref()).await?;
         let is_for_guests = |place| place < self.guest_listeners;
-        let id = self.id.map_or_else(|| mint_id(&proven), Ok)?;
-        let announced =
-            advertised.announced(&listeners.iter().map(|listener| listener.address()).collect::<Vec<_>>())?;
+        let id = match self.id {
+            Some(id) => id,
+            None => mint_id(&proven)?,
+        };
+        let bound: Vec<_> = listeners.iter().map(|listener| listener.address()).collect();
+        let announced = advertised.announced(&bound)?;
         let guest_addresses = announced.partition_point(|(place, _)| is_for_guests(*place));
         let addresses: Vec<_> = announced.into_iter().map(|(_, address)| address).collect();
         if joined.is_some() && addresses.len() == guest_addresses {
@@ -114,7 +118,8 @@ impl NodeBuilder {
             ClusterState::of(&inner).start(&inner, membership);
         }
         for (place, listener) in listeners.into_iter().enumerate() {
-            accept::listen(&inner, listener, if is_for_guests(place) { Standing::Guest } else { Standing::Trusted });
+            let standing = if is_for_guests(place) { Standing::Guest } else { Standing::Trusted };
+            accept::listen(&inner, listener, standing);
         }
         #[cfg(feature = "entities")]
         if let Err(error) = crate::extensions::entities::placement::check_stores(&inner).await {

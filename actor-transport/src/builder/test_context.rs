@@ -83,7 +83,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
 
     /// Returns the time that a method has set with `ctx.expire_after(..)`.
     pub fn expires_at(&self) -> Option<SystemTime> {
-        self.key.as_ref().and_then(|_| self.with_effects(|effects| effects.expires_at))
+        if self.key.is_some() { self.with_effects(|effects| effects.expires_at) } else { None }
     }
 
     #[allow(clippy::expect_used, reason = "neither does any I/O, and a test could not go on")]

@@ -121,9 +121,13 @@ impl Connection for StagedConnection {
     async fn establish(&mut self) -> Result<(), TransportError> {
         if let Some(handshake) = self.handshake.take() {
             let (halves, proven) = handshake.await?;
-            (self.halves, self.proven) = (Some(halves), proven);
+            self.halves = Some(halves);
+            self.proven = proven;
         }
-        self.halves.as_ref().map(drop).ok_or_else(|| TransportError::Other("the connection was not established".into()))
+        if self.halves.is_none() {
+            return Err(TransportError::Other("the connection was not established".into()));
+        }
+        Ok(())
     }
 
     fn proof(&self) -> Proof {

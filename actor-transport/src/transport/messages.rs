@@ -174,10 +174,13 @@ fn send_all<S: Sink<Bytes>>(
 }
 
 fn sink_error(error: Box<dyn Error + Send + Sync>) -> TransportError {
-    match error.downcast::<TransportError>().map_err(|error| error.downcast::<io::Error>()) {
-        Ok(error) => *error,
-        Err(Ok(error)) => TransportError::Io(*error),
-        Err(Err(error)) => TransportError::Other(error.to_string()),
+    let error = match error.downcast::<TransportError>() {
+        Ok(error) => return *error,
+        Err(other) => other,
+    };
+    match error.downcast::<io::Error>() {
+        Ok(error) => TransportError::Io(*error),
+        Err(other) => TransportError::Other(other.to_string()),
     }
 }
 

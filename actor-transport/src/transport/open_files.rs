@@ -58,7 +58,8 @@ fn count_open() -> Option<u64> {
         return None;
     }
     let folder = std::fs::metadata("/proc/self/fd").ok()?;
-    Some(folder.len()).filter(|count| *count > 0)
+    let count = folder.len();
+    if count > 0 { Some(count) } else { None }
 }
 
 #[cfg(unix)]

@@ -55,7 +55,9 @@ pub(crate) async fn first_success<T, E, F: Future<Output = Result<T, E>>>(
     let mut running = Vec::new();
     let mut errors = Vec::new();
     loop {
-        running.extend(waiting.next().map(Box::pin));
+        if let Some(attempt) = waiting.next() {
+            running.push(Box::pin(attempt));
+        }
         if running.is_empty() {
             return Err(errors);
         }

@@ -148,9 +148,8 @@ impl NodeBuilder {
 
     fn read_certificates(&mut self, variables: &Variables) -> Result<(), EnvError> {
         use Variable::{TlsCa, TlsCert, TlsCrl, TlsKey, TlsSpiffeIds};
-        for (set, needed) in
-            [(TlsCert, TlsKey), (TlsKey, TlsCert), (TlsCert, TlsCa), (TlsCrl, TlsCa), (TlsSpiffeIds, TlsCa)]
-        {
+        let needs = [(TlsCert, TlsKey), (TlsKey, TlsCert), (TlsCert, TlsCa), (TlsCrl, TlsCa), (TlsSpiffeIds, TlsCa)];
+        for (set, needed) in needs {
             if variables.text(set).is_some() && variables.text(needed).is_none() {
                 return Err(variables.missing(needed, set));
             }
@@ -167,8 +166,8 @@ impl NodeBuilder {
         if hooks.peek().is_none() {
             return Err(variables.error(TlsCa, "certificates need the feature `tls` or `quic`"));
         }
-        for TransportFromEnv(transport) in hooks {
-            self.transports.push(transport(&files).map_err(|error| match error {
+        for TransportFromEnv(create) in hooks {
+            let transport = create(&files).map_err(|error| match error {
                 TlsFilesError::Certificate(why) => variables.error(TlsCert, why),
                 TlsFilesError::Key(why) => variables.error(TlsKey, why),
                 TlsFilesError::Pair(why) => {
@@ -177,7 +176,8 @@ impl NodeBuilder {
                 TlsFilesError::Authorities(why) => variables.error(TlsCa, why),
                 TlsFilesError::Revocations(why) => variables.error(TlsCrl, why),
                 TlsFilesError::SpiffeIds(why) => variables.error(TlsSpiffeIds, why),
-            })?);
+            })?;
+            self.transports.push(transport);
         }
         Ok(())
     }
@@ -199,7 +199,8 @@ impl NodeBuilder {
         let unchecked = |addresses: Vec<Address>| addresses.into_iter().map(Ok).collect::<Vec<_>>();
         if let Some(listen) = listen {
             // The variable replaces the ordinary listeners. If there are only those for guests, it is for guests, too.
-            if self.guest_listeners >= self.listen.len().max(1) {
+            let are_all_for_guests = self.guest_listeners >= self.listen.len().max(1);
+            if are_all_for_guests {
                 self.listen = Vec::new();
                 self.guest_listeners = usize::MAX;
             }

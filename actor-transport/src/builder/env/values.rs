@@ -21,8 +21,8 @@ fn unbracket_ipv4(address: &str) -> String {
 
 pub(super) fn address(text: &str) -> Result<Address, String> {
     let lower = text.split_once("://").map(|(scheme, rest)| format!("{}://{rest}", scheme.to_ascii_lowercase()));
-    let address: Address =
-        unbracket_ipv4(lower.as_deref().unwrap_or(text)).parse().map_err(|error| format!("{error}"))?;
+    let normalized = unbracket_ipv4(lower.as_deref().unwrap_or(text));
+    let address: Address = normalized.parse().map_err(|error| format!("{error}"))?;
     let authority = match address.scheme() {
         scheme if WITH_PORT.contains(&scheme) => address.host_and_port(),
         scheme if WITH_PATH.contains(&scheme) => address.authority(),
@@ -64,7 +64,8 @@ pub(super) fn boolean(text: &str) -> Result<bool, String> {
 
 pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let wrong = || expected("a time such as `500ms`, `10s` or `2m`", text);
-    let (number, unit) = text.split_at(text.find(char::is_alphabetic).ok_or_else(wrong)?);
+    let unit_start = text.find(char::is_alphabetic).ok_or_else(wrong)?;
+    let (number, unit) = text.split_at(unit_start);
     let seconds = match &*unit.to_ascii_lowercase() {
         "ms" => 0.001,
         "s" => 1.0,

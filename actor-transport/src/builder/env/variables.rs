@@ -147,13 +147,13 @@ impl Variables {
         if name.is_empty() || name.split('_').any(|word| matches!(word, "PORT" | "SERVICE")) {
             return None;
         }
-        let is_close = |known: &str| {
+        let edits_to = |known: &str| {
             // `GAME` and `COIN` are words of their own.
             let may_differ = known.len() > 4 || name.as_bytes().first() == known.as_bytes().first();
             let edits_max = if known.len() < 8 { 1 } else { 2 };
             (0..=edits_max).find(|edits| may_differ && is_within(name.as_bytes(), known.as_bytes(), *edits))
         };
-        let closest = NAMES.into_iter().filter_map(|(variable, known)| Some((is_close(known)?, variable))).min();
+        let closest = NAMES.into_iter().filter_map(|(variable, known)| Some((edits_to(known)?, variable))).min();
         // A longer or shorter name, such as `TLS_CA_FILE`, counts if it has the value that an unset variable would have.
         let stands_in = |(variable, known): &(Variable, &str)| {
             (name.starts_with(known) || known.starts_with(name))
@@ -171,9 +171,10 @@ impl Variables {
                     _ => false,
                 }
         };
-        closest
-            .map(|(_, variable)| variable)
-            .or_else(|| NAMES.into_iter().find(stands_in).map(|(variable, _)| variable))
+        if let Some((_, variable)) = closest {
+            return Some(variable);
+        }
+        NAMES.into_iter().find(stands_in).map(|(variable, _)| variable)
     }
 }
 

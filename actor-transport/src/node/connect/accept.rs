@@ -205,7 +205,11 @@ async fn greet(
     let time = lock(&inbound.terms).handshake_time(&inner.limits);
     let shake_hands: BoxFuture<'_, _> = Box::pin(shake_hands(inbound, connection, capacity));
     let greeted = inner.unless_closed(timeout(time, shake_hands)).await?;
-    greeted.map_err(|_| inbound.refused(RefusedReason::TimedOut)).ok()?
+    let Ok(link) = greeted else {
+        inbound.refused(RefusedReason::TimedOut);
+        return None;
+    };
+    link
 }
 
 /// Whether there is room for an incoming connection. If not, its handshake only tells the peer so.

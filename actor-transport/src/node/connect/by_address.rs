@@ -127,8 +127,10 @@ impl Inner {
             let begun = now();
             let Some(linked) = inner.unless_closed(inner.dial_endpoint(&endpoint)).await else { return };
             inner.connector.known_at.end_doubt(&endpoint);
-            *failed =
-                linked.as_ref().err().map(|error| FailedDial::new(error.clone(), begun, failed.take(), &inner.limits));
+            *failed = match &linked {
+                Ok(_) => None,
+                Err(error) => Some(FailedDial::new(error.clone(), begun, failed.take(), &inner.limits)),
+            };
             // A refused login answers only the requests that are older than the dial. The user may have logged in since.
             if let Some(failed) = &mut *failed
                 && inner.connector.known_at.is_denied(&endpoint.address)

@@ -102,8 +102,8 @@ impl Dial {
             let making = make();
             Box::pin(async move {
                 let made = making.await;
-                let failure =
-                    if error_of::<F>(&made).is_some_and(is_denial) { Failure::Denied } else { Failure::Other };
+                let is_denied = error_of::<F>(&made).is_some_and(is_denial);
+                let failure = if is_denied { Failure::Denied } else { Failure::Other };
                 made.map(Into::into).map_err(|error| failure(format!("{error:#}")))
             })
         };
@@ -262,22 +262,37 @@ impl Closure {
     /// Keeps the closure of a service that was dropped, for as long as something else depends on its peer.
     pub(crate) fn linger(self: Arc<Self>, inner: &Arc<Inner>) {
         self.services.fetch_sub(1, Ordering::Relaxed);
-        if lock(&self.latest).is_none() || lock(&self.dropped_at).replace(now()).is_some() {
+        let has_connected = lock(&self.latest).is_some();
+        if !has_connected {
+            return;
+        }
+        let has_task = lock(&self.dropped_at).replace(now()).is_some();
+        if has_task {
             return;
         }
         inner.clone().run_until_closed(|inner| async move {
             loop {
                 sleep(LINGER_TIME).await;
                 // The last messages have to arrive first.
-                if let Some(link) = self.link().filter(|_| !self.is_needed(&inner)) {
+                if let Some(link) = self.link()
+                    && !self.is_needed(&inner)
+                {
                     link.round_trip().await;
                 }
-                let is_due = |at: &mut Instant| now() >= later(*at, LINGER_TIME);
-                if !self.is_needed(&inner) && lock(&self.dropped_at).take_if(is_due).is_some() {
+                if !self.is_needed(&inner) && self.end_lingering_if_due() {
                     return;
                 }
             }
         });
+    }
+
+    fn end_lingering_if_due(&self) -> bool {
+        let mut dropped_at = lock(&self.dropped_at);
+        let is_due = dropped_at.is_some_and(|at| now() >= later(at, LINGER_TIME));
+        if is_due {
+            *dropped_at = None;
+        }
+        is_due
     }
 
     fn is_needed(&self, inner: &Inner) -> bool {
@@ -293,7 +308,10 @@ impl Closure {
 impl Drop for Closure {
     fn drop(&mut self) {
         // The connection may hold a device that the program has no other way to free.
-        if let Some(link) = self.link().filter(|link| link.is_attached() && link.inner.stage() == NodeStage::Running) {
+        if let Some(link) = self.link()
+            && link.is_attached()
+            && link.inner.stage() == NodeStage::Running
+        {
             link.dismiss();
         }
     }

@@ -42,8 +42,8 @@ impl Crossings {
     pub(super) async fn admit_larger(&self) {
         let mut state = self.0.subscribe();
         self.0.send_modify(|state| state.admitted_at = Some(now()));
-        let _ =
-            timeout(CROSSING_TIME_MAX, async { state.wait_for(|state| state.open_hellos == 0).await.is_ok() }).await;
+        let all_answered = async { state.wait_for(|state| state.open_hellos == 0).await.is_ok() };
+        let _ = timeout(CROSSING_TIME_MAX, all_answered).await;
         self.0.send_modify(|state| state.admitted_at = Some(now()));
     }
 }

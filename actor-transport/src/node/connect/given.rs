@@ -110,7 +110,8 @@ impl Greeting {
             let greeting = greet(inner.clone(), connection, terms);
             self.begun = Some(Box::pin(async move { inner.runtimes.on_runtime(time, greeting).await }));
         }
-        self.begun.as_mut().map_or(Poll::Pending, |begun| begun.as_mut().poll(cx).map_ok(PeerConnection))
+        let Some(begun) = &mut self.begun else { return Poll::Pending };
+        begun.as_mut().poll(cx).map_ok(PeerConnection)
     }
 }
 
@@ -262,7 +263,10 @@ impl fmt::Debug for PeerConnection {
 
 impl IntoAddress for &PeerConnection {
     fn into_address(self) -> Result<Address, SystemError> {
-        address_of_session(self.0.guest.as_ref().map_or(self.node(), |guest| guest.alias))
+        match &self.0.guest {
+            Some(guest) => address_of_session(guest.alias),
+            None => address_of_session(self.node()),
+        }
     }
 }
 

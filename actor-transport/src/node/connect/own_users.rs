@@ -102,7 +102,8 @@ impl OwnUsers {
         if !self.has_any.load(Ordering::Relaxed) {
             return None;
         }
-        Some(header.deadline.and_then(|deadline| deadline.checked_sub(header.timeout)).unwrap_or_else(now))
+        let made_at = header.deadline.and_then(|deadline| deadline.checked_sub(header.timeout));
+        Some(made_at.unwrap_or_else(now))
     }
 
     /// Returns `true` once an address has logged in as another user than before.
@@ -147,7 +148,8 @@ impl OwnUsers {
     /// Records a login. If its address has had another user, returns the time from which calls are those of the new one.
     fn log_in(&self, address: &Address, server: NodeId, user: u64, dialed_at: Instant) -> Option<Instant> {
         let mut logins = lock(&self.logins);
-        let former = logins.iter().position(|login| login.address == *address).and_then(|index| logins.remove(index));
+        let position = logins.iter().position(|login| login.address == *address);
+        let former = position.and_then(|index| logins.remove(index));
         if former.is_none() && user == NO_USER {
             return None;
         }

@@ -262,7 +262,8 @@ impl Peers {
         }
         // A guest has an entry only while it has a link.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
-        let guest = inner.admit_guest(hello, user, table.peers.get(&hello.node).is_some_and(is_other))?;
+        let is_id_taken = table.peers.get(&hello.node).is_some_and(is_other);
+        let guest = inner.admit_guest(hello, user, is_id_taken)?;
         let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
         let superseded = table.heard_of(hello.node).link.replace(link.clone());
         drop(table);
@@ -487,8 +488,13 @@ impl Peers {
     pub(crate) fn set_member(&self, node: NodeId, is_member: bool) {
         let mut table = lock(&self.table);
         let peer = if is_member { Some(table.named(node)) } else { table.peers.get_mut(&node) };
-        let was_member = peer.is_some_and(|peer| std::mem::replace(&mut peer.is_member, is_member));
-        table.members = table.members + usize::from(is_member) - usize::from(was_member);
+        let Some(peer) = peer else { return };
+        let was_member = std::mem::replace(&mut peer.is_member, is_member);
+        if is_member && !was_member {
+            table.members += 1;
+        } else if was_member && !is_member {
+            table.members -= 1;
+        }
     }
 
     /// Returns `true` for a peer from outside the cluster, if there is one.
@@ -566,7 +572,8 @@ impl PeerTable {
             self.hearsay += 1;
         }
         let peer = self.peers.entry(node).or_default();
-        if !std::mem::replace(&mut peer.is_wanted, true) {
+        if !peer.is_wanted {
+            peer.is_wanted = true;
             self.hearsay -= 1;
         }
         peer

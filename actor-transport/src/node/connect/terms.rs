@@ -118,6 +118,6 @@ impl Terms {
         let mut default = Limits::default();
         default.ping_interval = of_node.ping_interval;
         let is_default = of_node.silence_max == default.effective().silence_max;
-        is_default.then_some(PAGE_SILENCE_MAX.max(of_node.silence_max))
+        if is_default { Some(PAGE_SILENCE_MAX.max(of_node.silence_max)) } else { None }
     }
 }
