@@ -15,7 +15,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::faulty::faults::{Fault, Faults, Handle, Step, Way};
+use crate::faulty::faults::{Fault, FaultHandle, Faults, Step, Way};
 
 /// Largest number of bytes in one read.
 const READ_LENGTH: usize = 16 * 1024;
@@ -167,12 +167,12 @@ async fn accept(listener: TcpListener, target: String, faults: Faults, speeds: S
     let mut connections = JoinSet::new();
     while let Ok((client, _)) = listener.accept().await {
         while connections.try_join_next().is_some() {}
-        connections.spawn(forward(client, target.clone(), Handle::new(&faults), speeds.clone()));
+        connections.spawn(forward(client, target.clone(), FaultHandle::new(&faults), speeds.clone()));
     }
 }
 
 /// Forwards one connection until both directions have ended or it is cut.
-async fn forward(client: TcpStream, target: String, handle: Handle, speeds: Speeds) {
+async fn forward(client: TcpStream, target: String, handle: FaultHandle, speeds: Speeds) {
     let Ok(server) = TcpStream::connect(target).await else { return };
     // Nagle's algorithm would add delays that the test did not ask for.
     let _ = client.set_nodelay(true);
@@ -218,7 +218,7 @@ async fn write(
     mut pieces: mpsc::Receiver<(Instant, Bytes)>,
     mut to: OwnedWriteHalf,
     way: Way,
-    handle: &Handle,
+    handle: &FaultHandle,
     speeds: &Speeds,
 ) -> io::Result<()> {
     while let Some((arrived, mut bytes)) = pieces.recv().await {

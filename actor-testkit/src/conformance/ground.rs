@@ -41,7 +41,7 @@ pub struct Ground {
 }
 
 /// The configuration of a node that has not been started yet.
-pub(super) struct Plan<'a> {
+pub(super) struct NodePlan<'a> {
     ground: &'a Ground,
     name: &'a str,
     address: Option<Address>,
@@ -81,11 +81,11 @@ impl Ground {
         (self.node("server").await, self.node("client").await)
     }
 
-    pub(super) fn plan<'a>(&'a self, name: &'a str) -> Plan<'a> {
+    pub(super) fn plan<'a>(&'a self, name: &'a str) -> NodePlan<'a> {
         // Otherwise nodes that hold references would reconnect by themselves after a test ends their connection.
         let mut limits = Limits::default();
         limits.reconnect_time_max = Duration::ZERO;
-        Plan { ground: self, name, address: None, limits }
+        NodePlan { ground: self, name, address: None, limits }
     }
 
     /// Starts a worker on `server`. Returns the local reference and the client's reference.
@@ -99,7 +99,7 @@ impl Ground {
     }
 }
 
-impl Plan<'_> {
+impl NodePlan<'_> {
     /// Listens at an address that was used before.
     pub(super) fn at(mut self, address: &Address) -> Self {
         self.address = Some(address.clone());

@@ -25,23 +25,23 @@ const SHORT: Duration = Duration::from_millis(50);
 const UNREAD_MAX: usize = 256 << 20;
 
 pub async fn an_address_can_be_listened_on_and_connected_to(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
-    let address = place.dialer.address.clone();
-    for scheme in [ground.transport("server").scheme(), place.dialer.transport.scheme()] {
+    let mut server = TestListener::new(ground).await;
+    let address = server.dialer.address.clone();
+    for scheme in [ground.transport("server").scheme(), server.dialer.transport.scheme()] {
         if address.scheme() != scheme {
             let did = format!("`Listener::address` returned {address}, but `Transport::scheme` returned `{scheme}`.");
             fail(did, "The address of a listener must have the scheme of its transport.");
         }
     }
-    let (dialed, accepted) = place.ends().await;
+    let (dialed, accepted) = server.ends().await;
     if dialed.remote.is_empty() || accepted.remote.is_empty() {
         fail("`Connection::remote` returned an empty text.", "It must describe the peer, at both ends.");
     }
 }
 
 pub async fn both_ends_say_alike_what_the_connection_proves(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
-    let (dialed, accepted) = place.ends().await;
+    let mut server = TestListener::new(ground).await;
+    let (dialed, accepted) = server.ends().await;
     let differs = |method: &str, why: &str| {
         let did = format!("`Connection::{method}` returned different values at the two ends of a connection.");
         fail(did, &format!("Both ends must return the same value, because {why}."));
@@ -55,7 +55,7 @@ pub async fn both_ends_say_alike_what_the_connection_proves(ground: &Ground) {
     if dialed.bulk_streams != accepted.bulk_streams {
         differs("bulk_streams", "each end reads the streams that the other one writes");
     }
-    let (another, _) = place.ends().await;
+    let (another, _) = server.ends().await;
     if dialed.channel_binding.is_some() && another.channel_binding == dialed.channel_binding {
         let did = "`Connection::channel_binding` returned the same value for two connections.";
         fail(did, "It must differ for every connection, or be `None`.");
@@ -162,9 +162,9 @@ pub async fn data_added_while_a_send_is_blocked_is_sent_after_it(ground: &Ground
 }
 
 pub async fn an_end_is_seen_behind_all_that_was_sent(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
+    let mut server = TestListener::new(ground).await;
     for speaker_dialed in [true, false] {
-        let (mut speaker, mut other) = ordered(place.ends().await, speaker_dialed);
+        let (mut speaker, mut other) = ordered(server.ends().await, speaker_dialed);
         let all = pattern(100_000, 8);
         let speaking = async {
             speaker.outgoing.send([all.clone()]).await;
@@ -182,9 +182,9 @@ fn ordered((dialed, accepted): (ConnectionEnd, ConnectionEnd), speaker_dialed: b
 
 /// A dropped node has no running tasks, but the data that it sent last must still arrive.
 pub async fn an_end_that_is_dropped_is_noticed_by_a_reader(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
+    let mut server = TestListener::new(ground).await;
     for speaker_dialed in [true, false] {
-        let (mut speaker, mut other) = ordered(place.ends().await, speaker_dialed);
+        let (mut speaker, mut other) = ordered(server.ends().await, speaker_dialed);
         let last = pattern(1000, 4);
         speaker.outgoing.send([last.clone()]).await;
         drop(speaker);
@@ -194,10 +194,10 @@ pub async fn an_end_that_is_dropped_is_noticed_by_a_reader(ground: &Ground) {
 }
 
 pub async fn a_receiver_that_waits_is_woken_by_the_end(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
-    let (mut speaker, mut other) = place.ends().await;
+    let mut server = TestListener::new(ground).await;
+    let (mut speaker, mut other) = server.ends().await;
     tokio::join!(other.incoming.expect_close(), speaker.outgoing.close());
-    let (speaker, mut other) = place.ends().await;
+    let (speaker, mut other) = server.ends().await;
     tokio::join!(other.incoming.expect_end(), async { drop(speaker) });
 }
 
@@ -236,10 +236,10 @@ pub async fn connecting_to_an_address_without_a_listener_fails(ground: &Ground) 
 }
 
 pub async fn an_address_can_be_reused_after_its_listener_was_dropped(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
-    let ends = place.ends().await;
-    let address = place.dialer.address.clone();
-    drop((place, ends));
+    let mut server = TestListener::new(ground).await;
+    let ends = server.ends().await;
+    let address = server.dialer.address.clone();
+    drop((server, ends));
     let transport = ground.transport("server");
     let mut why = String::from("it did not return");
     let listening = async {
@@ -266,9 +266,9 @@ pub async fn an_address_can_be_reused_after_its_listener_was_dropped(ground: &Gr
 }
 
 pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
-    let mut place = TestListener::new(ground).await;
-    let (mut full, _unread) = place.ends().await;
-    let (mut one, mut other) = place.ends().await;
+    let mut server = TestListener::new(ground).await;
+    let (mut full, _unread) = server.ends().await;
+    let (mut one, mut other) = server.ends().await;
     let piece = pattern(64 << 10, 3);
     fill(&mut full.outgoing, &piece, SHORT).await;
     for _ in 0..20 {
@@ -292,14 +292,14 @@ pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
 /// Clients connect faster than the listener accepts.
 pub async fn many_connect_at_once(ground: &Ground) {
     const CONNECTIONS: u8 = 40;
-    let mut place = TestListener::new(ground).await;
+    let mut server = TestListener::new(ground).await;
     let mut tasks = JoinSet::new();
     for number in 0..CONNECTIONS {
-        let dialer = place.dialer.clone();
+        let dialer = server.dialer.clone();
         tasks.spawn(async move { dialer.dial(&[number; 100]).await.incoming.expect_only(&[number; 100]).await });
     }
     for _ in 0..CONNECTIONS {
-        let connection = place.accept().await;
+        let connection = server.accept().await;
         let patience = ground.patience().clone();
         tasks.spawn(async move {
             let mut end = ConnectionEnd::established(connection, &patience).await;
@@ -320,13 +320,13 @@ async fn join_all(mut tasks: JoinSet<()>) {
 
 pub async fn accepting_a_connection_does_not_wait_for_earlier_handshakes(ground: &Ground) {
     ground.allow_lingering();
-    let mut place = TestListener::new(ground).await;
-    let dialer = place.dialer.clone();
+    let mut server = TestListener::new(ground).await;
+    let dialer = server.dialer.clone();
     let slow = tokio::spawn(async move { dialer.try_dial().await });
     // Accept the connection, but do not establish it.
-    let standing = place.accept().await;
-    place.ends().await;
-    drop((standing, place));
+    let standing = server.accept().await;
+    server.ends().await;
+    drop((standing, server));
     slow.abort();
     let _ = slow.await;
 }

@@ -193,12 +193,12 @@ impl FaultState {
 }
 
 /// A handle to one connection. The connection counts as open until it is dropped.
-pub(crate) struct Handle {
+pub(crate) struct FaultHandle {
     faults: Faults,
     number: u64,
 }
 
-impl Handle {
+impl FaultHandle {
     pub(crate) fn new(faults: &Faults) -> Self {
         let mut state = faults.lock();
         state.made += 1;
@@ -250,7 +250,7 @@ impl Handle {
     }
 }
 
-impl Drop for Handle {
+impl Drop for FaultHandle {
     fn drop(&mut self) {
         self.faults.lock().connections.remove(&self.number);
     }

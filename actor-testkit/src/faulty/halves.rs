@@ -10,18 +10,18 @@ use std::{
 use actor_transport::{Receiver, Sender, TransportError};
 use bytes::{Bytes, BytesMut};
 
-use super::faults::{Fault, Handle, Step, Way};
+use super::faults::{Fault, FaultHandle, Step, Way};
 
 pub(super) struct FaultyReceiver {
     /// `None` once the connection is broken, so that the peer notices.
     receiver: Option<Box<dyn Receiver>>,
     /// Data of each stream that was read, but not passed on yet. The main stream comes first, then the bulk streams.
     held: Vec<BytesMut>,
-    handle: Arc<Handle>,
+    handle: Arc<FaultHandle>,
 }
 
 impl FaultyReceiver {
-    pub(super) fn new(receiver: Box<dyn Receiver>, streams: usize, handle: Arc<Handle>) -> Self {
+    pub(super) fn new(receiver: Box<dyn Receiver>, streams: usize, handle: Arc<FaultHandle>) -> Self {
         Self { receiver: Some(receiver), held: vec![BytesMut::new(); streams], handle }
     }
 
@@ -99,11 +99,11 @@ pub(super) struct FaultySender {
     /// The original length of each entry of `held`. It counts as passed only when all of it is sent and flushed.
     held_length: Vec<usize>,
     has_ended: bool,
-    handle: Arc<Handle>,
+    handle: Arc<FaultHandle>,
 }
 
 impl FaultySender {
-    pub(super) fn new(sender: Box<dyn Sender>, streams: usize, handle: Arc<Handle>) -> Self {
+    pub(super) fn new(sender: Box<dyn Sender>, streams: usize, handle: Arc<FaultHandle>) -> Self {
         let held = vec![VecDeque::new(); streams];
         let held_length = vec![0; streams];
         Self { sender: Some(sender), held, held_length, has_ended: false, handle }

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 
 pub use self::faults::{Fault, Faults, Way};
 use self::{
-    faults::Handle,
+    faults::FaultHandle,
     halves::{FaultyReceiver, FaultySender},
 };
 
@@ -121,12 +121,12 @@ impl Listener for FaultyListener {
 
 struct FaultyConnection {
     connection: Box<dyn Connection>,
-    handle: Handle,
+    handle: FaultHandle,
 }
 
 impl FaultyConnection {
     fn over(connection: Box<dyn Connection>, faults: &Faults) -> Box<dyn Connection> {
-        Box::new(Self { connection, handle: Handle::new(faults) })
+        Box::new(Self { connection, handle: FaultHandle::new(faults) })
     }
 }
 

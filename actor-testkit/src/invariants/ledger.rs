@@ -23,7 +23,7 @@ pub struct Ledger {
 
 #[derive(Debug, Default)]
 struct LedgerState {
-    calls: Vec<Record>,
+    calls: Vec<CallRecord>,
     /// The numbers of executed calls, in the order of their execution.
     executed: Vec<u64>,
     /// All names of pairs, so that each is stored only once.
@@ -31,7 +31,7 @@ struct LedgerState {
 }
 
 #[derive(Debug)]
-struct Record {
+struct CallRecord {
     pair: Arc<str>,
     deadline: Instant,
     end: CallEnd,
@@ -131,7 +131,7 @@ impl Ledger {
                 pair
             }
         };
-        state.calls.push(Record { pair, deadline: Instant::now() + time, end: CallEnd::Open });
+        state.calls.push(CallRecord { pair, deadline: Instant::now() + time, end: CallEnd::Open });
         Entry { ledger: self.clone(), call: state.calls.len() as u64 }
     }
 
@@ -220,7 +220,7 @@ impl Drop for Entry {
     }
 }
 
-impl Record {
+impl CallRecord {
     fn violation(&self, call: u64, executed: bool, late_max: Duration) -> Option<Violation> {
         let CallEnd::Told(told, at) = self.end else {
             return if self.end == CallEnd::Open { Some(Violation::Unended { call }) } else { None };

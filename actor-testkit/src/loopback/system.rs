@@ -327,7 +327,7 @@ impl<Q: 'static> fmt::Debug for LoopbackSystem<Q> {
 }
 
 /// A call that was passed to its actor. Dropping it before it ends cancels the call.
-struct Pending {
+struct DeliveredCall {
     answer: oneshot::Receiver<Answer>,
     cancel: Option<CancelToken>,
 }
@@ -339,7 +339,7 @@ fn deliver<Q: 'static>(
     method: &'static MethodInfo,
     invocation: LoopbackEncoder<Q>,
     call: &RemoteCall,
-) -> Result<Pending, SystemError> {
+) -> Result<DeliveredCall, SystemError> {
     if let Some(error) = &invocation.failed {
         return Err(SystemError::Unencodable { method: method.name().into(), why: error.to_string().into() });
     }
@@ -358,7 +358,7 @@ fn deliver<Q: 'static>(
     let decoder = LoopbackDecoder::new(body, DecodeContext::new(system.unguarded()));
     let (reply, answer) = LoopbackReply::new(method.name());
     let cancel = execute_distributed_target(&actor, method.name(), decoder, reply, incoming);
-    Ok(Pending { answer, cancel })
+    Ok(DeliveredCall { answer, cancel })
 }
 
 /// Passes unchecked bytes to `actor` as arguments, and waits for the answer.
@@ -372,10 +372,10 @@ async fn deliver_raw<Q: 'static>(
     let decoder = LoopbackDecoder::new(arguments, DecodeContext::new(system.unguarded()));
     let (reply, answer) = LoopbackReply::new(method.name());
     let cancel = actor.execute(method, decoder, reply, IncomingCall::new(call.timeout));
-    Pending { answer, cancel }.answer(system, &call).await.unwrap_or_else(Answer::Failed)
+    DeliveredCall { answer, cancel }.answer(system, &call).await.unwrap_or_else(Answer::Failed)
 }
 
-impl Pending {
+impl DeliveredCall {
     /// Waits for the encoded value or the encoded error.
     async fn answer<Q: 'static>(
         mut self,
@@ -405,7 +405,7 @@ impl Pending {
     }
 }
 
-impl Drop for Pending {
+impl Drop for DeliveredCall {
     fn drop(&mut self) {
         if let Some(cancel) = &self.cancel {
             cancel.cancel();

@@ -28,7 +28,7 @@ use self::{
     freezer::Freezer,
     line::Line,
     scanner::Seen,
-    watchers::{Watchers, What},
+    watchers::{WatchedKind, Watchers},
 };
 pub use self::{
     watch::{Held, Probe},
@@ -170,12 +170,12 @@ impl NetworkState {
         cable.scanner.feed(bytes, &mut seen);
         let mut woken = None;
         for seen in seen {
-            let (what, begin) = match &seen {
-                Seen::Call { begin, .. } => (What::Call, *begin),
-                Seen::Answer { begin } => (What::Answer, *begin),
+            let (kind, begin) = match &seen {
+                Seen::Call { begin, .. } => (WatchedKind::Call, *begin),
+                Seen::Answer { begin } => (WatchedKind::Answer, *begin),
             };
             if cable.hold_at.is_none()
-                && let Some((hold, waker)) = self.watchers.seize(&cable.from, &cable.to, what)
+                && let Some((hold, waker)) = self.watchers.seize(&cable.from, &cable.to, kind)
             {
                 cable.hold_at = Some((begin, hold));
                 woken = waker;

@@ -7,7 +7,7 @@ use actor_transport::Node;
 
 use super::{
     Network, place,
-    watchers::{Received, What},
+    watchers::{Received, WatchedKind},
 };
 
 impl Network {
@@ -41,12 +41,12 @@ impl Network {
     /// # }
     /// ```
     pub fn hold_next_reply(&self, from: &Node, to: &Node) -> Held {
-        self.hold(from, to, What::Answer)
+        self.hold(from, to, WatchedKind::Answer)
     }
 
     /// Holds back the next call or cast that one node sends to another, and everything behind it.
     pub fn hold_next_call(&self, from: &Node, to: &Node) -> Held {
-        self.hold(from, to, What::Call)
+        self.hold(from, to, WatchedKind::Call)
     }
 
     /// Records the calls that an actor receives from other nodes, from now on. Calls from its own node are not
@@ -63,8 +63,8 @@ impl Network {
         Probe { network: self.clone(), key, taken: 0 }
     }
 
-    fn hold(&self, from: &Node, to: &Node, what: What) -> Held {
-        Held { network: self.clone(), number: self.lock().watchers.hold(place(from), place(to), what) }
+    fn hold(&self, from: &Node, to: &Node, kind: WatchedKind) -> Held {
+        Held { network: self.clone(), number: self.lock().watchers.hold(place(from), place(to), kind) }
     }
 }
 

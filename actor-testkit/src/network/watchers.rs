@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 /// The kind of message that a hold applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum What {
+pub(super) enum WatchedKind {
     Call,
     Answer,
 }
@@ -19,7 +19,7 @@ pub(super) struct Hold {
     pub(super) number: u64,
     from: String,
     to: String,
-    what: What,
+    kind: WatchedKind,
     pub(super) is_held: bool,
     pub(super) waker: Option<Waker>,
 }
@@ -40,15 +40,15 @@ pub(super) struct Recording {
 }
 
 impl Watchers {
-    pub(super) fn hold(&mut self, from: String, to: String, what: What) -> u64 {
+    pub(super) fn hold(&mut self, from: String, to: String, kind: WatchedKind) -> u64 {
         self.next += 1;
-        self.holds.push(Hold { number: self.next, from, to, what, is_held: false, waker: None });
+        self.holds.push(Hold { number: self.next, from, to, kind, is_held: false, waker: None });
         self.next
     }
 
     /// Finds a waiting hold for this message and marks it as found. Returns its number and its waker.
-    pub(super) fn seize(&mut self, from: &str, to: &str, what: What) -> Option<(u64, Option<Waker>)> {
-        let wanted = |hold: &&mut Hold| !hold.is_held && hold.what == what && hold.from == from && hold.to == to;
+    pub(super) fn seize(&mut self, from: &str, to: &str, kind: WatchedKind) -> Option<(u64, Option<Waker>)> {
+        let wanted = |hold: &&mut Hold| !hold.is_held && hold.kind == kind && hold.from == from && hold.to == to;
         let hold = self.holds.iter_mut().find(wanted)?;
         hold.is_held = true;
         Some((hold.number, hold.waker.take()))
