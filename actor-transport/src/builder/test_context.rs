@@ -23,10 +23,10 @@ pub struct TestContext<A: DistributedActor<System = Node>> {
     is_new: bool,
     settings: Settings,
     /// Made at the first use, when all values are provided.
-    made: OnceLock<Made<A>>,
+    made: OnceLock<Fixture<A>>,
 }
 
-struct Made<A: DistributedActor<System = Node>> {
+struct Fixture<A: DistributedActor<System = Node>> {
     context: Context<A>,
     /// Keeps the entity's name known.
     _own: Option<ActorRef<A>>,
@@ -87,7 +87,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
     }
 
     #[allow(clippy::expect_used, reason = "neither does any I/O, and a test could not go on")]
-    fn make(&self) -> Made<A> {
+    fn make(&self) -> Fixture<A> {
         let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime without I/O can be built");
         let mut builder = Node::builder();
         builder.node.settings = self.settings.clone();
@@ -105,7 +105,7 @@ impl<A: DistributedActor<System = Node>> TestContext<A> {
             Some(key) => Context::detached(node.clone(), id, key, self.is_new),
             None => Context::detached_actor(node.clone(), id),
         };
-        Made { context, _own: own, _node: node, _runtime: OwnRuntime::of(runtime) }
+        Fixture { context, _own: own, _node: node, _runtime: OwnRuntime::of(runtime) }
     }
 }
 

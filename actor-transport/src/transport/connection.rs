@@ -86,7 +86,7 @@ impl Carries {
     }
 
     /// Returns a connection that runs `handshake` when it is [established](Connection::establish).
-    pub fn accepted(self, remote: String, handshake: Handshake) -> Box<dyn Connection> {
+    pub fn accepted(self, remote: String, handshake: PendingHandshake) -> Box<dyn Connection> {
         Box::new(StagedConnection {
             remote,
             carries: self,
@@ -97,13 +97,13 @@ impl Carries {
     }
 }
 
-type Handshake = BoxFuture<'static, Result<(Halves, Proven), TransportError>>;
+type PendingHandshake = BoxFuture<'static, Result<(Halves, Proven), TransportError>>;
 
 /// It has neither a handshake nor halves if the handshake has failed or was abandoned.
 struct StagedConnection {
     remote: String,
     carries: Carries,
-    handshake: Option<Handshake>,
+    handshake: Option<PendingHandshake>,
     halves: Option<Halves>,
     proven: Proven,
 }

@@ -35,7 +35,12 @@ pub fn handshake_connection(
     remote: impl Into<String>,
     handshake: impl Future<Output = Result<Box<dyn Connection>, TransportError>> + Send + 'static,
 ) -> Box<dyn Connection> {
-    Box::new(Wrapped { remote: remote.into(), handshake: Some(Box::pin(handshake)), connection: None, proven: None })
+    Box::new(WrappedConnection {
+        remote: remote.into(),
+        handshake: Some(Box::pin(handshake)),
+        connection: None,
+        proven: None,
+    })
 }
 
 impl dyn Connection {
@@ -44,12 +49,12 @@ impl dyn Connection {
     #[must_use]
     pub fn with_proof(self: Box<Self>, proof: Proof, channel_binding: Option<[u8; 32]>) -> Box<dyn Connection> {
         let proven = Some(Proven { proof, channel_binding });
-        Box::new(Wrapped { remote: self.remote(), handshake: None, connection: Some(self), proven })
+        Box::new(WrappedConnection { remote: self.remote(), handshake: None, connection: Some(self), proven })
     }
 }
 
 /// It has neither a handshake nor a connection if the handshake has failed or was abandoned.
-struct Wrapped {
+struct WrappedConnection {
     remote: String,
     handshake: Option<BoxFuture<'static, Result<Box<dyn Connection>, TransportError>>>,
     connection: Option<Box<dyn Connection>>,
@@ -58,7 +63,7 @@ struct Wrapped {
 }
 
 #[async_trait]
-impl Connection for Wrapped {
+impl Connection for WrappedConnection {
     fn remote(&self) -> String {
         self.connection.as_ref().map_or_else(|| self.remote.clone(), |connection| connection.remote())
     }

@@ -250,7 +250,7 @@ async fn shake_hands(
     let proof = connection.proof();
     let carries = Carries::of(&*connection);
     let mut terms = std::mem::take(&mut *lock(&inbound.terms));
-    let admitted = capacity == Capacity::Available;
+    let has_room = capacity == Capacity::Available;
     let is_given = terms.made_by == MadeBy::Program;
     let is_guest = terms.standing != Standing::Trusted;
     let mut own = inner.hello(None, 0);
@@ -283,7 +283,7 @@ async fn shake_hands(
                     inner.peers.attached(hello.node).and_then(|link| link.token_of_peer())
                 };
                 has_asked = match former {
-                    Some(token) if !has_asked && admitted && check(&proof, &hello).is_ok() => {
+                    Some(token) if !has_asked && has_room && check(&proof, &hello).is_ok() => {
                         handshake.ask_for_token(token.tag)
                     }
                     _ => false,
@@ -305,7 +305,7 @@ async fn shake_hands(
                     handshake.reject(&Reject::Malformed(error.to_string()));
                 }
                 inbound.refused(RefusedReason::Handshake(error));
-                part(handshake, receiver, sender, is_given).await;
+                send_refusal(handshake, receiver, sender, is_given).await;
                 return None;
             }
         }
@@ -316,7 +316,7 @@ async fn shake_hands(
         }
     };
     retain_meaningful(&mut hello.addresses, &inbound.remote, &proof);
-    let mut allowed = if admitted { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
+    let mut allowed = if has_room { check(&proof, &hello) } else { Err(Reject::TooManyConnections) };
     if allowed.is_ok() {
         allowed = log_in(inner, &mut terms).await;
     }
@@ -332,7 +332,7 @@ async fn shake_hands(
                 _ => handshake.reject(&reject),
             }
             inbound.refused(RefusedReason::Rejected(reject));
-            part(handshake, receiver, sender, is_given).await;
+            send_refusal(handshake, receiver, sender, is_given).await;
             return None;
         }
     };
@@ -366,7 +366,12 @@ async fn shake_hands(
 
 /// Sends the refusal, and gives the peer time to read it. Closing the connection with unread input would discard the
 /// refusal.
-async fn part(mut handshake: Handshake, mut receiver: Box<dyn Receiver>, mut sender: Box<dyn Sender>, is_given: bool) {
+async fn send_refusal(
+    mut handshake: Handshake,
+    mut receiver: Box<dyn Receiver>,
+    mut sender: Box<dyn Sender>,
+    is_given: bool,
+) {
     if send(&mut handshake, &mut *sender).await.is_err() {
         return;
     }

@@ -29,7 +29,7 @@ const SOCKETS_TIME: Duration = Duration::from_millis(250);
 type Linked = Result<Arc<Link>, SystemError>;
 
 /// Decides whether the failure of another's dial also answers a request that was made at this time.
-type Accepts = fn(&FailedDial, Instant) -> bool;
+type ReusesFailure = fn(&FailedDial, Instant) -> bool;
 
 impl Inner {
     /// Connects to the node at `address`, and returns its id.
@@ -99,7 +99,7 @@ impl Inner {
     }
 
     /// Returns the link for an endpoint. Concurrent requests share one dial, which has its own task and so outlives them.
-    async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, accepts: Accepts) -> Linked {
+    async fn share_dial(self: &Arc<Self>, endpoint: Endpoint, reuses_failure: ReusesFailure) -> Linked {
         let asked_at = now();
         let address = endpoint.address.clone();
         let fails = |why: &str| not_connected(address.as_str(), why.into());
@@ -114,7 +114,7 @@ impl Inner {
         let mut failed = self.connector.known_at.attempts(&endpoint).dial.clone().lock_owned().await;
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
-        } else if let Some(failed) = failed.as_ref().filter(|failed| accepts(failed, asked_at)) {
+        } else if let Some(failed) = failed.as_ref().filter(|failed| reuses_failure(failed, asked_at)) {
             // However long the pause is, requests that wait through it may be those of the former user.
             if backoff::is_raised(&self.limits) && !self.connector.known_at.is_denied(&address) {
                 self.connector.own_users.note_pause_at(&address);

@@ -36,14 +36,14 @@ pub struct PeerConnection(Arc<Link>);
 
 /// The future of [`Node::connect_over`].
 #[must_use = "the connection is not used unless this is awaited"]
-pub struct ConnectOver(Greeting);
+pub struct ConnectOver(LazyHandshake);
 
 /// The future of [`Node::accept`].
 #[must_use = "the connection is not served unless this is awaited"]
-pub struct Accept(Greeting);
+pub struct Accept(LazyHandshake);
 
 /// A handshake that begins at its first poll.
-struct Greeting {
+struct LazyHandshake {
     inner: Arc<Inner>,
     /// Taken by the first poll, as are the terms.
     connection: Option<Box<dyn Connection>>,
@@ -52,7 +52,7 @@ struct Greeting {
 }
 
 /// Performs one side of a handshake.
-type Greet = fn(Arc<Inner>, Box<dyn Connection>, Terms) -> BoxFuture<'static, Result<Arc<Link>, SystemError>>;
+type ShakeHands = fn(Arc<Inner>, Box<dyn Connection>, Terms) -> BoxFuture<'static, Result<Arc<Link>, SystemError>>;
 
 impl Node {
     /// Begins a session over a connection that exists already, such as a serial line or the pipes of a child process.
@@ -77,7 +77,7 @@ impl Node {
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
     pub fn connect_over(&self, connection: impl Into<Box<dyn Connection>>) -> ConnectOver {
-        ConnectOver(Greeting::new(self, connection.into()))
+        ConnectOver(LazyHandshake::new(self, connection.into()))
     }
 
     /// Serves a connection that the program has accepted itself, such as a WebSocket whose user it has checked.
@@ -92,23 +92,23 @@ impl Node {
     ///
     #[cfg_attr(not(doctest), doc = include_str!("../../examples/connect_over.md"))]
     pub fn accept(&self, connection: impl Into<Box<dyn Connection>>) -> Accept {
-        Accept(Greeting::new(self, connection.into()))
+        Accept(LazyHandshake::new(self, connection.into()))
     }
 }
 
-impl Greeting {
+impl LazyHandshake {
     fn new(node: &Node, connection: Box<dyn Connection>) -> Self {
         Self { inner: node.inner.clone(), connection: Some(connection), terms: Terms::of_program(), begun: None }
     }
 
-    fn poll(&mut self, cx: &mut Context<'_>, greet: Greet) -> Poll<Result<PeerConnection, SystemError>> {
+    fn poll(&mut self, cx: &mut Context<'_>, shake_hands: ShakeHands) -> Poll<Result<PeerConnection, SystemError>> {
         if let Some(connection) = self.connection.take() {
             let inner = self.inner.clone();
             let terms = mem::take(&mut self.terms);
             Terms::check_silence(&inner, terms.silence_max)?;
             let time = terms.handshake_time(&inner.limits);
-            let greeting = greet(inner.clone(), connection, terms);
-            self.begun = Some(Box::pin(async move { inner.runtimes.on_runtime(time, greeting).await }));
+            let handshake = shake_hands(inner.clone(), connection, terms);
+            self.begun = Some(Box::pin(async move { inner.runtimes.on_runtime(time, handshake).await }));
         }
         let Some(begun) = &mut self.begun else { return Poll::Pending };
         begun.as_mut().poll(cx).map_ok(PeerConnection)

@@ -35,16 +35,16 @@ impl Endpoint {
 }
 
 #[derive(Default)]
-pub(crate) struct KnownAddresses(Mutex<Known>);
+pub(crate) struct KnownAddresses(Mutex<AddressTable>);
 
 #[derive(Default)]
-struct Known {
+struct AddressTable {
     answers: HashMap<Endpoint, AnsweringNode>,
     /// Addresses at which several nodes answer in turn, as behind a load balancer.
     shared: HashSet<Address>,
     /// Addresses whose latest dial was refused for its login.
     denied: HashSet<Address>,
-    attempts: HashMap<Endpoint, Arc<Attempts>>,
+    attempts: HashMap<Endpoint, Arc<SharedAttempts>>,
 }
 
 /// The node that has answered at an endpoint.
@@ -59,7 +59,7 @@ struct AnsweringNode {
 
 /// What the requests for an endpoint share. Each lock is held during the work whose result it keeps.
 #[derive(Default)]
-pub(super) struct Attempts {
+pub(super) struct SharedAttempts {
     pub(super) dial: Arc<tokio::sync::Mutex<Option<FailedDial>>>,
     /// The IP addresses of the host, and when they were found.
     pub(super) sockets: tokio::sync::Mutex<Option<(Instant, Vec<SocketAddr>)>>,
@@ -97,7 +97,7 @@ impl KnownAddresses {
     /// Acts like [`forget`](Self::forget), but only now and then: the endpoint may be a load balancer's, or a mere proxy's.
     /// `is_announced` is `true` if the node calls the address its own, which makes the former unlikely.
     pub(crate) fn doubt(&self, endpoint: &Endpoint, node: NodeId, is_announced: bool) {
-        let Known { answers, shared, .. } = &mut *lock(&self.0);
+        let AddressTable { answers, shared, .. } = &mut *lock(&self.0);
         let Some(answer) = answers.get_mut(endpoint).filter(|answer| answer.node == node) else { return };
         let [shortest, .., longest] = DOUBT_PAUSES;
         let pause = match DOUBT_PAUSES.get(answer.doubts) {
@@ -158,7 +158,7 @@ impl KnownAddresses {
         denied.insert(address.clone());
     }
 
-    pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<Attempts> {
+    pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<SharedAttempts> {
         let attempts = &mut lock(&self.0).attempts;
         if attempts.len() == attempts.capacity() && !attempts.contains_key(endpoint) {
             attempts.retain(|_, attempts| attempts.is_of_use());
@@ -179,7 +179,7 @@ impl KnownAddresses {
     }
 }
 
-impl Attempts {
+impl SharedAttempts {
     /// Returns `true` if a dial is awaited or under way, or has just failed.
     fn is_of_use(self: &Arc<Self>) -> bool {
         Arc::strong_count(self) > 1

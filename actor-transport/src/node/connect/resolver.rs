@@ -18,17 +18,17 @@ use crate::{Address, Transport, TransportError, waiting::HandOver};
 /// A look-up that has begun this long ago is not taken up again.
 const AGE_MAX: Duration = Duration::from_secs(60);
 
-type Sockets = Result<Vec<SocketAddr>, TransportError>;
+type Resolved = Result<Vec<SocketAddr>, TransportError>;
 
 /// A look-up, with its beginning.
-type BegunLookUp = (Instant, BoxFuture<'static, Sockets>);
+type BegunLookUp = (Instant, BoxFuture<'static, Resolved>);
 
 /// The look-ups that their dials have given up.
 #[derive(Default)]
 pub(crate) struct Resolver(Mutex<HashMap<Address, Vec<BegunLookUp>>>);
 
 impl Resolver {
-    pub(crate) async fn sockets_of(&self, transport: &Arc<dyn Transport>, address: &Address) -> Sockets {
+    pub(crate) async fn sockets_of(&self, transport: &Arc<dyn Transport>, address: &Address) -> Resolved {
         // Continue a look-up that an earlier dial has given up, if there is one.
         let mut earlier = lock(&self.0).get_mut(address).and_then(Vec::pop).filter(|(begun, _)| is_recent(*begun));
         match earlier.as_mut().and_then(|(_, answer)| now_or_never(answer.as_mut())) {
