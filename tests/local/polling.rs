@@ -153,7 +153,8 @@ async fn a_method_goes_on_at_the_next_tick_if_its_caller_stops_polling_or_leaks_
 #[tokio::test(start_paused = true)]
 async fn each_call_that_was_taken_over_gets_its_own_result() {
     let node = node().await;
-    let ((clerk, _), mut calls) = (clerk(&node).await, Vec::new());
+    let (clerk, _) = clerk(&node).await;
+    let mut calls = Vec::new();
     for _ in 0..50 {
         let mut call = clerk.count(1);
         assert!(poll!(&mut call).is_pending());
@@ -199,7 +200,8 @@ async fn deadlines_are_exact_on_both_sides_of_a_tick() {
     let node = node().await;
     for (after, phase) in [1, 19, 20, 21, 22, 39, 40, 41, 3000].into_iter().flat_map(|ms| [(ms * MS, 0), (ms * MS, 13)])
     {
-        let ((clerk, _), (_open, gate)) = (clerk(&node).await, gate());
+        let (clerk, _) = clerk(&node).await;
+        let (_open, gate) = gate();
         sleep(phase * MS).await;
         let began = Instant::now();
         let called = clerk.pass(gate).timeout(after).await;
@@ -295,7 +297,8 @@ fn a_call_keeps_its_deadline_if_nothing_drives_the_runtime() {
 fn a_call_that_moves_out_of_the_runtime_leaves_its_method_there() {
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();
     let node = runtime.block_on(node());
-    let ((clerk, _), (open, gate)) = (runtime.block_on(clerk(&node)), gate());
+    let (clerk, _) = runtime.block_on(clerk(&node));
+    let (open, gate) = gate();
     let mut call = clerk.pass(gate);
     assert!(runtime.block_on(async { poll!(&mut call).is_pending() }));
     open.send(()).unwrap();
@@ -309,7 +312,8 @@ fn a_call_that_moves_out_of_the_runtime_leaves_its_method_there() {
 #[tokio::test(start_paused = true)]
 async fn a_method_that_its_caller_polls_shows_in_a_snapshot() {
     let node = node().await;
-    let ((clerk, _), (open, gate)) = (clerk(&node).await, gate());
+    let (clerk, _) = clerk(&node).await;
+    let (open, gate) = gate();
     let mut call = clerk.pass(gate);
     assert!(poll!(&mut call).is_pending());
     sleep(5 * MS).await;

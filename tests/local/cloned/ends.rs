@@ -109,7 +109,8 @@ async fn a_stop_or_a_shutdown_wakes_a_method_that_waits_for_it() {
 
 #[tokio::test(start_paused = true)]
 async fn a_task_outlives_its_call_and_ends_with_the_server() {
-    let ((_node, server, _), held) = (started().await, Arc::new(()));
+    let (_node, server, _) = started().await;
+    let held = Arc::new(());
     let of_task = held.clone();
     let task = async move {
         std::future::pending::<()>().await;

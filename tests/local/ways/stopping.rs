@@ -144,7 +144,9 @@ async fn a_method_that_shuts_its_node_down_does_not_wait_for_itself() {
 
 #[tokio::test(start_paused = true)]
 async fn a_method_that_shuts_another_node_down_waits_for_that() {
-    let (node, other, log) = (node().await, node().await, Log::default());
+    let node = node().await;
+    let other = self::node().await;
+    let log = Log::default();
     let _kept = other.spawn(Hooked { at_stop: slowly(&log, "stop"), _next: None });
     let shuts_down = Script::new(async move {
         other.shutdown().await;

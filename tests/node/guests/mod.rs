@@ -190,7 +190,8 @@ async fn settle() {
 #[tokio::test(start_paused = true)]
 async fn a_guessed_id_is_answered_like_one_that_does_not_exist() {
     let scene = Scene::begin().await;
-    let ((_anna, shop), (guest, _)) = (scene.guest().await, scene.guest().await);
+    let (_anna, shop) = scene.guest().await;
+    let (guest, _) = scene.guest().await;
     let cart = shop.open().await.unwrap();
     let closed = scene.server.spawn_with(Shelf::default(), SpawnOptions::new().local_only());
     for id in [*cart.id(), *closed.id(), ActorId::new(scene.server.id(), 999)] {

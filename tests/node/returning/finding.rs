@@ -121,9 +121,13 @@ async fn a_name_is_found_that_comes_with_a_change_of_the_host_or_behind_a_load_b
 
 #[tokio::test(start_paused = true)]
 async fn a_host_with_two_servers_is_not_taken_for_a_load_balancer() {
-    let (switch, [a, b, _]) = (Switch::default(), SERVERS);
-    (switch.wiring().latency, switch.wiring().host) = (10 * MS, vec![a, b]);
-    let ((server, _), _other, client) = (switch.server(a).await, switch.server(b).await, switch.client().await);
+    let switch = Switch::default();
+    let [a, b, _] = SERVERS;
+    switch.wiring().latency = 10 * MS;
+    switch.wiring().host = vec![a, b];
+    let (server, _) = switch.server(a).await;
+    let _other = switch.server(b).await;
+    let client = switch.client().await;
     let worker: ActorRef<Worker> = client.lookup(HOST, "worker").await.unwrap();
     server.shutdown().await;
     sleep(SECOND).await;
@@ -175,7 +179,8 @@ async fn a_call_that_waits_for_a_name_keeps_its_connection() {
 #[tokio::test(start_paused = true)]
 async fn the_error_names_each_address_that_is_silent_or_dead() {
     let switch = Switch::default();
-    let ((_server, _), client) = (switch.server("switch://a").await, switch.client().await);
+    let (_server, _) = switch.server("switch://a").await;
+    let client = switch.client().await;
     let error_of = async |worker: &ActorRef<Worker>| system(worker.seen().timeout(2 * SECOND).await).to_string();
     let silent = client.service(SILENT, "worker").unwrap();
     assert_eq!(error_of(&silent).await, "cannot connect to switch://silent: no answer has come yet");

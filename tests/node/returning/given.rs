@@ -183,7 +183,8 @@ async fn a_patient_accept_reports_a_refusal_although_the_line_stays_open() {
 
 #[tokio::test(start_paused = true)]
 async fn a_peer_that_claims_the_id_of_another_does_not_throw_it_out() {
-    let (switch, [_, client]) = (Switch::default(), nodes().await);
+    let switch = Switch::default();
+    let [_, client] = nodes().await;
     let server = Node::builder().listen("mem://?").start().await.unwrap();
     server.register("worker", &server.spawn(Worker::default())).unwrap();
     // Each of the two has lost sessions with the node that it tries to deceive.

@@ -13,7 +13,8 @@ use crate::switch::Switch;
 
 /// Calls a peer that is down for 20 s, and is then restarted. Checks how long calls take, and how soon they notice.
 async fn down_and_up(switch: &Switch, address: &str, call_time_max: Duration, late_max: Duration) {
-    let ((server, _), client) = (switch.server(address).await, switch.client().await);
+    let (server, _) = switch.server(address).await;
+    let client = switch.client().await;
     let worker: ActorRef<Worker> = client.lookup(address, "worker").await.unwrap();
     server.shutdown().await;
     until_in_time(|| sessions(&client) == 0).await;
@@ -120,7 +121,8 @@ async fn a_worker_that_waits_for_callbacks_dials_again_however_long_the_network_
 #[tokio::test(start_paused = true)]
 async fn a_guest_of_the_chat_hears_the_room_after_a_reset_and_after_a_restart() {
     let switch = Switch::default();
-    let ((server, _), guest) = (room(&switch).await, switch.client().await);
+    let (server, _) = room(&switch).await;
+    let guest = switch.client().await;
     let remote = guest.service::<Room>("switch://room", "room").unwrap();
     let screen = guest.spawn(Worker::default());
     tokio::spawn({

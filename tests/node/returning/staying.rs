@@ -294,7 +294,8 @@ async fn messages_that_wait_for_a_service_are_reported_before_the_shutdown_retur
 #[tokio::test(start_paused = true)]
 async fn messages_wait_for_as_long_as_a_call_once_their_server_has_left() {
     let switch = Switch::default();
-    let ((server, _), client) = (switch.server(SERVERS[0]).await, switch.client().await);
+    let (server, _) = switch.server(SERVERS[0]).await;
+    let client = switch.client().await;
     let worker: ActorRef<Worker> = client.service(SERVERS[0], "worker").unwrap();
     worker.note(0, Bytes::new()).cast().await.unwrap();
     server.shutdown().await;

@@ -132,7 +132,8 @@ async fn casts_that_wait_keep_their_actor_alive() {
     let mut limits = Limits::default();
     limits.casts_in_flight_max = 4;
     let (server, client) = pair_with(TCP, limits).await;
-    let (Placed { local, shared, .. }, other) = (stuck(&server, &client).await, place(&server, &client));
+    let Placed { local, shared, .. } = stuck(&server, &client).await;
+    let other = place(&server, &client);
     server.register("part", &local).unwrap();
     let remote = client.lookup::<super::part::Part>(server.address(), "part").await.unwrap();
     (0..100).for_each(|number| remote.line(number, Bytes::new()).send().unwrap());

@@ -22,7 +22,8 @@ const KEY_FILE: &str = "ca.key";
 /// ```
 /// # use transport_security::{CertificateError, DevelopmentCa};
 /// let ca = DevelopmentCa::new()?;
-/// let (server, client) = (ca.tls("server")?, ca.tls("client")?);
+/// let server = ca.tls("server")?;
+/// let client = ca.tls("client")?;
 /// # Ok::<(), CertificateError>(())
 /// ```
 pub struct DevelopmentCa {

@@ -52,7 +52,8 @@ impl Printer {
         N: Into<String>,
         P: AsRef<Path> + ?Sized,
     {
-        let (sum, names) = (numbers.into_iter().sum::<u8>(), names.into_iter().map(Into::into).collect::<String>());
+        let sum = numbers.into_iter().sum::<u8>();
+        let names = names.into_iter().map(Into::into).collect::<String>();
         format!("{}{} {} {} {sum} {names}", self.lead, text.as_ref(), name.into(), path.as_ref().display())
     }
 
@@ -83,7 +84,8 @@ async fn a_call_outlives_what_its_arguments_borrow_and_can_be_spawned() {
     for printer in printers {
         let task = tokio::spawn(async move {
             let call = {
-                let (path, point) = (PathBuf::from("/a"), Point(1, 2));
+                let path = PathBuf::from("/a");
+                let point = Point(1, 2);
                 printer.plain(&path, &point, None, None)
             };
             call.await

@@ -28,7 +28,8 @@ impl Reader {
     #[on_start]
     fn begin(&mut self, #[ctx] ctx: &Context<Self>) {
         self.pending.push("begun".into());
-        let (lines, url) = (futures::stream::iter(["a", "b"].map(String::from)), "home");
+        let lines = futures::stream::iter(["a", "b"].map(String::from));
+        let url = "home";
         ctx.attach(lines, |me, line| me.on_line(line));
         ctx.pipe(fetch(url), |me, page| me.on_page(page));
         ctx.call_every(Duration::from_secs(1), |me| me.flush());
@@ -95,11 +96,12 @@ impl Resizer {
 #[tokio::test(start_paused = true)]
 #[allow(clippy::redundant_closure, reason = "as users write it")]
 async fn local_and_remote_calls_go_to_a_worker_that_is_free() -> Result<(), Box<dyn std::error::Error>> {
-    let ([node, client], cores) = (Network::seeded(1).nodes().await, 2);
+    let [node, client] = Network::seeded(1).nodes().await;
+    let cores = 2;
     let resizer: ActorRef<Resizer> = node.spawn_pool(cores, || Resizer::new());
     node.register("resize", &resizer)?;
-    let (near, far): (ActorRef<Resizer>, ActorRef<Resizer>) =
-        (node.find("resize")?, client.lookup(node.address(), "resize").await?);
+    let near: ActorRef<Resizer> = node.find("resize")?;
+    let far: ActorRef<Resizer> = client.lookup(node.address(), "resize").await?;
     assert_eq!(tokio::try_join!(near.resize(5), far.resize(1), far.resize(1))?, (1, 1, 2));
     Ok(())
 }
@@ -109,7 +111,8 @@ async fn a_supervisor_restarts_a_pool_with_its_reference_and_its_queue() {
     let node = Node::builder().start().await.unwrap();
     let tree = Supervisor::builder(Strategy::OneForOne).child(Child::pool("resize", 2, Resizer::new));
     let tree = tree.start(&node).await.unwrap();
-    let (pool, actors): (ActorRef<Resizer>, _) = (tree.child("resize").unwrap(), node.actor_count());
+    let pool: ActorRef<Resizer> = tree.child("resize").unwrap();
+    let actors = node.actor_count();
     let kill = async {
         sleep(SECOND).await;
         ActorRef::kill(&pool).await.unwrap();

@@ -71,7 +71,8 @@ impl<E: Into<AppError>> From<CallError<E>> for AppError {
 
 #[tokio::test(start_paused = true)]
 async fn calls_run_at_once_and_a_panic_fails_one_of_them() -> Result<(), AppError> {
-    let (nodes, time) = (Network::seeded(1).nodes().await, Duration::from_secs(6));
+    let nodes = Network::seeded(1).nodes().await;
+    let time = Duration::from_secs(6);
     let api = serve(&nodes).await;
     let (panicked, found, missing) = tokio::join!(api.user(0, time), api.user(1, time), api.user(2, time));
     assert!(panicked.unwrap_err().to_string().contains("panicked"));
@@ -97,7 +98,8 @@ async fn raising_the_length_of_a_message_is_enough() {
     limits.message_length_max = 64 << 20;
     let node = || Node::builder().listen("mem://?").limits(limits.clone()).call_timeout(DAY).start();
     let nodes = [node().await.unwrap(), node().await.unwrap()];
-    let (api, paths) = (serve(&nodes).await, vec!["a".repeat(6500); 10_000]);
+    let api = serve(&nodes).await;
+    let paths = vec!["a".repeat(6500); 10_000];
     let sorted = futures::future::join_all((0..3).map(|_| api.sorted(paths.clone()))).await;
     assert!(sorted.into_iter().all(|sorted| sorted.unwrap() == paths));
 }
@@ -156,7 +158,8 @@ async fn a_mailbox_without_a_limit_loses_nothing() {
 
 #[tokio::test]
 async fn a_subscriber_that_panics_cleans_up_and_is_removed() {
-    let (node, is_restored) = (Node::builder().start().await.unwrap(), Arc::<AtomicBool>::default());
+    let node = Node::builder().start().await.unwrap();
+    let is_restored = Arc::<AtomicBool>::default();
     let consoles =
         [Console { lines: 0, is_restored: is_restored.clone() }, Console::default()].map(|it| node.spawn(it));
     let mut subscribers: Vec<ActorRef<dyn Takes<u8>>> = consoles.iter().map(Into::into).collect();

@@ -31,7 +31,8 @@ impl Recorder {
         if self.frames > 0 {
             return Err(Busy);
         }
-        let (mut socket, (sender, frames)) = (socket, mpsc::channel(1));
+        let mut socket = socket;
+        let (sender, frames) = mpsc::channel(1);
         sender.send(Frame(socket.read_u8().await.unwrap())).await.map_err(|_| Busy)?;
         self.frames += 1;
         Ok(frames)
@@ -64,7 +65,8 @@ async fn socket_with(byte: u8) -> TcpStream {
 #[tokio::test]
 async fn a_local_method_takes_a_socket_and_its_error_keeps_its_type() {
     let node = Node::builder().start().await.unwrap();
-    let (recorder, second) = (node.spawn(Recorder::default()), Duration::from_secs(3600));
+    let recorder = node.spawn(Recorder::default());
+    let second = Duration::from_secs(3600);
     let Ok(mut frames) = recorder.adopt(socket_with(7).await).timeout(second).await else { panic!("it is free") };
     assert!(matches!(frames.recv().await, Some(Frame(7))));
     let socket = socket_with(8).await;

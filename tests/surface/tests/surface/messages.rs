@@ -28,7 +28,8 @@ impl Broker {
         &self,
         topic: &str,
     ) -> io::Result<(impl Sink<Bytes, Error = io::Error> + use<>, impl Stream<Item = io::Result<Bytes>> + use<>)> {
-        let ((sink, their_stream), (their_sink, stream)) = (channel(8), channel(8));
+        let (sink, their_stream) = channel(8);
+        let (their_sink, stream) = channel(8);
         let listener = self.0.lock().unwrap().get(topic).cloned();
         let mut listener = listener.ok_or(io::ErrorKind::ConnectionRefused)?;
         listener.send((their_sink, their_stream)).await.map_err(io::Error::other)?;

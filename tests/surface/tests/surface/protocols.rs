@@ -80,7 +80,8 @@ impl api::Admin for Page {
 async fn a_reference_has_the_methods_of_all_protocols_and_supertraits() {
     let (_nodes, pages) = here_and_there(Page::for_readers(1)).await;
     for page in pages {
-        let (writer, admin): (ActorRef<dyn api::Writer>, ActorRef<dyn api::Admin>) = ((&page).into(), (&page).into());
+        let writer: ActorRef<dyn api::Writer> = (&page).into();
+        let admin: ActorRef<dyn api::Admin> = (&page).into();
         let task = tokio::spawn(async move {
             // Methods take other ways once they have proved short.
             for _ in 0..20 {
@@ -127,7 +128,8 @@ async fn a_method_with_exclusive_access_waits_for_those_that_interleave() {
     let page = Page::for_readers(2);
     let gate = page.readers.clone();
     let (_nodes, [page, _]) = here_and_there(page).await;
-    let (admin, start): (ActorRef<dyn api::Admin>, _) = (page.into(), Instant::now());
+    let admin: ActorRef<dyn api::Admin> = page.into();
+    let start = Instant::now();
     let open = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
         gate.wait().await;
