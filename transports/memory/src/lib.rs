@@ -102,7 +102,8 @@ impl Transport for MemoryTransport {
         let (sender, number) = {
             let mut listening = self.lock();
             listening.connections += 1;
-            (listening.listeners.get(address.rest()).cloned().ok_or_else(|| refused(""))?, listening.connections)
+            let sender = listening.listeners.get(address.rest()).cloned().ok_or_else(|| refused(""))?;
+            (sender, listening.connections)
         };
         // Each connection has a number in its remote address. Otherwise the limit of connections per address, which is
         // meant for strangers, would count all connections within the process together.

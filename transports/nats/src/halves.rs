@@ -51,7 +51,9 @@ pub(crate) struct Reader(Arc<End>);
 impl AsyncRead for Reader {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let grant = ready!(self.0.pipe.poll_read(cx, into))?;
-        if let Some((position, peer)) = grant.zip(self.0.pipe.peer()) {
+        if let Some(position) = grant
+            && let Some(peer) = self.0.pipe.peer()
+        {
             self.0.uplink().publish(&peer, None, Kind::Grant, position, b"");
         }
         Poll::Ready(Ok(()))

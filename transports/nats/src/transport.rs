@@ -207,9 +207,9 @@ fn parts(address: &Address) -> Result<(String, &str), TransportError> {
         return Err(wrong("a subject is made of words with `.` between them, without `*` and `>`"));
     }
     let server = with_port(server);
-    let with_port: Address =
+    let server_address: Address =
         format!("nats://{server}").parse().map_err(|_| wrong("the server has no valid address"))?;
-    with_port.host_and_port()?;
+    server_address.host_and_port()?;
     Ok((server, subject))
 }
 
@@ -246,9 +246,8 @@ impl NatsListener {
         // This node's own answer shows that the server has accepted the subscription.
         if !self.is_answered(&uplink).await? {
             // The reason may arrive after the answer. It ends the listener.
-            if let (Ok(None), Some(complaint)) =
-                (timeout(PROBE_TIME, listening.openings.recv()).await, uplink.addressees.complaint())
-            {
+            let has_ended = matches!(timeout(PROBE_TIME, listening.openings.recv()).await, Ok(None));
+            if has_ended && let Some(complaint) = uplink.addressees.complaint() {
                 return Err(Fault::Denied(complaint).into());
             }
             let why = format!("the NATS server did not confirm the subscription to `{}`", self.subject);

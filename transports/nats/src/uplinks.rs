@@ -43,7 +43,10 @@ impl Uplinks {
         let mut entries = lock(&self.0);
         // Peers may name any server, so forget those that are not used.
         let has_room = entries.len() <= ENTRIES_KEPT_MAX;
-        entries.retain(|name, entry| name == authority || is_used(entry) || has_room && entry.servers.has_learned());
+        entries.retain(|name, entry| {
+            let is_needed = name == authority || is_used(entry);
+            is_needed || (has_room && entry.servers.has_learned())
+        });
         let new =
             || Arc::new(LazyUplink { servers: Arc::new(Servers::new(authority, access)), uplink: Default::default() });
         entries.entry(authority.to_owned()).or_insert_with(new).clone()

@@ -139,7 +139,10 @@ pub(crate) fn names(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(certificate) = EndEntityCert::try_from(certificate) else { return Vec::new() };
     // SPIFFE allows exactly one URI.
     let mut uris = certificate.valid_uri_names();
-    let id = uris.next().filter(|id| trust_domain(id).is_some() && uris.next().is_none());
+    let id = match uris.next() {
+        Some(uri) if trust_domain(uri).is_some() && uris.next().is_none() => Some(uri),
+        _ => None,
+    };
     certificate.valid_dns_names().chain(id).map(str::to_owned).collect()
 }
 

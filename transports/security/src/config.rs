@@ -280,10 +280,13 @@ impl Tls {
         if !files.have_changed() {
             return;
         }
-        let renewed = files
-            .load()
-            .map_err(unusable)
-            .and_then(|(identity, trust)| self.change(|state| (state.identity, state.trust) = (identity, trust)));
+        let renewed = match files.load() {
+            Ok((identity, trust)) => self.change(|state| {
+                state.identity = identity;
+                state.trust = trust;
+            }),
+            Err(error) => Err(unusable(error)),
+        };
         // The subscriber of the log may print this configuration.
         drop(files);
         match renewed {

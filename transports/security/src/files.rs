@@ -24,7 +24,9 @@ impl WatchedFiles {
     /// Returns `true` once after each change. Compares the contents, because a renewal may keep times and lengths.
     pub(crate) fn have_changed(&mut self) -> bool {
         let contents = contents(&self.files);
-        contents != std::mem::replace(&mut self.contents, contents.clone())
+        let have_changed = contents != self.contents;
+        self.contents = contents;
+        have_changed
     }
 
     pub(crate) fn load(&self) -> Result<(Option<Identity>, Trust), TlsFilesError> {
@@ -63,5 +65,6 @@ fn parse<T>(path: &Path, parse: impl FnOnce(Vec<u8>) -> Result<T, CertificateErr
     if path.to_string_lossy().contains("-----BEGIN") {
         return Err("expected the path of a file, found PEM text".into());
     }
-    parse(read(path).map_err(|error| error.to_string())?).map_err(|error| format!("{}: {error}", path.display()))
+    let pem = read(path).map_err(|error| error.to_string())?;
+    parse(pem).map_err(|error| format!("{}: {error}", path.display()))
 }

@@ -51,7 +51,8 @@ impl Transport for TlsTransport {
         let stream = TcpStream::connect(target.socket()).await?;
         stream.set_nodelay(true)?;
         let remote = stream.peer_addr()?.ip().to_string();
-        let (halves, proven) = secured(connect(self.tls.client_config_for(Alpn::Node, target), name, stream).await?);
+        let config = self.tls.client_config_for(Alpn::Node, target);
+        let (halves, proven) = secured(connect(config, name, stream).await?);
         Ok(Carries::INTACT.established(remote, halves, proven))
     }
 

@@ -42,7 +42,8 @@ impl Peers {
         // The standard library has no other safe way to this process's ids.
         let (one, _other) = UnixStream::pair()?;
         let own = one.peer_cred()?;
-        let group = Some(own.gid()).filter(|group| mode & GROUP_WRITES != 0 && Some(*group) != unmapped("gid"));
+        let admits_group = mode & GROUP_WRITES != 0 && Some(own.gid()) != unmapped("gid");
+        let group = if admits_group { Some(own.gid()) } else { None };
         Ok(Self { only: Some(Owner { user: own.uid(), group }), ..Self::new() })
     }
 
@@ -57,10 +58,10 @@ impl Peers {
 
     /// Returns `true` if the process with these credentials may connect. Root may, as with any file.
     pub(crate) fn admits(&self, peer: Option<UCred>) -> bool {
-        self.only.as_ref().is_none_or(|owner| {
-            self.process(peer).user.is_some_and(|user| user == owner.user || user == 0)
-                || peer.is_some_and(|peer| Some(peer.gid()) == owner.group)
-        })
+        let Some(owner) = &self.only else { return true };
+        let is_owner_or_root = self.process(peer).user.is_some_and(|user| user == owner.user || user == 0);
+        let is_in_group = peer.is_some_and(|peer| Some(peer.gid()) == owner.group);
+        is_owner_or_root || is_in_group
     }
 }
 

@@ -145,13 +145,16 @@ impl Pages {
 
     /// Answers a handshake, and serves its socket in the background.
     fn serve(&self, mut request: Request, remote: &str) -> Result<Response, (StatusCode, String)> {
-        let Some((response, upgrade)) = answer(&request).zip(request.extensions_mut().remove::<OnUpgrade>()) else {
+        let response = answer(&request);
+        let upgrade = request.extensions_mut().remove::<OnUpgrade>();
+        let Some((response, upgrade)) = response.zip(upgrade) else {
             let why = "expected a WebSocket: a proxy has to pass the headers `Upgrade` and `Connection` on";
             return Err((StatusCode::UPGRADE_REQUIRED, why.into()));
         };
         let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
         let host = host.or_else(|| Some(request.uri().authority()?.as_str())).unwrap_or_default();
-        let origins = self.origins.or_own(host, self.admit.is_some() || self.login.is_some());
+        let has_hook = self.admit.is_some() || self.login.is_some();
+        let origins = self.origins.or_own(host, has_hook);
         if let Some(origin) = origins.refused(request.headers()) {
             return Err((StatusCode::FORBIDDEN, format!("the origin `{origin}` is not allowed (see `Pages::origin`)")));
         }
