@@ -51,7 +51,9 @@ impl Office {
     async fn calls(&self, ground: &Ground) -> usize {
         let mut acknowledged = 0;
         for load in [0, LOAD, 0] {
-            acknowledged += usize::from(self.call(ground, load).await);
+            if self.call(ground, load).await {
+                acknowledged += 1;
+            }
         }
         acknowledged
     }

@@ -61,7 +61,7 @@ pub async fn a_cast_can_be_dropped_at_every_poll(ground: &Ground) {
         .await;
     }
     let seen = remote.seen().await.unwrap();
-    assert!(seen.iter().filter(|polls| **polls == 0).count() == 0, "what is not polled is not sent: {seen:?}");
+    assert!(!seen.contains(&0), "what is not polled is not sent: {seen:?}");
 }
 
 pub async fn a_call_that_waits_for_a_connection_can_be_dropped_at_every_poll(ground: &Ground) {

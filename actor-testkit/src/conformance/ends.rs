@@ -253,7 +253,8 @@ impl Incoming {
                 fail(format!("{did}, from byte {at} of {} on.", sent.len()), MUST_DELIVER);
             }
             if arrived == sent.len() {
-                return drop(self.arrived.split_to(arrived));
+                drop(self.arrived.split_to(arrived));
+                return;
             }
             checked = arrived;
             self.receive_more(sent.len()).await;

@@ -113,7 +113,10 @@ pub async fn calls_beyond_the_queue_limit_fail_as_overloaded(ground: &Ground) {
 /// A peer that reads slowly takes no more of the sender's memory than agreed.
 pub async fn a_slow_reader_delays_only_its_own_callers(ground: &Ground) {
     // On a busy machine, this can take longer than a peer may normally be silent.
-    let patient = |limits: &mut Limits| (limits.silence_max, limits.write_stall_max) = (TIME, TIME);
+    let patient = |limits: &mut Limits| {
+        limits.silence_max = TIME;
+        limits.write_stall_max = TIME;
+    };
     let (server, faults) = ground.plan("server").limits(patient).start().await;
     let client = ground.plan("client").limits(patient).start().await.0;
     let other = ground.node("third").await;

@@ -273,19 +273,18 @@ pub async fn connections_do_not_hold_one_another_up(ground: &Ground) {
     fill(&mut full.outgoing, &piece, SHORT).await;
     for _ in 0..20 {
         let patience = ground.patience();
-        match patience.limit(one.outgoing.try_send(piece.clone())).await {
-            Some(Ok(())) => other.incoming.expect_only(&piece).await,
-            sent => fail(
-                format!(
-                    "While another connection was full, `Sender::poll_send` {}.",
-                    sent.and_then(Result::err)
-                        .map_or(format!("did not take 64 KiB within {patience}"), |error| format!(
-                            "failed with \"{error}\""
-                        ))
-                ),
-                "Each connection needs buffers of its own, which take 64 KiB even before the peer reads.",
-            ),
-        }
+        let did = match patience.limit(one.outgoing.try_send(piece.clone())).await {
+            Some(Ok(())) => {
+                other.incoming.expect_only(&piece).await;
+                continue;
+            }
+            Some(Err(error)) => format!("failed with \"{error}\""),
+            None => format!("did not take 64 KiB within {patience}"),
+        };
+        fail(
+            format!("While another connection was full, `Sender::poll_send` {did}."),
+            "Each connection needs buffers of its own, which take 64 KiB even before the peer reads.",
+        );
     }
 }
 

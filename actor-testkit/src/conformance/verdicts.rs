@@ -37,8 +37,9 @@ impl Verdicts {
 
     /// Runs the test with this name.
     pub fn test(&self, subjects: Subjects<'_>, name: &str, test: Test) {
-        if let Some((_, verdict)) = self.streams.iter().zip(&self.verdicts).find(|((stream, _), _)| *stream == name) {
-            let verdict = lock(verdict).get_or_insert_with(|| judge(subjects, test, Health::Unknown)).clone();
+        if let Some(index) = self.streams.iter().position(|(stream, _)| *stream == name) {
+            let verdict =
+                lock(&self.verdicts[index]).get_or_insert_with(|| judge(subjects, test, Health::Unknown)).clone();
             return verdict.unwrap_or_else(|failure| panic!("{failure}"));
         }
         // nextest starts a process for each test, so each would have to run all those named `streams` again.

@@ -80,10 +80,8 @@ pub async fn a_result_may_be_a_reference<T: SystemUnderTest>(subject: T) {
     let me = actor.me().await.unwrap().into_inner();
     assert!(me.is_local());
     let bystander = actor_core::spawn(&near, Bystander { friend: Some(me) });
-    let bystander = actor_core::ActorRef::<Bystander<T::System>>::resolve(&far, bystander.id().clone())
-        .map(|proxy| (proxy, bystander))
-        .unwrap();
-    assert_eq!(bystander.0.friend().await.unwrap(), Some(actor));
+    let proxy = actor_core::ActorRef::<Bystander<T::System>>::resolve(&far, bystander.id().clone()).unwrap();
+    assert_eq!(proxy.friend().await.unwrap(), Some(actor));
 }
 
 pub async fn a_reference_goes_over_three_systems<T: SystemUnderTest>(subject: T) {

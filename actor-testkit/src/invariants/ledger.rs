@@ -168,7 +168,9 @@ impl Ledger {
         }
         let mut tally = Tally { calls: state.calls.len(), ..Tally::default() };
         for (record, (&times, call)) in state.calls.iter().zip(executed.iter().zip(1..)) {
-            tally.executed += times.min(1);
+            if times > 0 {
+                tally.executed += 1;
+            }
             if times > 1 {
                 violations.push(Violation::ExecutedTwice { call });
             }

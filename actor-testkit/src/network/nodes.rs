@@ -36,7 +36,9 @@ impl Network {
         let contacts = (first..first + N).map(|number| format!("sim://node{number}"));
         let mut nodes = Vec::with_capacity(N);
         for _ in 0..N {
-            nodes.push(self.node_with(|node| build(node.join(contacts.clone().take(nodes.len().max(1))))).await);
+            let started = contacts.clone().take(nodes.len().max(1));
+            let node = self.node_with(|node| build(node.join(started))).await;
+            nodes.push(node);
         }
         for node in &nodes {
             if let Err(error) = node.cluster().wait_until(|view| view.alive() >= N, Duration::from_secs(30)).await {
@@ -126,10 +128,13 @@ fn introduce(told: &Node, of: &Node, is_either_guest: bool) {
     if takes_guests && (is_either_guest || ordinary_addresses(told).is_empty()) {
         return;
     }
-    let addresses = match ordinary_addresses(of) {
-        _ if is_either_guest => &[],
-        [] => of.addresses(),
-        ordinary => ordinary,
+    let ordinary = ordinary_addresses(of);
+    let addresses: &[Address] = if is_either_guest {
+        &[]
+    } else if ordinary.is_empty() {
+        of.addresses()
+    } else {
+        ordinary
     };
     told.introduce(of.id(), addresses);
 }

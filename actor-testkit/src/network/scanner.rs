@@ -51,15 +51,26 @@ impl Scanner {
         while let Some((unit, after)) = length_of(rest).and_then(|length| rest.split_at_checked(length)) {
             let begin = self.position;
             self.position += unit.len() as u64;
+            rest = after;
+            if unit.starts_with(MAGIC) {
+                self.greetings_end = self.position;
+                continue;
+            }
             match Frame::parse(unit.get(FRAME_HEADER..).unwrap_or_default()) {
-                _ if unit.starts_with(MAGIC) => self.greetings_end = self.position,
                 Ok(Frame::Reply { .. } | Frame::Error { .. }) => seen.push(Seen::Answer { begin }),
-                Ok(Frame::DefineMethod { index, name, .. }) => drop(self.methods.insert(index, name.to_owned())),
-                Ok(Frame::Call { request, .. }) => seen.push(self.call(begin, &request, false)),
-                Ok(Frame::Cast { request, .. }) => seen.push(self.call(begin, &request, true)),
+                Ok(Frame::DefineMethod { index, name, .. }) => {
+                    self.methods.insert(index, name.to_owned());
+                }
+                Ok(Frame::Call { request, .. }) => {
+                    let is_cast = false;
+                    seen.push(self.call(begin, &request, is_cast));
+                }
+                Ok(Frame::Cast { request, .. }) => {
+                    let is_cast = true;
+                    seen.push(self.call(begin, &request, is_cast));
+                }
                 _ => {}
             }
-            rest = after;
         }
         input.drain(..input.len() - rest.len());
         self.pending = input;

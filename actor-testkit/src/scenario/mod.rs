@@ -112,9 +112,11 @@ const LINES_PER_SECOND_MAX: u64 = 10;
 async fn run(world: World, mut random: Random) -> (Option<ScenarioReport>, Vec<String>) {
     let began = Instant::now();
     world.begin(&mut random).await;
-    let callers: Vec<_> = (0..3 + random.below(4))
-        .map(|number| tokio::spawn(caller::calls(world.clone(), number, Random::new(random.next()))))
-        .collect();
+    let mut callers = Vec::new();
+    for number in 0..3 + random.below(4) {
+        let own_random = Random::new(random.next());
+        callers.push(tokio::spawn(caller::calls(world.clone(), number, own_random)));
+    }
     let troubles = trouble::make(&world, Random::new(random.next())).await;
     let mut violations = Vec::new();
     for caller in callers {

@@ -122,6 +122,7 @@ pub async fn entries_go_with_their_row(store: Arc<dyn StateStore>) {
         save(&*store, &id, epoch, last).await;
         release(&*store, &id, epoch).await;
         let (epoch, found) = won(claim(&*store, B, &id, None).await);
-        assert_eq!(read_all(entries, &id, epoch).await.len(), found.iter().len(), "{key}");
+        let entries_left = usize::from(found.is_some());
+        assert_eq!(read_all(entries, &id, epoch).await.len(), entries_left, "{key}");
     }
 }

@@ -113,8 +113,8 @@ pub async fn vacant_rows_are_found_until_they_are_released(store: Arc<dyn StateS
     };
     let kept = [record("state", None), Record::deleted(b"rest", None), Record::deleted(b"", Some(1))];
     let mut rows = Vec::new();
-    for (key, record) in [None, Some(Record::deleted(b"", None))].into_iter().chain(kept.clone().map(Some)).enumerate()
-    {
+    let vacant = [None, Some(Record::deleted(b"", None))];
+    for (key, record) in vacant.into_iter().chain(kept.clone().map(Some)).enumerate() {
         let id = EntityId::new("room", &key.to_string());
         rows.push((id.clone(), create(&*store, &id, record).await, Some(A)));
     }

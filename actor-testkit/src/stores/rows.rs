@@ -69,7 +69,8 @@ pub async fn each_row_of_a_batch_has_its_own_result(store: Arc<dyn StateStore>) 
     assert_eq!(results, expected);
     let claims = ids.iter().zip(&epochs).map(|(id, epoch)| Claim { id: id.clone(), replaces: Some(*epoch) }).collect();
     for (n, claimed) in store.claim(B, claims).await.unwrap().into_iter().enumerate() {
-        assert_eq!(won(claimed).1, (n % 3 != 0).then(|| record(&n.to_string(), None)));
+        let saved = if n % 3 == 0 { None } else { Some(record(&n.to_string(), None)) };
+        assert_eq!(won(claimed).1, saved);
     }
 }
 
