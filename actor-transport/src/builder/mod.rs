@@ -41,7 +41,8 @@ pub struct NodeBuilder {
     pub(crate) id: Option<NodeId>,
     pub(crate) node: NodeOptions,
     pub(crate) listen: Vec<Result<Address, SystemError>>,
-    /// So many of `listen`, from the first one on, are for guests.
+    /// The number of listeners at the start of `listen` that are for guests. `usize::MAX` stands for all, also later
+    /// ones.
     pub(crate) guest_listeners: usize,
     /// The sockets for those of `listen` that are bound already.
     #[cfg(not(target_family = "wasm"))]
@@ -50,7 +51,7 @@ pub struct NodeBuilder {
     /// The environment variables that addresses come from, for errors.
     pub(crate) sources: Vec<(Address, String)>,
     pub(crate) transports: Vec<Arc<dyn Transport>>,
-    /// The times that were set apart from the other limits, and outlast a later [`limits`](Self::limits).
+    /// The timeout of calls, if it was set by itself. It then outlasts a later call of `limits`, as does `drain_time`.
     pub(crate) call_timeout: Option<Duration>,
     pub(crate) drain_time: Option<Duration>,
     pub(crate) plaintext: bool,
@@ -214,6 +215,7 @@ impl NodeBuilder {
             && limits.call_deadline == default.call_deadline
         {
             limits.call_deadline = timeout;
+            // The effective maximum depends on `call_deadline`, so that had to be set first.
             limits.call_deadline = timeout.min(limits.effective().call_deadline_max);
         }
         if let Some(time) = self.drain_time

@@ -45,12 +45,13 @@ impl NodeBuilder {
         self.starting().await
     }
 
-    /// Boxed for the reason given at [`Runtimes::serve`].
+    /// Returns the future of `start`. It is boxed, so that the programs that await it do not compile it again.
     fn starting(mut self) -> BoxFuture<'static, Result<Node, SystemError>> {
         let sources = mem::take(&mut self.sources);
         Box::pin(async move { self.begin().await.map(Node::guarded).map_err(|error| with_source(error, &sources)) })
     }
 
+    /// Checks the options, opens the listeners, and starts the node with its extensions.
     pub(super) async fn begin(mut self) -> Result<Arc<Inner>, SystemError> {
         self.node.limits.validate().map_err(|error| bad_limits(&error))?;
         self.node.limits = self.node.limits.effective();
@@ -92,6 +93,7 @@ impl NodeBuilder {
         };
         let bound: Vec<_> = listeners.iter().map(|listener| listener.address()).collect();
         let announced = advertised.announced(&bound)?;
+        // The listeners for guests come first, and so do their addresses.
         let guest_addresses = announced.partition_point(|(place, _)| is_for_guests(*place));
         let addresses: Vec<_> = announced.into_iter().map(|(_, address)| address).collect();
         if joined.is_some() && addresses.len() == guest_addresses {
@@ -130,6 +132,8 @@ impl NodeBuilder {
     }
 }
 
+/// Converts an error about the limits. One about `call_deadline` also names `call_timeout`, which the user may have
+/// called.
 fn bad_limits(error: &LimitsError) -> SystemError {
     let is_of_timeout = matches!(
         error,

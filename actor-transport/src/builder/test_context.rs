@@ -26,12 +26,13 @@ pub struct TestContext<A: DistributedActor<System = Node>> {
     made: OnceLock<Fixture<A>>,
 }
 
+/// The context, and what has to live as long as it does.
 struct Fixture<A: DistributedActor<System = Node>> {
     context: Context<A>,
     /// Keeps the entity's name known.
     _own: Option<ActorRef<A>>,
     _node: Node,
-    /// It never runs. References need a node, and a node needs a runtime.
+    /// References need a node, and a node needs a runtime. This one never runs.
     _runtime: OwnRuntime,
 }
 

@@ -50,6 +50,7 @@ impl TestPost {
     }
 }
 
+/// Returns the name of a method without its path.
 fn last_part(name: &str) -> String {
     name.rsplit("::").next().unwrap_or(name).into()
 }

@@ -112,11 +112,14 @@ impl Address {
         self.with_authority(format_args!("{host}:{port}"))
     }
 
+    /// Returns this address with another `host:port`. The scheme and the path stay.
     fn with_authority(&self, authority: impl fmt::Display) -> Result<Self, SystemError> {
         let path = self.rest().find('/').and_then(|start| self.rest().get(start..)).unwrap_or_default();
         format!("{}://{authority}{path}", self.scheme()).parse()
     }
 
+    /// Returns the error for an address of another form. `expected` follows the scheme, and has to close the quote
+    /// around both.
     fn is_not(&self, expected: &str) -> TransportError {
         let why = format!("expected `{}://{expected}", self.scheme());
         TransportError::Address { address: self.to_string(), why }
@@ -143,7 +146,7 @@ impl Address {
         self.scheme() == CLOSURE_SCHEME && self.rest().len() == 16 && u64::from_str_radix(self.rest(), 16).is_ok()
     }
 
-    /// Returns the node through which this address leads, if it names one.
+    /// Returns the relaying node of an address `relay://<id>`.
     pub(crate) fn through(&self) -> Option<actor_core::NodeId> {
         if self.scheme() == "relay" { self.rest().parse().ok() } else { None }
     }

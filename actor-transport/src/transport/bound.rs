@@ -39,6 +39,7 @@ impl BoundSocket {
         TransportError::Address { address: address.to_string(), why }
     }
 
+    /// Duplicates the socket, finds out whether it is for TCP or a Unix socket, and returns it with its address.
     fn duplicate(listener: &impl AsSocket) -> io::Result<(String, Self)> {
         check_listens(&SockRef::from(listener))?;
         #[cfg(unix)]
@@ -46,6 +47,7 @@ impl BoundSocket {
         #[cfg(windows)]
         let socket = TcpListener::from(listener.as_socket().try_clone_to_owned()?);
         let address = socket.local_addr();
+        // A listener without an IP address may be a Unix socket.
         #[cfg(unix)]
         if address.is_err() {
             let socket = UnixListener::from(std::os::fd::OwnedFd::from(socket));
@@ -67,7 +69,7 @@ fn check_listens(socket: &SockRef<'_>) -> io::Result<()> {
     if socket.peer_addr().is_ok() {
         return Err(io::Error::other("this socket is one connection, as systemd passes it with `Accept=yes`"));
     }
-    // socket2 cannot ask other systems.
+    // socket2 has `is_listener` only on some systems.
     #[cfg(any(target_os = "linux", target_os = "android", target_os = "freebsd"))]
     if !socket.is_listener()? {
         return Err(io::Error::other("this socket does not listen"));

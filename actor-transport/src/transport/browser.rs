@@ -64,13 +64,14 @@ pub(super) fn at_own_origin(path: &str) -> Result<Address, SystemError> {
     }
 }
 
+/// What the browser's callbacks report to the receiver.
 enum Event {
     Opened,
     Data(Vec<u8>),
     Closed,
 }
 
-/// Closed when both halves are dropped, or after a panic.
+/// The browser's socket. It is closed when both halves are dropped, or after a panic.
 struct Socket {
     socket: WebSocket,
     _after_panic: Arc<()>,

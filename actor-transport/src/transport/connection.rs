@@ -97,9 +97,11 @@ impl Carries {
     }
 }
 
+/// A handshake of the transport, such as that of TLS, which produces the halves of the connection.
 type PendingHandshake = BoxFuture<'static, Result<(Halves, Proven), TransportError>>;
 
-/// It has neither a handshake nor halves if the handshake has failed or was abandoned.
+/// A connection that has either its halves, or the handshake that will produce them. It has neither if the handshake
+/// has failed or was abandoned.
 struct StagedConnection {
     remote: String,
     carries: Carries,

@@ -53,7 +53,8 @@ impl dyn Connection {
     }
 }
 
-/// It has neither a handshake nor a connection if the handshake has failed or was abandoned.
+/// Wraps another connection, which a handshake may have to produce first. It has neither a handshake nor a connection
+/// if the handshake has failed or was abandoned.
 struct WrappedConnection {
     remote: String,
     handshake: Option<BoxFuture<'static, Result<Box<dyn Connection>, TransportError>>>,

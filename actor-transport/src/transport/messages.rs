@@ -109,7 +109,7 @@ impl fmt::Debug for MessageConnection {
     }
 }
 
-/// `None` after the end, because a stream may panic if it is polled again.
+/// The stream of messages. `None` after its end, because a stream may panic if it is polled again.
 struct MessageReceiver(Option<Pin<Box<dyn Stream<Item = io::Result<Bytes>> + Send>>>);
 
 impl Receiver for MessageReceiver {
@@ -117,7 +117,7 @@ impl Receiver for MessageReceiver {
         for _ in 0..EMPTY_PER_TURN {
             let Some(stream) = &mut self.0 else { return Poll::Ready(Ok(0)) };
             match ready!(stream.as_mut().poll_next(cx)).transpose()? {
-                // Its length would mean the end of the connection.
+                // Skipped, because returning 0 would mean the end of the connection.
                 Some(message) if message.is_empty() => {}
                 Some(message) => {
                     into.extend_from_slice(&message);
@@ -158,6 +158,7 @@ impl<S: Sink<Bytes, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static>
     }
 }
 
+/// Sends the whole batch as messages of at most `length_max` bytes, and flushes the sink.
 fn send_all<S: Sink<Bytes>>(
     mut sink: Pin<&mut S>,
     cx: &mut Context<'_>,
@@ -173,6 +174,7 @@ fn send_all<S: Sink<Bytes>>(
     sink.poll_flush(cx)
 }
 
+/// Converts the error of a sink. A `TransportError` or an `io::Error` keeps its kind.
 fn sink_error(error: Box<dyn Error + Send + Sync>) -> TransportError {
     let error = match error.downcast::<TransportError>() {
         Ok(error) => return *error,

@@ -139,6 +139,7 @@ pub async fn connect_to_any(
         let is_closed =
             |error: &_| matches!(error, TransportError::Io(io) if io.kind() == ErrorKind::ConnectionRefused);
         let none = || TransportError::Address { address: address.to_string(), why: "the host has no address".into() };
+        // Prefer any other error to "connection refused", which says the least.
         errors.into_iter().min_by_key(is_closed).unwrap_or_else(none)
     })
 }

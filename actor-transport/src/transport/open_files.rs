@@ -2,14 +2,15 @@
 
 use std::sync::Once;
 
-/// Listeners keep at most this many files free for each of their shares.
+/// The largest share, in files. A share is the unit in which files are kept free.
 const SHARE_MAX: u64 = 64;
-/// A share is this part of the limit.
+/// A share is the limit of open files divided by this.
 const SHARES_PER_LIMIT: u64 = 32;
 /// A lower limit than this is worth a warning.
 const LIMIT_MIN: u64 = 4096;
 
-/// The part that needs a file. Each keeps more files free than the next one, which thus has room when it has none.
+/// The kind of connection that needs a file. Its value is the number of shares that it leaves free, so clients are
+/// refused before peers, and there are still files to tell a peer so.
 #[derive(Debug, Clone, Copy)]
 pub enum FileUser {
     /// A client of a gateway.
@@ -35,6 +36,7 @@ impl FileUser {
         self.is_below_reserve(|| count_open().or_else(lowest_free))
     }
 
+    /// Returns `true` if the files `in_use` leave this kind's reserve free, or if their number or the limit is unknown.
     fn is_below_reserve(self, in_use: fn() -> Option<u64>) -> bool {
         let Some(limit) = limit() else { return true };
         let reserve = (limit / SHARES_PER_LIMIT).min(SHARE_MAX) * self as u64;

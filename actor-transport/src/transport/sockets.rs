@@ -71,6 +71,7 @@ pub(crate) async fn first_success<T, E, F: Future<Output = Result<T, E>>>(
         match ended {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(error)) => errors.push(error),
+            // The head start is over, so the next attempt begins.
             Err(_) => {}
         }
     }

@@ -32,7 +32,8 @@ pub fn stream_halves(
     (Box::new(receiver), Box::new(StreamSender { writer, explain }))
 }
 
-/// Returns the halves of a connection without its handshake. They end at once: nothing may be exchanged without encryption.
+/// Returns halves that end at once, for a connection whose handshake has not succeeded. It must not carry unencrypted
+/// bytes.
 pub(super) fn no_halves() -> Halves {
     stream_halves(empty(), sink(), TransportError::Io)
 }
@@ -49,6 +50,8 @@ struct StreamReceiver<R> {
 impl<R: AsyncRead + Send + Unpin + 'static> Receiver for StreamReceiver<R> {
     fn poll_receive(&mut self, cx: &mut Context<'_>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
         let room = into.capacity() - into.len();
+        // A quiet connection reads into a small buffer, which saves memory. When that is nearly full, it gets a large
+        // one.
         let room_min = if self.is_quiet { QUIET_LENGTH / 8 } else { READ_LENGTH / 4 };
         if into.capacity() == 0 && !self.has_filled {
             self.is_quiet = true;

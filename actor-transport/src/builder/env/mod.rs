@@ -94,6 +94,8 @@ impl NodeBuilder {
         self.configure(&Variables::new(prefix, vars)?)
     }
 
+    /// Applies the variables. The certificates come before the addresses, because they add the transports that those
+    /// need.
     fn configure(mut self, variables: &Variables) -> Result<Self, EnvError> {
         if variables.is_empty() && self.listen.is_empty() {
             return Err(variables.error(Variable::Listen, "it is not set, and neither is any other setting"));
@@ -109,6 +111,7 @@ impl NodeBuilder {
         Ok(self)
     }
 
+    /// Applies the variables that are neither addresses nor certificates.
     fn read_settings(&mut self, variables: &Variables) -> Result<(), EnvError> {
         if let Some(name) = variables.text(Variable::Name) {
             self.node.name = name.into();
@@ -146,6 +149,7 @@ impl NodeBuilder {
         Ok(())
     }
 
+    /// Adds each transport with certificates that the program has, if `TLS_CA` is set.
     fn read_certificates(&mut self, variables: &Variables) -> Result<(), EnvError> {
         use Variable::{TlsCa, TlsCert, TlsCrl, TlsKey, TlsSpiffeIds};
         let needs = [(TlsCert, TlsKey), (TlsKey, TlsCert), (TlsCert, TlsCa), (TlsCrl, TlsCa), (TlsSpiffeIds, TlsCa)];
@@ -182,6 +186,7 @@ impl NodeBuilder {
         Ok(())
     }
 
+    /// Applies `LISTEN`, `ADVERTISE`, `JOIN` and `DISCOVER`, and checks that they fit together.
     fn read_addresses(&mut self, variables: &Variables, transports: &Transports) -> Result<(), EnvError> {
         use Variable::{Advertise, Discover, Join, Listen};
         let mut read = |variable| {
@@ -244,6 +249,7 @@ impl NodeBuilder {
             let discoveries: Result<Vec<Arc<_>>, _> = discover.into_iter().map(hook.0).collect();
             self.joining.discoveries = discoveries.map_err(|error| variables.error(Discover, error))?;
         }
+        // A node that other members can reach is a member even without contacts: it is the first of its cluster.
         if can_join && unreachable.is_none() && [Listen, Discover].iter().any(is_set) {
             self.joining.is_optional = self.joining.contacts.is_none() && !is_set(&Discover);
             self.joining.contacts.get_or_insert_default();
@@ -266,7 +272,7 @@ fn check(
     };
     let has_authorities = variables.text(Variable::TlsCa).is_some();
     match (transports.serving(address), secure) {
-        // Only other nodes connect to it.
+        // This node needs no transport for an advertised address: only other nodes connect to it.
         _ if variable == Variable::Advertise => Ok(()),
         (Ok(_), Some(_)) if variable == Variable::Listen && has_authorities => {
             if variables.text(Variable::TlsCert).is_some() { Ok(()) } else { lacks(Variable::TlsCert) }

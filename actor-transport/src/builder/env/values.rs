@@ -8,7 +8,7 @@ use crate::Address;
 const WITH_PORT: [&str; 3] = ["tcp", "tls", "quic"];
 const WITH_PATH: [&str; 2] = ["ws", "wss"];
 
-/// Lets one manifest write `[$(POD_IP)]` for both families of addresses.
+/// Removes the brackets around an IPv4 address. So one manifest can write `[$(POD_IP)]` for both IPv4 and IPv6.
 fn unbracket_ipv4(address: &str) -> String {
     let parts = address.split_once("://[").and_then(|(scheme, rest)| Some((scheme, rest.split_once(']')?)));
     match parts {
@@ -19,6 +19,7 @@ fn unbracket_ipv4(address: &str) -> String {
     }
 }
 
+/// Parses an address. For the built-in schemes, it also checks the host and the port.
 pub(super) fn address(text: &str) -> Result<Address, String> {
     let lower = text.split_once("://").map(|(scheme, rest)| format!("{}://{rest}", scheme.to_ascii_lowercase()));
     let normalized = unbracket_ipv4(lower.as_deref().unwrap_or(text));
@@ -93,6 +94,7 @@ pub(super) fn secret_in_file(path: &str) -> Result<[u8; 32], String> {
         [high, low] => u8::try_from(digit(*high)? * 16 + digit(*low)?).ok(),
         _ => None,
     });
+    // The first of these readings that has exactly 32 bytes is the secret.
     let readings = [
         Some(bytes.clone()),
         bytes.strip_suffix(b"\n").map(<[u8]>::to_vec),

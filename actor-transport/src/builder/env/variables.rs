@@ -68,11 +68,14 @@ pub(super) struct Variables {
 }
 
 impl Variables {
+    /// Picks the known variables with the prefix out of `all`. Fails if one is empty, or if another name is a
+    /// misspelling.
     pub(super) fn new(prefix: &str, mut all: Vec<(OsString, OsString)>) -> Result<Self, EnvError> {
         let prefix = prefix.trim().trim_end_matches('_');
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}_") };
         let mut variables = Self { prefix, values: Vec::new() };
         let mut others = Vec::new();
+        // Sorted, so that the error does not depend on the order of the environment.
         sort_by(&mut all, |one, other| one.0.cmp(&other.0));
         for (name, value) in &all {
             let name = name.to_string_lossy();
@@ -110,6 +113,7 @@ impl Variables {
         self.values.iter().rfind(|(known, _)| *known == variable).map(|(_, value)| value.as_str())
     }
 
+    /// Parses the value of a variable, if it is set.
     pub(super) fn one<T>(
         &self,
         variable: Variable,
@@ -118,6 +122,7 @@ impl Variables {
         self.text(variable).map(parse).transpose().map_err(|why| self.error(variable, why))
     }
 
+    /// Parses each item of a variable, if it is set. Commas or line breaks separate the items.
     pub(super) fn list<T>(
         &self,
         variable: Variable,
@@ -134,6 +139,7 @@ impl Variables {
         EnvError { variable: self.name(variable), why: why.to_string() }
     }
 
+    /// Returns the error for a variable that is not set, although the variable `by` needs it.
     pub(super) fn missing(&self, needed: Variable, by: Variable) -> EnvError {
         self.error(needed, format!("it is not set, but {} needs it", self.name(by)))
     }
@@ -148,13 +154,14 @@ impl Variables {
             return None;
         }
         let edits_to = |known: &str| {
-            // `GAME` and `COIN` are words of their own.
+            // A short name must keep its first letter: `GAME` and `COIN` are no misspellings of `NAME` and `JOIN`.
             let may_differ = known.len() > 4 || name.as_bytes().first() == known.as_bytes().first();
             let edits_max = if known.len() < 8 { 1 } else { 2 };
             (0..=edits_max).find(|edits| may_differ && is_within(name.as_bytes(), known.as_bytes(), *edits))
         };
         let closest = NAMES.into_iter().filter_map(|(variable, known)| Some((edits_to(known)?, variable))).min();
-        // A longer or shorter name, such as `TLS_CA_FILE`, counts if it has the value that an unset variable would have.
+        // A longer or shorter name, such as `TLS_CA_FILE`, counts if the real variable is not set and the value would
+        // fit it.
         let stands_in = |(variable, known): &(Variable, &str)| {
             (name.starts_with(known) || known.starts_with(name))
                 && self.text(*variable).is_none()

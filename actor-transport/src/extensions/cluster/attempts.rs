@@ -22,6 +22,7 @@ const RESULTS_MAX: usize = 1024;
 /// How many causes a problem names.
 const CAUSES_MAX: usize = 4;
 
+/// The latest result of each contact and each discovery, for reports on the node's health.
 #[derive(Default)]
 pub(crate) struct Attempts(Mutex<Outcomes>);
 
@@ -38,6 +39,7 @@ struct Outcomes {
 pub(crate) type Finding = (Problem, bool);
 
 impl Attempts {
+    /// Records the result of an attempt to connect to a contact.
     pub(crate) fn connected(&self, address: &Address, result: Result<(), SystemError>) {
         let mut results = lock(&self.0);
         results.latest_failure = result.clone().err();
@@ -48,10 +50,12 @@ impl Attempts {
         results.connections.insert(address.clone(), result);
     }
 
+    /// Records that the discovery at this position is being asked.
     pub(crate) fn discovers(&self, position: usize) {
         lock(&self.0).discoveries.entry(position).or_default();
     }
 
+    /// Records the answer of the discovery at this position.
     pub(crate) fn discovered(&self, position: usize, found: &Result<Vec<Address>, SystemError>) {
         let found = found.as_ref().map(|all| all.iter().take(DISCOVERED_MAX).cloned().collect());
         lock(&self.0).discoveries.insert(position, Some(found.map_err(Clone::clone)));
@@ -111,6 +115,7 @@ impl Attempts {
         // A node that is one of its own contacts may be the first of its cluster.
         let is_first = !own.is_empty();
         let is_waiting = !pending.is_empty();
+        // `blocks` keeps the node from being ready. `is_due` causes a warning.
         let blocks = !is_first || (is_waiting && age < JOIN_TIME);
         let patience = if is_first || is_waiting { PATIENCE } else { JOIN_TIME };
         let is_due = age >= patience;

@@ -22,6 +22,7 @@ const DEPARTED_MAX: usize = 256;
 
 pub(super) type ProblemSource = Box<dyn Fn() -> Vec<String> + Send + Sync>;
 
+/// Holds the latest view of the cluster, and notifies its readers of changes.
 pub(crate) struct Board {
     own: Member,
     /// The value that the membership offers to users in addition to the view.
@@ -80,7 +81,8 @@ impl Board {
     pub(crate) fn post(&self, mut members: Vec<Member>, mut departed: Vec<Member>) {
         let sender = lock(&self.sender);
         let Some(sender) = &*sender else { return };
-        // Too late: the membership still runs until it has notified the others.
+        // After the node has left, the membership still runs until it has notified the others. Its views no longer
+        // count.
         if sender.borrow().has_left() {
             return;
         }

@@ -46,6 +46,7 @@ pub enum ClusterEvent {
 #[derive(Debug)]
 pub struct ClusterEvents {
     views: Watched<ClusterView>,
+    /// The view that the reader has once it has taken all of `events`.
     told: ClusterView,
     events: VecDeque<ClusterEvent>,
 }

@@ -58,6 +58,8 @@ pub(crate) fn listen(inner: &Arc<Inner>, listener: Box<dyn Listener>, standing: 
     inner.connector.listening.start(&inner.runtimes, Box::pin(accept(inner.clone(), listener, standing)));
 }
 
+/// Gives each new connection of a listener a task for its handshake. A connection for which there is no room is told
+/// so, or is just closed if there is no room for that either.
 async fn accept(inner: Arc<Inner>, mut listener: Box<dyn Listener>, standing: Standing) {
     let entrance = Entrance::new(&inner, Some(&listener.address()));
     let mut pauses = PAUSES;
@@ -164,7 +166,7 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
         let user = terms.user.as_ref().map(|user| &user.name);
         inner.end_former_login(hello, user);
         let accepted = inner.peers.take_guest(inner, hello, user)?;
-        // Releases were lost while the guest was away.
+        // If the guest has released references while it was away, those messages were lost.
         inner.lent.check_all(hello.node);
         inner.check_loans();
         accepted
@@ -178,7 +180,10 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
     Ok(accepted.link)
 }
 
-/// Returns the refusal of a second connection. A dialer that must not use another login learns whether it may use the first one.
+/// Returns the refusal of a second connection from a node that is connected already.
+///
+/// A dialer that must not use the login of another connection gets this node's id if neither connection has a login.
+/// That allows it to share the first one.
 fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Reject {
     let is_asking = hello.features & feature::LOGIN != 0;
     let has_no_login = |link: Arc<Link>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
@@ -233,6 +238,7 @@ impl<'a> InboundConnection<'a> {
         Self { inner, remote: connection.remote(), refusal: OnceLock::new(), terms: Mutex::new(terms) }
     }
 
+    /// Reports that the connection was refused. Only the first reason counts.
     fn refused(&self, reason: RefusedReason) {
         if self.refusal.set(reason.clone()).is_ok() {
             self.inner.connector.refused(&self.remote, reason);
@@ -240,6 +246,8 @@ impl<'a> InboundConnection<'a> {
     }
 }
 
+/// Performs the acceptor's side of the handshake: reads the peer's hello, checks its identity and its login, and
+/// attaches the connection to a link. Returns `None` if the connection is refused or breaks.
 async fn shake_hands(
     inbound: &InboundConnection<'_>,
     mut connection: Box<dyn Connection>,
@@ -255,11 +263,13 @@ async fn shake_hands(
     let is_guest = terms.standing != Standing::Trusted;
     let mut own = inner.hello(None, 0);
     own.addresses = inner.addresses_for(is_guest).iter().map(Address::to_string).collect();
+    // A `silence_max` of its own is the only sign that a connection may be a serial line. Without one, the dialer may
+    // make its next connection while this one is open.
     if terms.silence_max.is_none() {
         own.features |= feature::SEPARATE;
     }
     if terms.has_user() {
-        // A dial to one of them would go around the login.
+        // If the peer dialed one of these addresses, it would bypass the login.
         own.addresses.clear();
     }
     if terms.standing == Standing::Page {
@@ -276,7 +286,8 @@ async fn shake_hands(
     let mut hello = loop {
         match handshake.receive(&mut input) {
             Ok(Some(Progress::Offered(hello))) => {
-                // The dialer may have lost the session that this node has with it.
+                // If this node still has a session with the dialer, it asks once whether the dialer has lost that (see
+                // `tokens.rs`). The hello is then offered again, with the answer.
                 let former = if is_guest {
                     inner.token_of_guest(hello.node)
                 } else {
@@ -299,7 +310,8 @@ async fn shake_hands(
             }
             Ok(_) => send(&mut handshake, &mut *sender).await.ok()?,
             Err(error) => {
-                // A line may outlast its nodes. These bytes end a session that the other end still has on it.
+                // A serial line stays open when its nodes restart, so these may be frames of an old session. A refusal
+                // ends that session at the other end.
                 if is_given && matches!(error, HandshakeError::WrongMagic { .. }) {
                     handshake = Handshake::listen(inner.hello(None, 0));
                     handshake.reject(&Reject::Malformed(error.to_string()));
@@ -320,6 +332,7 @@ async fn shake_hands(
     if allowed.is_ok() {
         allowed = log_in(inner, &mut terms).await;
     }
+    // The peer's connection would lose against a dial of this node, which may be in flight (see `crossing.rs`).
     if allowed.is_ok() && !is_guest && survives(inner.id, hello.node) {
         inner.connector.crossings.admit_larger().await;
     }
@@ -347,7 +360,7 @@ async fn shake_hands(
     if !link.attach(agreed, proof, inbound.remote.clone(), carries, terms, token) {
         return None;
     }
-    // A logout that has come before this moment has not found the link.
+    // A logout finds only attached links. So check again for one that has happened since `log_in`.
     if let Some(Err(reject)) = user.as_ref().map(PendingUser::check) {
         link.dismiss();
         inbound.refused(RefusedReason::Rejected(reject));

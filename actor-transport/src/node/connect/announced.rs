@@ -51,6 +51,7 @@ impl Advertised {
             let is_last = count(rest) == 1;
             let own_max = if is_last { usize::MAX } else { 1 };
             for address in own.take(own_max) {
+                // Port 0 stands for the port of the listener.
                 announced.push(match (address.server().1, listener.server().1) {
                     (Some(0), Some(port)) => (place, address.with_port(port)?),
                     _ => (place, address.clone()),

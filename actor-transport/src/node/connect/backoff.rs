@@ -1,7 +1,7 @@
 //! The pauses between attempts to reach a peer.
 //!
 //! With the default limits, some attempts are repeated sooner than `backoff_min` and `backoff_max` say, because they are
-//! cheap. A program that raises one of the two says that they are not, as with a login.
+//! cheap. If a program raises one of the two, its attempts count as expensive, for example because each one logs in.
 
 use std::time::Duration;
 
@@ -25,7 +25,8 @@ pub(crate) fn of_search(limits: &Limits) -> Pauses {
     Pauses::new(first, longest)
 }
 
-/// Returns for how long a failed dial of an address answers for those that would follow.
+/// Returns the pauses after failed dials of an address. During one, a caller that retries gets the last error without a
+/// new dial.
 pub(crate) fn of_address(limits: &Limits) -> Pauses {
     if is_raised(limits) {
         return Pauses::new(limits.backoff_min, limits.backoff_max);
@@ -40,6 +41,7 @@ pub(crate) fn least(limits: &Limits) -> Duration {
     if is_raised(limits) { limits.backoff_min } else { Duration::ZERO }
 }
 
+/// Returns the first and the longest pause between cheap attempts. The limits can only shorten them.
 fn short_range(limits: &Limits) -> (Duration, Duration) {
     let is_lowered = limits.backoff_min < Limits::default().backoff_min;
     let first = if is_lowered { limits.backoff_min } else { SEARCH_PAUSE_MIN };

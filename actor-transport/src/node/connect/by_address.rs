@@ -28,7 +28,7 @@ const SOCKETS_TIME: Duration = Duration::from_millis(250);
 
 type Linked = Result<Arc<Link>, SystemError>;
 
-/// Decides whether the failure of another's dial also answers a request that was made at this time.
+/// Decides whether a request that was made at the given time fails with the error of an earlier dial, or dials again.
 type ReusesFailure = fn(&FailedDial, Instant) -> bool;
 
 impl Inner {
@@ -41,15 +41,17 @@ impl Inner {
 
     /// Returns the link to the node that answers at `address`, once it has a connection.
     pub(crate) fn link_at(self: &Arc<Self>, address: &Address) -> BoxFuture<'_, Linked> {
-        // The references and the services of a closure would each have their own pauses.
+        // The program wants long pauses between the calls of its closure. So references keep the same pauses as
+        // services.
         if self.connector.closures.get(address).is_some() && backoff::is_raised(&self.limits) {
             return self.link_at_shared_pace(&Endpoint::any(address));
         }
-        // The server may have started since an earlier dial began.
+        // Only a dial that began after this request can fail it: the server may have started since an earlier one.
         Box::pin(self.share_dial(Endpoint::any(address), |failed, asked_at| failed.begun > asked_at))
     }
 
-    /// Acts like [`link_at`](Self::link_at), for a caller that tries again. It gets the error of a dial that has just failed.
+    /// Returns the link to the node at an endpoint, for a caller that retries. During the pause after a failed dial, it
+    /// fails with the error of that dial.
     pub(crate) fn link_at_shared_pace(self: &Arc<Self>, endpoint: &Endpoint) -> BoxFuture<'_, Linked> {
         Box::pin(self.share_dial(endpoint.clone(), |failed, asked_at| asked_at < failed.retry_at))
     }
@@ -111,11 +113,12 @@ impl Inner {
             return Ok(link);
         }
         self.can_dial(&address)?;
+        // The dial's task holds this lock. A request that has waited for it finds the link or the failure of that dial.
         let mut failed = self.connector.known_at.attempts(&endpoint).dial.clone().lock_owned().await;
         if let Some(link) = self.attached_at(&endpoint) {
             return Ok(link);
         } else if let Some(failed) = failed.as_ref().filter(|failed| reuses_failure(failed, asked_at)) {
-            // However long the pause is, requests that wait through it may be those of the former user.
+            // The next dial may log in as another user, and must not run the requests that have waited for it.
             if backoff::is_raised(&self.limits) && !self.connector.known_at.is_denied(&address) {
                 self.connector.own_users.note_pause_at(&address);
             }
@@ -131,7 +134,7 @@ impl Inner {
                 Ok(_) => None,
                 Err(error) => Some(FailedDial::new(error.clone(), begun, failed.take(), &inner.limits)),
             };
-            // A refused login answers only the requests that are older than the dial. The user may have logged in since.
+            // A refused login fails only the requests that are older than the dial. The user may have logged in since.
             if let Some(failed) = &mut *failed
                 && inner.connector.known_at.is_denied(&endpoint.address)
             {
@@ -147,6 +150,7 @@ impl Inner {
         })
     }
 
+    /// Returns the link to the node that has last answered at an endpoint, if it is connected and its login fits.
     fn attached_at(&self, endpoint: &Endpoint) -> Option<Arc<Link>> {
         self.peers.attached(self.connector.known_at.get(endpoint)?).filter(|link| self.may_use(link, &endpoint.address))
     }
@@ -161,7 +165,7 @@ impl Inner {
         }
     }
 
-    /// Returns the error for an address whose node is connected with another login.
+    /// Marks an address as denied because its node is connected with another login, and returns the error for that.
     fn other_login(&self, address: &Address) -> SystemError {
         self.connector.known_at.set_denied(address, true);
         let why = "its node is connected already, perhaps as another user; clone the `Dial` or use the address of that \
@@ -222,12 +226,15 @@ impl Inner {
         let address = endpoint.address.as_str();
         let try_again = || Failure::Duplicate.at(address);
         loop {
-            // The peer's answer says nothing of a connection that is made later.
+            // The peer's answer is about the connection that it has now, so it does not apply to a link that is
+            // attached later.
             let mut earlier = self.peers.links();
             earlier.retain(|link| link.is_attached());
             let mut answer = connect(self, endpoint, None, 0).await;
+            // The peer refuses a second connection with its id if neither connection has a login (see
+            // `refuse_duplicate`).
             let may_share = matches!(answer, Err(Failure::Replaced(_)));
-            // The peer would take the question for a connection that has failed, so it is asked only after a refusal.
+            // Ask which node it is. That makes the peer's `accept` fail, so it happens only after a refusal.
             if matches!(answer, Err(Failure::Duplicate)) {
                 answer = connect(self, endpoint, Some(NO_NODE), 0).await;
             }
@@ -261,7 +268,7 @@ impl Inner {
             if !owner.give_up(&link) {
                 return Err(self.other_login(&endpoint.address));
             }
-            // The node may dial by itself as soon as the link has ended.
+            // This node may dial the peer as soon as the link has ended. It must then use this closure, and no other.
             self.peers.answered(node, &endpoint.address);
             self.peers.retain_addresses(node, |known| *known == endpoint.address || !known.is_of_closure());
             link.dismiss();

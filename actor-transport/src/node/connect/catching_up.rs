@@ -21,6 +21,7 @@ use crate::node::{Inner, runtimes::before};
 /// How often the runtime polls its sockets before requests go on. Some transports pass data through several tasks.
 const ROUNDS: u32 = 8;
 
+/// Whether the node is catching up, and the requests that wait until it has.
 #[derive(Default)]
 pub(crate) struct CatchingUp {
     /// Changed under the lock of `waiting`.

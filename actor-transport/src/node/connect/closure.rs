@@ -29,6 +29,7 @@ use crate::{
 /// Pause between checks whether the connection of a closure without services is still needed.
 const LINGER_TIME: Duration = Duration::from_secs(1);
 
+/// The future of one call of the closure.
 type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 
 /// A closure that makes connections, which [`Node::service`](crate::Node::service) takes in place of an address.
@@ -62,24 +63,25 @@ type Making = BoxFuture<'static, Result<Box<dyn Connection>, Failure>>;
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/dial.md"))]
 #[derive(Clone)]
 pub struct Dial {
-    /// Random, so that it is the same for no other closure on any node.
+    /// Stands for the closure. It is random, so that no other closure on any node has it.
     address: Address,
     make: Arc<Mutex<dyn FnMut() -> Making + Send>>,
     silence_max: Option<Duration>,
 }
 
-/// A closure that a node may call. Its connection ends with it.
+/// What a node knows of a `Dial`. The services that use the `Dial` share this, and dropping it closes its connection.
 pub(crate) struct Closure {
     dial: Dial,
     /// The link that has got the latest connection, and its peer.
     latest: Mutex<Option<(NodeId, Weak<Link>)>>,
-    /// `true` if the latest connection may be on a line that the next one uses again, as far as its server knows.
+    /// `true` unless the server has ruled out that the latest connection is a serial line, which the next one would use
+    /// again.
     may_be_line: AtomicBool,
     /// A link without a login that was made in another way, and that the peer has let this closure use.
     shared: Mutex<Weak<Link>>,
     /// The number of services that dial with this closure.
     services: AtomicUsize,
-    /// When the latest service was dropped, while a task keeps the closure for what is left of its services.
+    /// When a service was last dropped. `Some` while the task of `linger` runs.
     dropped_at: Mutex<Option<Instant>>,
 }
 
@@ -120,7 +122,8 @@ impl Dial {
         Self { silence_max: Some(time), ..self }
     }
 
-    /// Lets a node call the closure until the result is dropped.
+    /// Registers the closure with a node, which may call it until the result is dropped. Clones of a `Dial` get the
+    /// same result.
     pub(crate) fn lend_to(self, inner: &Inner) -> Result<Arc<Closure>, SystemError> {
         Terms::check_silence(inner, self.silence_max)?;
         let address = self.address.clone();
@@ -142,7 +145,7 @@ impl Dial {
     }
 }
 
-/// Names the error of a `Result`.
+/// Lets `error_of` name the error type of a future's `Result`.
 trait Fallible {
     type Error;
 
@@ -157,8 +160,10 @@ impl<T, E> Fallible for Result<T, E> {
     }
 }
 
-/// Returns the error that a future has ended with. [`Dial::with`] does not demand that its type is `'static`, and the compiler
-/// infers that only for a type that is named through the future.
+/// Returns the error of a future's output as `Any`, so that `is_denial` can find out its type.
+///
+/// `Any` needs `'static`, which `Dial::with` demands of the future but not of its error. The compiler infers it for the
+/// error only if that is named through the future.
 fn error_of<F: Future<Output: Fallible> + 'static>(output: &F::Output) -> Option<&dyn Any> {
     Some(output.error()?)
 }
@@ -209,8 +214,10 @@ impl Closure {
         made.await.unwrap_or_else(|| Err(Failure::Other("the closure has panicked".into())))
     }
 
-    /// Returns `true` if the closure may be called while it has a connection. If either end has a silence of its own, the
-    /// closure may stand for one line, on which a hello would end the session.
+    /// Returns `true` if the closure may be called while it has a connection.
+    ///
+    /// If either end has its own `silence_max`, the closure may open a serial line. A second handshake there would end
+    /// the first session.
     pub(crate) fn may_overlap(&self) -> bool {
         self.dial.silence_max.is_none() && !self.may_be_line.load(Ordering::Relaxed)
     }
@@ -219,21 +226,23 @@ impl Closure {
         Terms::of_closure(self.dial.silence_max)
     }
 
-    /// `features` are those that the server has announced.
+    /// Records the link that has got the closure's new connection. `features` are those that the server has announced.
     pub(super) fn has_connected(&self, link: &Arc<Link>, features: u64) {
         self.may_be_line.store(features & feature::SEPARATE == 0, Ordering::Relaxed);
         *lock(&self.latest) = Some((link.peer(), Arc::downgrade(link)));
     }
 
+    /// Returns `true` if this link has the closure's latest connection.
     pub(super) fn has_made(&self, link: &Arc<Link>) -> bool {
         self.link().is_some_and(|own| Arc::ptr_eq(&own, link))
     }
 
+    /// Records that the closure's requests may use a link that it has not made.
     pub(super) fn shares(&self, link: &Arc<Link>) {
         *lock(&self.shared) = Arc::downgrade(link);
     }
 
-    /// Returns `true` if a link has this closure's login.
+    /// Returns `true` if the closure has made this link, or shares it. Any other link may have another login.
     pub(super) fn may_use(&self, link: &Arc<Link>) -> bool {
         self.has_made(link) || lock(&self.shared).as_ptr() == Arc::as_ptr(link)
     }
@@ -254,18 +263,20 @@ impl Closure {
         true
     }
 
-    /// Counts a service, until that calls [`linger`](Self::linger).
+    /// Counts a service that uses the closure. The service calls `linger` when it is dropped.
     pub(crate) fn add_service(&self) {
         self.services.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Keeps the closure of a service that was dropped, for as long as something else depends on its peer.
+    /// Counts a service as dropped. A task keeps the closure, and so its connection, for at least `LINGER_TIME`, and
+    /// then for as long as references or calls depend on the peer.
     pub(crate) fn linger(self: Arc<Self>, inner: &Arc<Inner>) {
         self.services.fetch_sub(1, Ordering::Relaxed);
         let has_connected = lock(&self.latest).is_some();
         if !has_connected {
             return;
         }
+        // If the task runs already, the new time makes it wait longer.
         let has_task = lock(&self.dropped_at).replace(now()).is_some();
         if has_task {
             return;
@@ -273,7 +284,7 @@ impl Closure {
         inner.clone().run_until_closed(|inner| async move {
             loop {
                 sleep(LINGER_TIME).await;
-                // The last messages have to arrive first.
+                // The last messages have to arrive before the connection is closed.
                 if let Some(link) = self.link()
                     && !self.is_needed(&inner)
                 {
@@ -286,6 +297,8 @@ impl Closure {
         });
     }
 
+    /// Returns `true` if `LINGER_TIME` has passed since a service was last dropped. The next `linger` then starts a new
+    /// task.
     fn end_lingering_if_due(&self) -> bool {
         let mut dropped_at = lock(&self.dropped_at);
         let is_due = dropped_at.is_some_and(|at| now() >= later(at, LINGER_TIME));
@@ -295,11 +308,13 @@ impl Closure {
         is_due
     }
 
+    /// Returns `true` if one of the two nodes has references to the other's actors, or the link is in use.
     fn is_needed(&self, inner: &Inner) -> bool {
         let Some(peer) = lock(&self.latest).as_ref().map(|(peer, _)| *peer) else { return false };
         inner.lent.has(peer) || inner.held.has_from(peer) || self.link().is_some_and(|link| link.is_in_use())
     }
 
+    /// Returns the link that has got the latest connection, if it still exists.
     fn link(&self) -> Option<Arc<Link>> {
         lock(&self.latest).as_ref()?.1.upgrade()
     }

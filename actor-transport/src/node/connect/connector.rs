@@ -26,7 +26,7 @@ use crate::{
     weak_table::WeakTable,
 };
 
-/// The builder sets the fields that are options.
+/// The state and the options of a node for making and accepting connections. The builder sets the options.
 #[derive(Default)]
 pub(crate) struct Connector {
     pub(crate) transports: Transports,
@@ -51,7 +51,7 @@ pub(crate) struct Connector {
     pub(crate) shared_secret: Option<[u8; 32]>,
     pub(crate) cluster_name: Option<String>,
     pub(crate) on_refused: Option<OnRefused>,
-    /// Limits the lines about incoming connections.
+    /// Limits the log lines about incoming connections.
     pub(super) lines: LogLimit,
     pub(crate) listening: Listening,
     pub(crate) closing: ClosingLinks,

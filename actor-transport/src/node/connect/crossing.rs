@@ -11,6 +11,7 @@ use tokio::sync::watch;
 /// How long a hello or its answer may be in the network. If it takes longer and dials cross, both connections may end.
 const CROSSING_TIME_MAX: Duration = Duration::from_secs(1);
 
+/// Lets incoming connections wait for the answers to this node's open hellos.
 #[derive(Default)]
 pub(crate) struct Crossings(watch::Sender<CrossingState>);
 
@@ -26,7 +27,7 @@ struct CrossingState {
 pub(super) struct OpenHello(watch::Sender<CrossingState>);
 
 impl Crossings {
-    /// Returns `None` if such a hello could cross a dial that was just accepted.
+    /// Counts a hello that expects no particular node. Returns `None` if it could cross a dial that was just accepted.
     pub(super) fn open_hello(&self) -> Option<OpenHello> {
         let is_open = self.0.send_if_modified(|state| {
             let is_safe = state.admitted_at.is_none_or(|at| now().saturating_duration_since(at) > CROSSING_TIME_MAX);

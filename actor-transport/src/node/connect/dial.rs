@@ -61,7 +61,8 @@ const BALANCED_ATTEMPTS_MAX: usize = 64;
 /// Maximum number of reads that are dropped before a hello. The next attempt drops more.
 const LEFTOVER_READS_MAX: usize = 128;
 
-/// Dials the peer of a link without a connection.
+/// Dials the peer of a link without a connection, after the pause that follows a failure. If the last dial was refused
+/// slowly, calls wait only for `RETURN_WAIT`.
 async fn dial(link: &Arc<Link>) {
     let inner = &link.inner;
     let node = link.peer();
@@ -84,6 +85,7 @@ async fn dial(link: &Arc<Link>) {
     }
 }
 
+/// Tries the peer's addresses until the link has a connection. If none works, fails the link and sets the next pause.
 async fn try_addresses(link: &Arc<Link>) {
     let inner = &link.inner;
     let node = link.peer();
@@ -122,7 +124,7 @@ async fn try_addresses(link: &Arc<Link>) {
             is_gone = false;
         }
         match attempt {
-            // The link has failed with the calls of the former user.
+            // Another user has logged in, so `note_login` has failed the link. The connection gets a new one.
             Ok(connection) if link.is_closed() && connection.terms.side == Side::User => {
                 connection.forget_other_logins(inner, &address);
                 drop(inner.adopt(connection));
@@ -257,7 +259,7 @@ impl Connected {
     fn hello(&self) -> PeerHello {
         let mut hello = self.agreed.peer().clone();
         retain_meaningful(&mut hello.addresses, &self.remote, &self.proof);
-        // A dial to one of them would go around the closure's proxy or login.
+        // Dialing one of these addresses would bypass the closure's proxy or login.
         if self.terms.made_by == MadeBy::Closure {
             hello.addresses.clear();
         }
@@ -330,7 +332,8 @@ impl From<TransportError> for Failure {
     }
 }
 
-/// The refusals of the operating system do not count. They may pass, as that of a socket whose mode is not set yet.
+/// Returns `true` if a server has refused a login. Errors of the operating system do not count: they may be temporary,
+/// as when the mode of a socket is not set yet.
 pub(super) fn is_refused_login(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::PermissionDenied && error.raw_os_error().is_none()
 }
@@ -468,6 +471,7 @@ pub(super) async fn greet_over(
     inner.adopt(connected).map_err(|reject| not_connected(&remote, reject.to_string()))
 }
 
+/// Returns the failure of a dial that has run into the named time limit.
 fn silent_for(time: Duration, limit: &str) -> Failure {
     Failure::Other(format!("no reply within {} ms (see `Limits::{limit}`)", time.as_millis()))
 }
@@ -523,7 +527,7 @@ async fn try_sockets(
         Some(socket) => vec![*socket],
         None => timeout_at(until, inner.connector.resolver.sockets_of(transport, address)).await.map_err(silent)??,
     };
-    // Otherwise the node would be sought at each earlier server of its host.
+    // Begin with the IP address at which the node has last answered, and not with the host's other servers.
     sort_by_key(&mut sockets, |socket| {
         inner.connector.known_at.get(&Endpoint { address: address.clone(), socket: Some(*socket) }) != Some(node)
     });
@@ -577,6 +581,7 @@ async fn try_sockets(
     })?
 }
 
+/// Performs the dialer's side of the handshake, and checks the peer's identity.
 async fn shake_hands(
     inner: &Arc<Inner>,
     mut connection: Box<dyn Connection>,
@@ -594,7 +599,7 @@ async fn shake_hands(
         discard_leftovers(&mut *receiver)?;
     }
     let open_hello = if expected.is_none() { inner.connector.crossings.open_hello() } else { None };
-    // A hello that expects no particular node is not always safe. The node then only asks for the id.
+    // If a hello for any node could cross a dial of the peer (see `crossing.rs`), this node only asks for the id.
     let only_asks = expected.is_none() && open_hello.is_none() && terms.made_by == MadeBy::Node;
     let expected = if only_asks { Some(NO_NODE) } else { expected };
     let mut own = HelloConfig { secret, ..inner.hello(expected, sessions) };
@@ -647,7 +652,7 @@ async fn shake_hands(
     }
 }
 
-/// Drops what waits on a line that is used again. Otherwise each hello could get the answer to the one before it.
+/// Drops unread bytes of a serial line. Otherwise each hello could get the answer to the one before it.
 fn discard_leftovers(receiver: &mut dyn Receiver) -> Result<(), TransportError> {
     for _ in 0..LEFTOVER_READS_MAX {
         let length = now_or_never(pin!(receive(receiver, &mut BytesMut::new()))).transpose()?;

@@ -25,9 +25,10 @@ pub(super) struct Entrance {
     per_network_max: usize,
     /// The addresses to which `per_network_max` does not apply.
     unlimited: Vec<IpAddr>,
-    /// `true` if it does not apply to loopback addresses either. A sidecar proxy may connect from any of them.
+    /// `true` if `per_network_max` does not apply to loopback addresses. A sidecar proxy may connect from any of them.
     spares_loopback: bool,
-    /// `true` if it applies only to IP addresses. The program may describe all its connections by the same text.
+    /// `true` if `per_network_max` applies only to IP addresses. The program may describe all its connections by the
+    /// same text.
     limits_only_ips: bool,
     open: Arc<OpenConnections>,
     turns: Arc<HandshakeQueue>,

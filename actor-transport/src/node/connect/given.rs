@@ -101,6 +101,7 @@ impl LazyHandshake {
         Self { inner: node.inner.clone(), connection: Some(connection), terms: Terms::of_program(), begun: None }
     }
 
+    /// Polls the handshake. The first poll begins it with `shake_hands`, because the options may change until then.
     fn poll(&mut self, cx: &mut Context<'_>, shake_hands: ShakeHands) -> Poll<Result<PeerConnection, SystemError>> {
         if let Some(connection) = self.connection.take() {
             let inner = self.inner.clone();
@@ -236,6 +237,7 @@ impl PeerConnection {
     /// The program can then open the same device again. If the connection takes no more bytes, the node tries to send its
     /// last ones for up to `Limits::write_stall_max`.
     pub async fn closed(&self) -> NetworkError {
+        // A watch of the peer node itself completes when the session ends, with the reason.
         let Ok(lost) = self.0.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
         let lost = lost.await;
         self.0.gone().await;
@@ -263,6 +265,7 @@ impl fmt::Debug for PeerConnection {
 
 impl IntoAddress for &PeerConnection {
     fn into_address(self) -> Result<Address, SystemError> {
+        // A guest can claim any id, so its address has the alias that this node has given to it.
         match &self.0.guest {
             Some(guest) => address_of_session(guest.alias),
             None => address_of_session(self.node()),
@@ -270,12 +273,14 @@ impl IntoAddress for &PeerConnection {
     }
 }
 
+/// Returns the address `peer://<id>`, which stands for the existing session with a node.
 pub(super) fn address_of_session(node: NodeId) -> Result<Address, SystemError> {
     format!("{SCHEME}://{node}").parse()
 }
 
 impl Inner {
-    /// Returns the node, or the alias of the guest, whose session this address stands for. A user's transport may have the scheme instead.
+    /// Returns the id in an address `peer://<id>`: that of a node, or the alias of a guest. Returns `None` for other
+    /// addresses, and if the user has a transport for this scheme.
     pub(crate) fn peer_at(&self, address: &Address) -> Option<NodeId> {
         let is_of_session = address.scheme() == SCHEME && self.connector.transports.get(address).is_none();
         if is_of_session { address.rest().parse().ok() } else { None }

@@ -162,6 +162,8 @@ pub(crate) fn mint_id(proven: &str) -> Result<NodeId, SystemError> {
     Ok(commit(bits, proven))
 }
 
+/// Makes an id that is bound to a name: the second half of `bits` is replaced with a hash of the first half and the
+/// name.
 #[cfg(feature = "proofs")]
 fn commit(mut bits: [u8; 16], name: &str) -> NodeId {
     use sha2::{Digest, Sha256};
@@ -172,6 +174,7 @@ fn commit(mut bits: [u8; 16], name: &str) -> NodeId {
     NodeId::from_bits(u128::from_be_bytes(bits))
 }
 
+/// Returns `true` if `mint_id` could have made this id for this name.
 #[cfg(feature = "proofs")]
 pub(crate) fn is_id_for(node: NodeId, name: &str) -> bool {
     commit(node.to_bits().to_be_bytes(), name) == node

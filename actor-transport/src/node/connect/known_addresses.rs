@@ -65,18 +65,22 @@ pub(super) struct SharedAttempts {
     pub(super) sockets: tokio::sync::Mutex<Option<(Instant, Vec<SocketAddr>)>>,
 }
 
+/// The latest dial of an endpoint, if it has failed.
 pub(super) struct FailedDial {
     pub(super) error: SystemError,
     pub(super) begun: Instant,
+    /// Until this time, callers that retry get `error` without a new dial.
     pub(super) retry_at: Instant,
     pauses: Pauses,
 }
 
 impl KnownAddresses {
+    /// Returns the node that has last answered at an endpoint, unless the next request has to dial again.
     pub(crate) fn get(&self, endpoint: &Endpoint) -> Option<NodeId> {
         lock(&self.0).answers.get(endpoint).filter(|answer| !answer.is_doubted).map(|answer| answer.node)
     }
 
+    /// Records that a node has answered at an endpoint. A full table is emptied, which only causes more dials.
     pub(super) fn set(&self, endpoint: &Endpoint, node: NodeId) {
         let answers = &mut lock(&self.0).answers;
         if answers.len() >= KNOWN_MAX {
@@ -94,8 +98,11 @@ impl KnownAddresses {
         }
     }
 
-    /// Acts like [`forget`](Self::forget), but only now and then: the endpoint may be a load balancer's, or a mere proxy's.
-    /// `is_announced` is `true` if the node calls the address its own, which makes the former unlikely.
+    /// Has the next request at this endpoint dial, unless `node` has answered there only a short time ago. The endpoint
+    /// may be a load balancer, behind which another node could answer.
+    ///
+    /// `is_announced` is `true` if the node calls the address its own. A load balancer is then unlikely, so the pause
+    /// is long.
     pub(crate) fn doubt(&self, endpoint: &Endpoint, node: NodeId, is_announced: bool) {
         let AddressTable { answers, shared, .. } = &mut *lock(&self.0);
         let Some(answer) = answers.get_mut(endpoint).filter(|answer| answer.node == node) else { return };
@@ -158,8 +165,10 @@ impl KnownAddresses {
         denied.insert(address.clone());
     }
 
+    /// Returns what the requests for an endpoint share, and adds it if necessary.
     pub(super) fn attempts(&self, endpoint: &Endpoint) -> Arc<SharedAttempts> {
         let attempts = &mut lock(&self.0).attempts;
+        // Remove unused entries before the table grows. Then make room for as many again, so that this happens rarely.
         if attempts.len() == attempts.capacity() && !attempts.contains_key(endpoint) {
             attempts.retain(|_, attempts| attempts.is_of_use());
             attempts.reserve(attempts.len());
@@ -188,6 +197,7 @@ impl SharedAttempts {
 }
 
 impl FailedDial {
+    /// Records a failure. If the `former` one is recent, the pause goes on growing from there.
     pub(super) fn new(error: SystemError, begun: Instant, former: Option<Self>, limits: &Limits) -> Self {
         let mut pauses =
             former.filter(Self::is_recent).map_or_else(|| backoff::of_address(limits), |former| former.pauses);

@@ -27,6 +27,7 @@ pub(crate) struct Listening {
 }
 
 impl Listening {
+    /// Runs the future that owns a listener on a task of its own.
     pub(super) fn start(&self, runtimes: &Runtimes, accepting: BoxFuture<'static, ()>) {
         let accepting = Arc::new(Mutex::new(Some(accepting)));
         let weak = Arc::downgrade(&accepting);

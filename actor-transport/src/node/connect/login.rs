@@ -59,6 +59,7 @@ impl PendingUser {
 }
 
 impl Logouts {
+    /// Begins to record the logouts of one user, or of all. That goes on until the result is dropped.
     fn record(inner: &Inner, only: Option<Arc<str>>) -> Arc<Self> {
         let logouts = Arc::new(Self { only, users: Mutex::default() });
         inner.connector.logins.insert(inner.mint_call(), &logouts);
@@ -86,7 +87,8 @@ pub(super) async fn log_in(inner: &Inner, terms: &mut Terms) -> Result<(), Rejec
     terms.user.as_ref().map_or(Ok(()), PendingUser::check)
 }
 
-/// The time limit of the handshake ends this.
+/// Asks the hook for the user, and again if that user has logged out meanwhile. The time limit of the handshake ends
+/// the loop.
 async fn ask(inner: &Inner, hook: &LoginHook) -> Result<(PendingUser, PeerValues), Reject> {
     let refusal = |why: &str| Reject::Unauthorized(why.into());
     loop {
@@ -96,7 +98,7 @@ async fn ask(inner: &Inner, hook: &LoginHook) -> Result<(PendingUser, PeerValues
         let answer = answer.ok_or_else(|| refusal("the login hook has panicked"))?;
         let (name, values) = answer.ok_or_else(|| refusal("the login hook has found no user"))?;
         let user = PendingUser { name: name.into(), logouts };
-        // Otherwise the hook may have seen a session that has ended since.
+        // After a logout, the hook's answer may rest on a login that is no longer valid.
         if !user.has_logged_out() {
             return Ok((user, values));
         }

@@ -51,11 +51,14 @@ struct OwnLogin {
     setback: Option<Setback>,
 }
 
+/// An interruption of the connection to a server, with its time. The user may have changed since then.
 #[derive(Clone, Copy)]
 enum Setback {
+    /// The connection has ended.
     Lost(Instant),
     /// A dial has failed, or has had to wait.
     Outage(Instant),
+    /// The server has refused a login.
     Denied(Instant),
 }
 
@@ -139,6 +142,7 @@ impl OwnUsers {
         self.set_back(Setback::Outage, &|login| login.address == *address);
     }
 
+    /// Records a setback at the present time for each login that `is_affected`.
     fn set_back(&self, setback: fn(Instant) -> Setback, is_affected: &dyn Fn(&OwnLogin) -> bool) {
         for login in lock(&self.logins).iter_mut().filter(|login| is_affected(login)) {
             login.setback = Some(setback(now()));
@@ -180,6 +184,7 @@ impl OwnLogin {
     }
 }
 
+/// Returns the error of a call that would run as another user than the one who has made it.
 fn of_former_user() -> SystemError {
     SystemError::Unauthorized { why: "another user has logged in while the call has waited for a connection".into() }
 }

@@ -28,7 +28,7 @@ const PEERS_MAX: usize = 65_536;
 /// reached, those without a link are forgotten. Nodes that the user has named, that this node has dialed or has
 /// references to are kept.
 const HEARSAY_MAX: usize = 8192;
-/// Departed peers are looked for when one in this many has departed.
+/// The table is searched for peers to forget each time that a sixteenth of its peers have departed.
 const DEPARTED_SHARE: usize = 16;
 /// The longest pause between attempts to reach a member of the cluster, so that calls succeed soon after a partition
 /// ends. Also applies to addresses without a listener, because such an attempt is short.
@@ -40,6 +40,7 @@ const SLOW_REFUSAL_MIN: Duration = Duration::from_secs(1);
 /// Maximum number of addresses remembered for one node.
 const ADDRESSES_MAX: usize = 16;
 
+/// The table of known nodes. Its lock also decides which of two connections to a node survives.
 #[derive(Default)]
 pub(crate) struct Peers {
     table: Mutex<PeerTable>,
@@ -53,9 +54,10 @@ struct PeerTable {
     hearsay: usize,
     /// Number of members of the cluster.
     members: usize,
-    /// How many peers, and how many of those known by hearsay, were left when room was last made among them. They have
-    /// links, so looking again is of no use before as many others have come.
+    /// The number of peers that were left after room was last made. They have links, so the next search waits until the
+    /// table has doubled.
     peers_left: usize,
+    /// Like `peers_left`, for the peers that are known only by hearsay.
     hearsay_left: usize,
     /// Number of departures since departed peers were last looked for.
     departures: usize,
@@ -260,7 +262,8 @@ impl Peers {
         if table.closed {
             return Err(Reject::ShuttingDown);
         }
-        // A guest has an entry only while it has a link.
+        // A guest has an entry only while it has a link. Any other entry belongs to a node, whose id the guest must not
+        // take.
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
         let is_id_taken = table.peers.get(&hello.node).is_some_and(is_other);
         let guest = inner.admit_guest(hello, user, is_id_taken)?;
@@ -343,7 +346,8 @@ impl Peers {
         }
     }
 
-    /// Records that a peer `has_ended`, or else that its connection was lost and that it has `time` to come back.
+    /// Schedules when a peer is forgotten: at once if it `has_ended`, and after `time` if it is a client that has lost
+    /// its connection. A peer that the user or the membership has named is kept.
     pub(crate) fn departed(&self, node: NodeId, has_ended: bool, time: Duration) {
         let mut table = lock(&self.table);
         let Some(peer) = table.peers.get_mut(&node) else { return };
@@ -497,7 +501,7 @@ impl Peers {
         }
     }
 
-    /// Returns `true` for a peer from outside the cluster, if there is one.
+    /// Returns `true` if this node knows members of a cluster, and the peer is not one of them.
     pub(crate) fn is_outsider(&self, node: NodeId) -> bool {
         let table = lock(&self.table);
         table.members > 0 && !table.peers.get(&node).is_some_and(|peer| peer.is_member)
@@ -534,10 +538,12 @@ impl Peers {
         self.attached_or_guest(node).filter(|link| link.guest.is_none())
     }
 
+    /// Returns the link to a node or a guest, if it has a connection.
     pub(crate) fn attached_or_guest(&self, node: NodeId) -> Option<Arc<Link>> {
         self.any_link(node).filter(|link| link.is_attached())
     }
 
+    /// Returns the link to a node or a guest, even if it still waits for a connection.
     pub(crate) fn any_link(&self, node: NodeId) -> Option<Arc<Link>> {
         lock(&self.table).peers.get(&node)?.link.clone()
     }
@@ -587,6 +593,7 @@ impl PeerTable {
         peer
     }
 
+    /// Forgets all nodes without a link, if the table is full.
     fn make_room(&mut self) {
         if self.peers.len() >= PEERS_MAX.max(2 * self.peers_left) {
             self.retain(|_, _| false);
@@ -607,6 +614,7 @@ impl KnownNode {
         self.sessions == 0 && self.link.is_none() && !self.is_member
     }
 
+    /// Counts a new session, forgets earlier failures, and learns the addresses in the peer's hello.
     fn session_began(&mut self, hello: &PeerHello) {
         self.sessions = self.sessions.max(hello.sessions).saturating_add(1);
         self.forget_at = None;

@@ -28,6 +28,7 @@ type BegunLookUp = (Instant, BoxFuture<'static, Resolved>);
 pub(crate) struct Resolver(Mutex<HashMap<Address, Vec<BegunLookUp>>>);
 
 impl Resolver {
+    /// Returns the IP addresses of a host. If the future is dropped, its look-up is kept for the next dial.
     pub(crate) async fn sockets_of(&self, transport: &Arc<dyn Transport>, address: &Address) -> Resolved {
         // Continue a look-up that an earlier dial has given up, if there is one.
         let mut earlier = lock(&self.0).get_mut(address).and_then(Vec::pop).filter(|(begun, _)| is_recent(*begun));

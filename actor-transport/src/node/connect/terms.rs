@@ -93,7 +93,7 @@ impl Terms {
         Err(SystemError::BadLimits { why: why.into() })
     }
 
-    /// Returns the time for the handshake. A peer may be as silent there as later.
+    /// Returns the time limit of the handshake. It is at least the connection's own `silence_max`.
     pub(super) fn handshake_time(&self, limits: &Limits) -> Duration {
         limits.handshake_time_max.max(self.silence_max.unwrap_or_default())
     }

@@ -31,6 +31,7 @@ pub(crate) struct OwnToken {
 }
 
 impl Tokens {
+    /// Creates the token for a new handshake.
     pub(super) fn mint(&self) -> OwnToken {
         let tag = self.hash(("tag", self.minted.fetch_add(1, Ordering::Relaxed)));
         lock(&self.in_use).insert(tag);
@@ -43,6 +44,7 @@ impl Tokens {
         if in_use.contains(&tag) { None } else { Some(self.token_of(tag)) }
     }
 
+    /// Derives the secret of a token from its tag and the node's key.
     fn token_of(&self, tag: u64) -> SessionToken {
         let half = |name: &str| u128::from(self.hash((name, tag)));
         SessionToken { tag, secret: (half("high") << 64 | half("low")).to_le_bytes() }

@@ -86,9 +86,11 @@ impl Transports {
         let Some(first) = certificates.first().and_then(|names| names.first()) else {
             return Ok((name, String::new()));
         };
-        // A wildcard would be the same name for all nodes.
+        // The default name is an advertised host that the certificate covers. Its wildcard would be the same name for
+        // all nodes.
         let host = advertised.iter().map(Address::host).find(|host| covers(first, host));
         let name = if name.is_empty() { host.unwrap_or(first).to_owned() } else { name };
+        // Prefer the exact name to a wildcard. The certificate of each transport must contain the chosen one.
         let all = || certificates.iter().flatten();
         let proven = all().find(|own| **own == name).or_else(|| all().find(|own| covers(own, &name))).unwrap_or(&name);
         match certificates.iter().find(|names| !names.contains(proven)) {
