@@ -38,7 +38,11 @@ impl EntityNames {
         if COLLECTED.try_with(is_new).unwrap_or(false)
             && let Some(name) = name()
         {
-            COLLECTED.with_borrow_mut(|names| names.as_mut().map(|names| names.insert(id, &name)));
+            COLLECTED.with_borrow_mut(|names| {
+                if let Some(names) = names {
+                    names.insert(id, &name);
+                }
+            });
         }
     }
 
@@ -49,8 +53,11 @@ impl EntityNames {
 
     /// Adds all names of a table.
     pub fn extend(&mut self, table: &NameTable) {
-        self.0
-            .extend((0..table.count).filter_map(|position| table.entry(position)).map(|(id, name)| (id, name.into())));
+        for position in 0..table.count {
+            if let Some((id, name)) = table.entry(position) {
+                self.insert(id, name);
+            }
+        }
     }
 
     /// Returns the encoded table, or `None` if there are no names.
@@ -131,9 +138,13 @@ impl NameTable {
     fn entry(&self, position: usize) -> Option<(NodeId, &str)> {
         let index = self.index()?;
         let end_of = |position: usize| usize::try_from(u32::from_le_bytes(*index.get(position)?.last_chunk()?)).ok();
-        let start = position.checked_sub(1).map_or(Some(0), end_of)?;
+        let start = match position.checked_sub(1) {
+            Some(previous) => end_of(previous)?,
+            None => 0,
+        };
         let name = str::from_utf8(self.bytes.get(start..end_of(position)?)?).ok()?;
-        Some((NodeId::from_bits(u128::from_be_bytes(*index.get(position)?.first_chunk()?)), name))
+        let id = u128::from_be_bytes(*index.get(position)?.first_chunk()?);
+        Some((NodeId::from_bits(id), name))
     }
 
     fn index(&self) -> Option<&[[u8; ENTRY_LENGTH]]> {

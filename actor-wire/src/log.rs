@@ -94,6 +94,8 @@ impl LogLimit {
             return None;
         }
         logged.latest.push((subject, now));
-        Some(LogLine { skipped: Some(std::mem::take(&mut logged.skipped)).filter(|skipped| *skipped > 0) })
+        let count = std::mem::take(&mut logged.skipped);
+        let skipped = if count > 0 { Some(count) } else { None };
+        Some(LogLine { skipped })
     }
 }

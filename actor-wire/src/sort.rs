@@ -10,7 +10,9 @@ pub fn sort_by_key<T, K: Ord>(items: &mut [T], key: impl Fn(&T) -> K) {
 /// Sorts the items. Equal ones keep their order.
 pub fn sort_by<T>(items: &mut [T], compare: impl Fn(&T, &T) -> Ordering) {
     let swaps = swaps(items.len(), &|one, other| compare(&items[one], &items[other]));
-    swaps.into_iter().enumerate().for_each(|(place, other)| items.swap(place, other));
+    for (place, other) in swaps.into_iter().enumerate() {
+        items.swap(place, other);
+    }
 }
 
 /// Returns for each position the one to swap it with. The swaps sort the items if they are made from first to last.

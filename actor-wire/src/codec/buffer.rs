@@ -221,8 +221,8 @@ impl EncodeBuffer {
         let is_in = |bytes: &[u8]| {
             (0..bytes.len()).step_by(BLOCK).any(|start| {
                 let block = &bytes[start..bytes.len().min(start + BLOCK + wanted.len() - 1)];
-                block.iter().fold(false, |found, byte| found | (*byte == wanted[0]))
-                    && block.windows(wanted.len()).any(|window| window == wanted)
+                let has_first_byte = block.iter().fold(false, |found, byte| found | (*byte == wanted[0]));
+                has_first_byte && block.windows(wanted.len()).any(|window| window == wanted)
             })
         };
         is_in(&self.bytes) || self.chained.iter().any(|(_, bytes)| is_in(bytes))
@@ -298,12 +298,12 @@ impl EncodeBuffer {
         let bytes = Bytes::from(std::mem::take(&mut self.bytes));
         let mut segments = Vec::with_capacity(chained.len().saturating_mul(2).saturating_add(1));
         let mut start = 0;
-        for (before, link) in chained {
+        for (before, long_string) in chained {
             if before > start {
                 segments.push(bytes.slice(start..before));
                 start = before;
             }
-            segments.push(link);
+            segments.push(long_string);
         }
         if bytes.len() > start {
             segments.push(bytes.slice(start..));

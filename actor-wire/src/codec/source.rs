@@ -192,7 +192,8 @@ impl Parts<'_> {
     pub(super) fn size_hint(&self) -> Option<usize> {
         match self.form {
             Form::Bytes => Some(self.bytes.len()),
-            _ => self.is_tuple().then(|| self.length.saturating_sub(self.position)),
+            _ if self.is_tuple() => Some(self.length.saturating_sub(self.position)),
+            _ => None,
         }
     }
 }

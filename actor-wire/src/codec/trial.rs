@@ -39,7 +39,8 @@ impl Trial {
             IS_RUNNING.set(false);
             let _ = MET.try_with(RefCell::take);
         };
-        let _end = (!IS_RUNNING.replace(true)).then(|| OnDrop(end));
+        let is_nested = IS_RUNNING.replace(true);
+        let _end = if is_nested { None } else { Some(OnDrop(end)) };
         check()
     }
 

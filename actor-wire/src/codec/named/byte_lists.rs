@@ -25,8 +25,9 @@ impl Released {
         let mut has_grown = false;
         while let before @ [_, ..] = reader.rest() {
             let token = if take_end(&mut reader) { Token::Unit } else { Token::read(&mut reader).ok()? };
+            let takes_byte_string = || log.byte_strings.binary_search_by(|left| before.len().cmp(left)).is_ok();
             match token {
-                Token::ByteList(list) if log.byte_strings.binary_search_by(|left| before.len().cmp(left)).is_ok() => {
+                Token::ByteList(list) if takes_byte_string() => {
                     bytes.push(tag::BYTES);
                     put_length(list.len(), &mut bytes);
                     bytes.extend_from_slice(list);

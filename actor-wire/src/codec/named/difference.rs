@@ -26,8 +26,9 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
         let Some(lost) = only_in(&ours, &theirs).next().or_else(|| only_in(&theirs, &ours).next()) else { break };
         path.push_str(&lost.step);
         let at_step = |parts: &[Child<'a>]| parts.iter().find(|part| part.step == lost.step).map(|part| part.value);
-        let Some(both) = at_step(&ours).zip(at_step(&theirs)) else { break };
-        (sent, arrived) = both;
+        let Some((sent_part, arrived_part)) = at_step(&ours).zip(at_step(&theirs)) else { break };
+        sent = sent_part;
+        arrived = arrived_part;
     }
     Some(path)
 }
@@ -101,7 +102,8 @@ fn parts(value: &[u8]) -> Vec<Child<'_>> {
             let name = Token::read(&mut key).ok().and_then(|key| key.as_key());
             (format!(".{}", name.as_deref().unwrap_or("?")), digest(&mut reader))
         } else {
-            (format!("[{}]", parts.len()), if kind == Token::Tuple { parts.len() as u64 } else { 0 })
+            let place = if kind == Token::Tuple { parts.len() as u64 } else { 0 };
+            (format!("[{}]", parts.len()), place)
         };
         let value = reader.rest();
         parts.push(Child { step, place, value, digest: pair(place, digest(&mut reader)) });

@@ -30,7 +30,8 @@ impl FaultPath {
             _ => parts.is_in_value,
         };
         let step = if is_in_key {
-            let key = Token::read(&mut { parts.key }).ok().and_then(|key| key.as_key());
+            let mut key_reader = parts.key;
+            let key = Token::read(&mut key_reader).ok().and_then(|key| key.as_key());
             let key = key.map(|key| key.chars().take(KEY_LENGTH_MAX).collect::<String>());
             key.map(|key| if parts.name.is_empty() || is_json { key } else { format!("{}.{key}", parts.name) })
         } else if is_json && parts.form == Form::List && !parts.is_over {
@@ -39,7 +40,8 @@ impl FaultPath {
             return;
         };
         // A type may have ignored an earlier fault.
-        if std::mem::replace(&mut self.left, left) != left {
+        if self.left != left {
+            self.left = left;
             self.steps.clear();
         }
         if self.steps.len() < PATH_MAX || is_json {

@@ -111,8 +111,11 @@ impl<'de> JsonInput<'de> {
             Fault::Tag(_) => (None, "the array or object has too few elements".into()),
             fault => (None, fault.to_string()),
         };
-        let path: Vec<_> = [self.name].into_iter().chain(path.iter().rev().map(String::as_str)).chain(field).collect();
-        let why = match (why.char_indices().nth(QUOTED_MAX), why.char_indices().nth_back(QUOTED_MAX)) {
+        let outermost_first = path.iter().rev().map(String::as_str);
+        let path: Vec<_> = [self.name].into_iter().chain(outermost_first).chain(field).collect();
+        let head_end = why.char_indices().nth(QUOTED_MAX);
+        let tail_start = why.char_indices().nth_back(QUOTED_MAX);
+        let why = match (head_end, tail_start) {
             (Some((head, _)), Some((tail, _))) if head < tail => format!("{}..{}", &why[..head], &why[tail..]),
             _ => why,
         };

@@ -33,10 +33,12 @@ pub(in crate::codec) fn pack(marked: &[u8]) -> Option<Vec<u8>> {
     while let before @ [first, ..] = reader.rest() {
         let token = if take_end(&mut reader) { None } else { Some(Token::read(&mut reader).ok()?) };
         let data = before.get(1..before.len().saturating_sub(reader.left()))?;
-        packer.add(*first, token, data, tokens.len().saturating_sub(before.len()));
+        let position = tokens.len().saturating_sub(before.len());
+        packer.add(*first, token, data, position);
         count = count.saturating_add(1);
         // A phrase also ends at an `END` that no other one follows, so that the next row begins a phrase of its own.
-        if count >= TOKENS_MAX || token.is_none() && reader.rest().first() != Some(&tag::END) || reader.left() == 0 {
+        let ends_row = token.is_none() && reader.rest().first() != Some(&tag::END);
+        if count >= TOKENS_MAX || ends_row || reader.left() == 0 {
             packer.end_phrase();
             count = 0;
         }

@@ -121,9 +121,12 @@ impl Writer {
             if let Ok(value) = u64::try_from(value) {
                 return self.varint(tag::U64, value.into());
             }
-            tag = if i64::try_from(value).is_ok() { tag::I64 } else { tag };
+            if i64::try_from(value).is_ok() {
+                tag = tag::I64;
+            }
         }
-        self.varint(tag, ((value << 1) ^ (value >> 127)).cast_unsigned())
+        let zigzag = ((value << 1) ^ (value >> 127)).cast_unsigned();
+        self.varint(tag, zigzag)
     }
 
     fn string(&mut self, tag: u8, bytes: &[u8]) -> Written {

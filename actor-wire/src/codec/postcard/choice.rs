@@ -54,7 +54,7 @@ pub(super) fn choose(
             out.put_slice(&written);
             return Ok(());
         }
-        let compact = is_candidate.then(|| catch_panic(|| check.compact(&written)));
+        let compact = if is_candidate { Some(catch_panic(|| check.compact(&written))) } else { None };
         let comes_back = matches!(compact, Some(Ok(Ok(()))));
         if comes_back && (out.reads == Reads::Compact || Plan::schema(ty).describes(&written)) {
             out.put_slice(&written);
@@ -65,7 +65,8 @@ pub(super) fn choose(
             if !wants_names && Plan::takes_no_bytes(ty) {
                 return check.compact(&[]).map(|()| None);
             }
-            match check.named(!comes_back) {
+            let may_convert = !comes_back;
+            match check.named(may_convert) {
                 Err(why) if out.is_for_gateway && !comes_back => check.incomplete().ok_or(why).map(Some),
                 named => named.map(Some),
             }
@@ -78,7 +79,10 @@ pub(super) fn choose(
             (Ok(Ok(_)), _) if out.reads == Reads::Compact => {
                 return Err(no_names(format_args!("this `{}`", ty.name())));
             }
-            (Ok(Ok(Some(named))), _) => put_named(named, comes_back.then(|| written.into()), out),
+            (Ok(Ok(Some(named))), _) => {
+                let substitute = if comes_back { Some(written.into()) } else { None };
+                put_named(named, substitute, out);
+            }
             (_, Some(error)) => return Err(error),
             _ if comes_back => out.put_slice(&written),
             // A panic says nothing about the encoding. The receiver reports it.
@@ -127,7 +131,8 @@ fn put_named(named: Named, compact: Option<Bytes>, out: &mut EncodeBuffer) {
 
 fn put(encodings: Encodings, out: &mut EncodeBuffer) {
     let length = encodings.with_byte_lists.as_ref().unwrap_or(&encodings.named).len();
-    encodings.put(out.reads, out.len().saturating_add(length) > PLAIN_LENGTH_MAX, out);
+    let is_too_long = out.len().saturating_add(length) > PLAIN_LENGTH_MAX;
+    encodings.put(out.reads, is_too_long, out);
 }
 
 /// Appends the pieces of a value's JSON. Nothing reads them as this type again, so they need no check.

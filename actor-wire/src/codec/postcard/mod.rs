@@ -140,7 +140,8 @@ impl Postcard {
         if context.written().is_none() && !top_level::is_byte_string(id) && !numbers::is_list(id) {
             let is_plain = top_level::plain(id).is_some();
             let _scope = if is_plain { None } else { Some(context.enter()) };
-            deserialize_many(input, count, context.limits(), context.memory(), values, !is_plain)?;
+            let stops_at_mark = !is_plain;
+            deserialize_many(input, count, context.limits(), context.memory(), values, stops_at_mark)?;
         }
         for _ in values.len().saturating_sub(before)..count {
             values.push(Self::decode(input, context)?);
@@ -266,7 +267,10 @@ fn conclude(
         Ok(kind) if kind == plan.kind && out.doubted_at == 0 && !out.wants_names && !is_marked(out.since(start)) => {
             Ok(())
         }
-        _ => choose(value, ty, written, plan, out.wants_names && !Plan::takes_no_bytes(ty), out, start),
+        _ => {
+            let wants_names = out.wants_names && !Plan::takes_no_bytes(ty);
+            choose(value, ty, written, plan, wants_names, out, start)
+        }
     }
 }
 
@@ -355,7 +359,8 @@ impl<T: Serialize + DeserializeOwned + 'static> Codec<T> for Postcard {
         {
             numbers::decode(&mut slot, input, context)
         } else {
-            decode_into(&mut slot, ty, (const { size_of::<T>() }, top_level::plain(ty.id).is_some()), input, context)
+            let is_plain = top_level::plain(ty.id).is_some();
+            decode_into(&mut slot, ty, (const { size_of::<T>() }, is_plain), input, context)
         };
         match (slot, read) {
             (_, Err(error)) => Err(error),

@@ -30,6 +30,7 @@ impl Postcard {
         let limits = DecodeLimits { depth_max: DEPTH_MAX, ..DecodeLimits::default() };
         let mut reader = Reader::new(bytes);
         let value = read(&mut reader, &limits, None);
-        Ok((value.map_err(|fault| refusal(&fault, bytes.len().saturating_sub(reader.left())))?, reader.rest()))
+        let value = value.map_err(|fault| refusal(&fault, bytes.len().saturating_sub(reader.left())))?;
+        Ok((value, reader.rest()))
     }
 }

@@ -286,7 +286,8 @@ impl Builder<'_> {
                 }
             }
             let is_by_hand = self.schema.has(node, Quirk::ByHand);
-            let made = (&*parts, if is_by_hand { &[][..] } else { &*signatures(shape, parts).leak() });
+            let accepted = if is_by_hand { &[][..] } else { &*signatures(shape, parts).leak() };
+            let made = (&*parts, accepted);
             self.parts.insert((node, depth), made);
             made
         });

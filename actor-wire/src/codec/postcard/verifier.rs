@@ -50,7 +50,8 @@ pub(super) struct Verifier<'a> {
 impl<'a> Verifier<'a> {
     pub(super) fn new(value: &'a dyn Subject, ty: UserType) -> Self {
         let mut forms = vec![(Dialect::Binary, write(Dialect::Binary, &|writer| value.write(writer)))];
-        if !matches!(forms.first(), Some((_, Ok(form))) if !form.was_asked.get()) {
+        let has_one_form = matches!(forms.first(), Some((_, Ok(form))) if !form.was_asked.get());
+        if !has_one_form {
             forms.push((Dialect::Readable, write(Dialect::Readable, &|writer| value.write(writer))));
         }
         // How much memory the value may take is up to the receiver.
@@ -121,7 +122,7 @@ impl<'a> Verifier<'a> {
         (self.ty.with_slot)(&mut |copy| {
             let _ = named::deserialize(copy, &mut bytes.clone(), &self.context, Some(&mut log));
         });
-        log.lacks_field.then(|| Named::of(*dialect, form, bytes, &log))
+        if log.lacks_field { Some(Named::of(*dialect, form, bytes, &log)) } else { None }
     }
 
     fn in_dialect(&self, dialect: Dialect) -> Result<Named, Loss> {
@@ -161,7 +162,11 @@ impl<'a> Verifier<'a> {
             })
         });
         let named = || Named::of(dialect, form, bytes.clone(), &log);
-        verdict.map(|()| named()).map_err(|why| Loss { why, converted: is_converted.then(named) })
+        match verdict {
+            Ok(()) => Ok(named()),
+            Err(why) if is_converted => Err(Loss { why, converted: Some(named()) }),
+            Err(why) => Err(Loss { why, converted: None }),
+        }
     }
 
     /// Returns `false` if the binary dialect, which only lacks the scopes, gives another value than `copy`. The

@@ -82,7 +82,9 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
     comparison.compare(0, 0, path)?;
     if comparison.hidden.is_none() {
         for part in &mut comparison.parts {
-            part.has_changed |= part.has_other_names;
+            if part.has_other_names {
+                part.has_changed = true;
+            }
         }
     }
     comparison.spread_changes(path)?;
@@ -95,7 +97,8 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
     if comparison.parts.iter().any(|part| part.is_first && part.is_whole) {
         return Err(Mismatch::new(path, "a tuple in it is read as two different types"));
     }
-    let nodes = if comparison.unknown_has_names { writer.without_tagged_contents() } else { writer.clone() }.nodes;
+    let written = if comparison.unknown_has_names { writer.without_tagged_contents() } else { writer.clone() };
+    let nodes = written.nodes;
     let mut findings: Vec<_> = comparison.parts.iter().map(Part::finding).collect();
     findings.resize(nodes.len(), Finding::Nothing);
     Ok(Some(Schema { findings, ..Schema::of(nodes) }))
@@ -246,7 +249,10 @@ impl Comparison<'_> {
             (Shape::Struct(_, theirs), Shape::Struct(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;
                 let at = (at_writer, at_reader);
-                ours.iter().try_for_each(|ours| self.field(at, ours, &format!("{name}.{}", ours.name())))
+                for field in ours {
+                    self.field(at, field, &format!("{name}.{}", field.name()))?;
+                }
+                Ok(())
             }
             (Shape::Enum(_, theirs), Shape::Enum(name, ours)) => {
                 self.compare_members(theirs, ours, (at_writer, reader), path)?;

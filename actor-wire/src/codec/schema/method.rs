@@ -207,7 +207,9 @@ impl MethodSchema {
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut schema = self.clone();
-        schema.values_mut().for_each(Schema::append_notes);
+        for value in schema.values_mut() {
+            value.append_notes();
+        }
         // It consists of names and numbers, so encoding it cannot fail.
         postcard::to_allocvec(&schema).unwrap_or_default()
     }
@@ -222,7 +224,9 @@ impl MethodSchema {
     /// If it is not a schema, or refers to parts that it does not have.
     pub fn from_bytes(mut bytes: Bytes) -> Result<Self, CodecError> {
         let mut schema: Self = deserialize(&mut bytes, &DecodeLimits::default(), None)?;
-        schema.values_mut().for_each(Schema::take_notes);
+        for value in schema.values_mut() {
+            value.take_notes();
+        }
         if bytes.is_empty() && schema.values_mut().all(|value| value.is_valid()) {
             Ok(schema)
         } else {
@@ -278,12 +282,10 @@ impl MethodSchema {
                     Ok(Some(Arc::new(Schema::of(Vec::new()))))
                 }
                 // As if the peer sent it without its fields, which then need defaults.
-                Shape::Struct(of_type, _) => written(
-                    &Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]),
-                    ours,
-                    name,
-                    Rules::WITH_NAMES,
-                ),
+                Shape::Struct(of_type, _) => {
+                    let without_fields = Schema::of(vec![Shape::Struct(of_type.clone(), Vec::new())]);
+                    written(&without_fields, ours, name, Rules::WITH_NAMES)
+                }
                 _ => {
                     let why = "the peer does not send this parameter, and it is neither an `Option` nor a struct";
                     Err(Mismatch::new(name, why))

@@ -245,7 +245,7 @@ impl<'de> Source<'de> for Reading<'de> {
             Want::Tuple | Want::TupleStruct if parts.form != Form::Alone => {
                 return self.skip_fields(parts.at, parts.position);
             }
-            Want::Struct | Want::StructVariant => self.field(parts)?.is_some().into(),
+            Want::Struct | Want::StructVariant => usize::from(self.field(parts)?.is_some()),
             _ => parts.length.saturating_sub(parts.position),
         };
         if unread == 0 { Ok(()) } else { Err(Fault::Unread(unread)) }

@@ -266,7 +266,8 @@ impl Schema {
             Quirk::Variant(of, name) if (*at, *of) == (node, position) => Some(*name),
             _ => None,
         });
-        Some(names.collect::<Vec<_>>()).filter(|names| !names.is_empty())
+        let names: Vec<_> = names.collect();
+        if names.is_empty() { None } else { Some(names) }
     }
 
     pub(in crate::codec) fn finding(&self, node: u32) -> Finding {
@@ -306,13 +307,11 @@ impl Schema {
             findings.swap(0, root as usize);
         }
         for part in nodes.iter_mut().flat_map(Shape::parts_mut) {
-            *part = if *part == root {
-                0
+            if *part == root {
+                *part = 0;
             } else if *part == 0 {
-                root
-            } else {
-                *part
-            };
+                *part = root;
+            }
         }
         // They consist of names and numbers, so encoding them cannot fail.
         postcard::to_allocvec(&(nodes, findings)).unwrap_or_default()

@@ -123,7 +123,10 @@ fn defer(task: &Waker) {
 /// Wakes one task, and the next one after that has run. So those that a slice does not reach are the first in the next.
 fn go_on() {
     let next = YIELDED.with_borrow_mut(|yielded| {
-        let task = (!yielded.order.is_empty() && has_time_left()).then(|| yielded.order.pop_front())??;
+        if yielded.order.is_empty() || !has_time_left() {
+            return None;
+        }
+        let task = yielded.order.pop_front()?;
         yielded.known.remove(&identity(&task));
         Some(task)
     });

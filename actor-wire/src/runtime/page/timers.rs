@@ -38,7 +38,9 @@ impl Timers {
         if self.armed.as_ref().is_some_and(|(at, _)| *at <= first) {
             return;
         }
-        self.armed.take().inspect(|(_, timer)| clear_timeout(timer));
+        if let Some((_, timer)) = self.armed.take() {
+            clear_timeout(&timer);
+        }
         let millis = first.saturating_duration_since(Instant::now()).min(WAIT_MAX).as_secs_f64() * 1000.0;
         self.armed = Some((first, FIRE.with(|fire| set_timeout(fire, millis.ceil()))));
     }
@@ -53,7 +55,9 @@ fn fire() {
         timers.arm();
         due
     });
-    due.into_values().for_each(Waker::wake);
+    for waker in due.into_values() {
+        waker.wake();
+    }
 }
 
 /// A future that completes at a deadline.

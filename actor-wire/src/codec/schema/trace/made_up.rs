@@ -160,7 +160,9 @@ impl<'de> Source<'de> for Tracer {
     fn field(&mut self, parts: &mut Parts<'de>) -> Result<Option<Name<'de>>, Fault> {
         self.at(parts.at).reads_names = true;
         let name = self.next_field(parts);
-        parts.is_over |= name.is_none();
+        if name.is_none() {
+            parts.is_over = true;
+        }
         Ok(name.map(Name::Text))
     }
 
@@ -230,7 +232,8 @@ impl Tracer {
             _ => return Err(self.refuse(parts.at)),
         };
         parts.value = value;
-        parts.length = (self.is_worth_a_look(key) || self.is_worth_a_look(value)).into();
+        let has_element = self.is_worth_a_look(key) || self.is_worth_a_look(value);
+        parts.length = usize::from(has_element);
         Ok(if is_map { Token::Map } else { Token::List })
     }
 
@@ -270,8 +273,8 @@ impl Tracer {
     fn fields(&mut self, at: u32, parts: &Parts<'_>) -> u32 {
         let name = parts.name;
         let members = parts.members;
-        let ty = (parts.want == Want::Struct).then_some(parts.ty.name);
-        let node = ty.map_or(at, |ty| self.type_at(at, ty, name, members.len()));
+        let is_variant = parts.want != Want::Struct;
+        let node = if is_variant { at } else { self.type_at(at, parts.ty.name, name, members.len()) };
         let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
         let own = self.at(node);
         own.is_by_hand = !parts.is_derived() && !parts.visitor.contains("::de::impls::");
@@ -281,7 +284,7 @@ impl Tracer {
         self.keep_open(node);
         let is_known = self.is_complete(&shape);
         // The fields of a variant are open as its content, too. Between nodes, only notes have their defaults.
-        let outermost = if (self.is_json || self.finds_notes) && ty.is_none() { 2 } else { 1 };
+        let outermost = if (self.is_json || self.finds_notes) && is_variant { 2 } else { 1 };
         if self.with_defaults && is_known && self.omitted.is_none() && !self.is_cut && self.at(node).open == outermost {
             let untried = shape.members().iter().position(|field| field.default == HasDefault::Unknown);
             self.omitted = untried.map(|field| (node, field));
@@ -301,7 +304,8 @@ impl Tracer {
         let mut order: Vec<usize> = (0..fields.len()).filter(is_given).collect();
         crate::sort_by_key(&mut order, |field| {
             let value = &self.nodes[fields[*field].node as usize];
-            (self.is_json && value.is_given_up || self.tries_defaults() && !value.was_read, value.failures)
+            let comes_last = self.is_json && value.is_given_up || self.tries_defaults() && !value.was_read;
+            (comes_last, value.failures)
         });
         let field = *order.get(parts.position)?;
         self.given = Given::Field(at, field);

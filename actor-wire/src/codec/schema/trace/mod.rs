@@ -61,7 +61,7 @@ fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
         && !tracer.is_json
         && tracer.nodes.iter().any(|node| node.aliases.are_suspected(node.shape.as_ref()))
     {
-        let named = Tracer { finds_aliases: true, ..Tracer::new(WITH_DEFAULTS, ty) }.run(ty).0;
+        let (named, _) = Tracer { finds_aliases: true, ..Tracer::new(WITH_DEFAULTS, ty) }.run(ty);
         // Only a trace with defaults notes the types.
         let is_same = |node: u32| {
             if with_defaults {
@@ -100,7 +100,11 @@ fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
         next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(WITHOUT_DEFAULTS, ty) };
         schema = next.run(ty).0;
     }
-    (!as_lists.is_empty()).then(|| hash_bytes(&postcard::to_allocvec(&schema).unwrap_or_default()))
+    if as_lists.is_empty() {
+        return None;
+    }
+    let encoded = postcard::to_allocvec(&schema).unwrap_or_default();
+    Some(hash_bytes(&encoded))
 }
 
 #[derive(Default)]
