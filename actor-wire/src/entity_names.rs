@@ -99,6 +99,7 @@ impl NameTable {
         if bytes.last_chunk() == Some(MAGIC) { Self::parse(bytes) } else { None }
     }
 
+    /// Reads a table from its end. It consists of the names, the index, the length of the names, their count, and `MAGIC`.
     #[cold]
     fn parse(bytes: &Bytes) -> Option<Self> {
         let number = |bytes: &[u8; 4]| usize::try_from(u32::from_le_bytes(*bytes)).ok();
@@ -135,6 +136,7 @@ impl NameTable {
         Some(self.entry(position)?.1)
     }
 
+    /// Returns the id and the name at a position of the index. A name begins where the one before it ends.
     fn entry(&self, position: usize) -> Option<(NodeId, &str)> {
         let index = self.index()?;
         let end_of = |position: usize| usize::try_from(u32::from_le_bytes(*index.get(position)?.last_chunk()?)).ok();

@@ -152,6 +152,7 @@ impl ExitReason {
         std::iter::once(Cause { exit: self.exit, why: self.why.clone() }).chain(self.causes.iter().cloned())
     }
 
+    /// Appends causes. In a full chain each one replaces the last, so that the root is kept.
     fn add(&mut self, causes: impl IntoIterator<Item = Cause>) {
         for cause in causes {
             if self.causes.len() >= CAUSES_MAX {
@@ -210,6 +211,7 @@ impl From<&NetworkError> for ExitReason {
 fn text(of: &dyn fmt::Display) -> Box<str> {
     let mut text = of.to_string();
     if text.len() > TEXT_LENGTH_MAX {
+        // A character has at most four bytes, so one of these positions is the boundary of one.
         let end = (0..4).map(|back| TEXT_LENGTH_MAX - back).find(|end| text.is_char_boundary(*end)).unwrap_or_default();
         text.truncate(end);
     }

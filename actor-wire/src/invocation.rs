@@ -183,6 +183,7 @@ pub fn decode_arguments<Args: Arguments<D::Requirement>, D: InvocationDecoder>(
     });
     match (decoded, args) {
         (Ok(permit), Some(args)) => Ok((args, permit)),
+        // Not reached: the closure sets `args` before it succeeds.
         (Ok(_), None) => Err(SystemError::Cancelled),
         (Err(error), _) => Err(error),
     }

@@ -275,6 +275,7 @@ const fn has_stream(parameters: &[Parameter]) -> bool {
     false
 }
 
+/// Searches for `word`, because `str::contains` is not a `const fn`.
 const fn contains(text: &[u8], word: &[u8]) -> bool {
     let mut start = 0;
     while start + word.len() <= text.len() {

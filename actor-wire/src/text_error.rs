@@ -62,6 +62,7 @@ impl TextError {
         self.io_kind
     }
 
+    /// Builds the chain of sources from the texts of the causes, of which the last is the root.
     fn linked(text: String, mut causes: Vec<String>, io_kind: Option<ErrorKind>) -> Self {
         if causes.len() > CAUSES_MAX {
             causes.drain(CAUSES_MAX - 1..causes.len() - 1);

@@ -31,7 +31,9 @@ pub struct EncodeBuffer {
     pub(super) doubts_only_scopes: bool,
     /// Other encodings of some values, for a reader that turns out to have an earlier release.
     pub(super) substitutes: Substitutes,
+    /// The encodings that the reader of the message knows.
     pub(super) reads: Reads,
+    /// The options of a reply to a gateway: see `set_json`, `want_names` and `set_for_gateway`.
     pub(super) is_json: bool,
     pub(super) wants_names: bool,
     pub(super) is_for_gateway: bool,
@@ -182,6 +184,7 @@ impl EncodeBuffer {
         self.put_varint(value);
     }
 
+    /// Appends a varint of more than four bytes: its lowest 28 bits, and then the rest.
     #[inline(never)]
     fn put_longer_varint(&mut self, value: u64) {
         self.put_slice(&[0, 7, 14, 21].map(|shift| (value >> shift) as u8 | 0x80));
@@ -245,6 +248,8 @@ impl EncodeBuffer {
 
     /// Shortens the message to its first bytes. Nothing that was appended at once may be cut.
     pub fn truncate(&mut self, length: usize) {
+        // Drops the chained strings that begin at or after `length`. One begins after `before` copied bytes, and after
+        // the other chained strings.
         while let Some((before, last)) = self.chained.last() {
             let others = self.chained_length.saturating_sub(last.len());
             if before.saturating_add(others) < length {

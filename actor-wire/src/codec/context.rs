@@ -16,7 +16,9 @@ pub struct DecodeContext {
     limits: DecodeLimits,
     memory: Option<Arc<dyn DecodeMemory>>,
     written: Option<Arc<Schema>>,
+    /// `true` while the parts of a value with names are read.
     is_named: bool,
+    /// Set if the input is a gateway's JSON.
     json: Option<&'static JsonForms>,
 }
 
@@ -61,6 +63,7 @@ impl DecodeContext {
         self
     }
 
+    /// Returns the forms of JSON, if the input is that. A page reads no JSON, so the compiler leaves that code out there.
     #[inline]
     pub(super) fn json(&self) -> Option<&'static JsonForms> {
         if crate::IN_PAGE { None } else { self.json }

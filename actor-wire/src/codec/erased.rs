@@ -33,6 +33,7 @@ impl UserType {
     }
 
     pub(super) fn name(self) -> &'static str {
+        // Only a slot knows the name, so this makes an empty one.
         let mut name = "";
         (self.with_slot)(&mut |slot| name = slot.ty().name);
         name

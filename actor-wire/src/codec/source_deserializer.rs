@@ -29,7 +29,7 @@ macro_rules! type_of {
     };
 }
 
-/// Returns `value`, unless the source fails to `end` it.
+/// Calls the source's `close` or `leave`, and passes on whether `value` was read. Returns `value`, unless that call fails.
 macro_rules! ended {
     ($source:expr, $end:ident($what:expr), $value:ident) => {
         match $source.$end($what, matches!($value, Ok(_))) {

@@ -34,7 +34,7 @@ pub enum Trial {}
 impl Trial {
     /// Runs `check` as a trial.
     pub fn run<R>(check: impl FnOnce() -> R) -> R {
-        // Ends the trial, even if `check` panics.
+        // Ends the trial, even if `check` panics. A nested trial leaves that to the outermost one.
         let end = || {
             IS_RUNNING.set(false);
             let _ = MET.try_with(RefCell::take);

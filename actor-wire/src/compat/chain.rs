@@ -79,6 +79,7 @@ pub fn without_credential(chain: &[u8]) -> &[u8] {
     split_credential(chain).1
 }
 
+/// Splits a chain into its credential and its links. A credential is a byte 0, a length of 16 bits, and the secret.
 #[inline]
 fn split_credential(chain: &[u8]) -> (Option<&[u8]>, &[u8]) {
     if let [0, low, high, rest @ ..] = chain

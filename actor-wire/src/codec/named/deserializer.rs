@@ -64,6 +64,7 @@ fn read(
     let start = source.reader;
     source.log = log;
     let _scope = context.of_named_value().enter();
+    // Only JSON has a second attempt, with the binary forms of its types. Any other fault ends the loop with an error.
     while let Err(fault) = slot.fill(&mut source) {
         if let Some(log) = &mut source.log {
             log.lacks_field = matches!(fault, Fault::MissingField(_));
@@ -71,6 +72,7 @@ fn read(
         source.begin_again(&fault, context, size)?;
     }
     source.budget.settle();
+    // A log means that the sender reads its own value back. Only the value of a peer can have a renamed field.
     if source.log.is_none() && source.json.is_none() && !source.unchecked.is_empty() {
         check_names(slot, start.rest(), source.dialect, &source.unchecked)?;
     }

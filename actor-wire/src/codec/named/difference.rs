@@ -20,6 +20,7 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
         return None;
     }
     let mut path = String::new();
+    // Each pass descends into one part that differs.
     for _ in 0..PATH_MAX {
         let ours = parts(sent);
         let theirs = parts(arrived);
@@ -36,6 +37,7 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
 /// Returns `true` if a value differs from what has arrived only where its type has read all that was written, as what it
 /// was written. The type has then changed the value on purpose, as a `deserialize_with` may.
 pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) -> bool {
+    // Checks whether a part that the log lists begins within `value`. The digest only serves to find where `value` ends.
     let has_untyped = |value: &[u8]| {
         let mut after = Reader::new(value);
         digest(&mut after);
@@ -80,6 +82,7 @@ pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) ->
 
 /// An element of a list, or an entry of a map.
 struct Child<'a> {
+    /// Its piece of a path, such as `.price` or `[2]`.
     step: String,
     /// The hash of its key, or its position in a tuple.
     place: u64,
@@ -87,11 +90,13 @@ struct Child<'a> {
     value: &'a [u8],
 }
 
+/// Returns the parts among `these` that have no equal among `others`.
 fn only_in<'p, 'a>(these: &'p [Child<'a>], others: &[Child<'a>]) -> impl Iterator<Item = &'p Child<'a>> + use<'p, 'a> {
     let others: HashSet<_> = others.iter().map(|part| part.digest).collect();
     these.iter().filter(move |part| !others.contains(&part.digest))
 }
 
+/// Returns the elements or entries of the value at the front of `value`. A number or a text has none.
 fn parts(value: &[u8]) -> Vec<Child<'_>> {
     let mut reader = Reader::new(value);
     let mut parts = Vec::new();
@@ -111,7 +116,7 @@ fn parts(value: &[u8]) -> Vec<Child<'_>> {
     parts
 }
 
-/// Returns a hash of the next value.
+/// Takes the next value, and returns its hash. The hashes of its parts are added up, so that their order does not count.
 fn digest(reader: &mut Reader<'_>) -> u64 {
     let before = reader.rest();
     let tag = before.first().copied().unwrap_or_default().into();
@@ -137,6 +142,7 @@ fn digest(reader: &mut Reader<'_>) -> u64 {
     pair(tag, content)
 }
 
+/// Mixes two hashes into one, in which their order counts.
 fn pair(first: u64, second: u64) -> u64 {
     let mix = |value: u64| {
         let value = (value ^ value >> 31).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);

@@ -22,7 +22,9 @@ pub(super) struct FaultPath {
 }
 
 impl FaultPath {
-    /// Adds the latest part of a value that has failed where this many bytes are `left`.
+    /// Adds the key or the index of the part that was being read. Each value around a fault calls this, from the inside out.
+    ///
+    /// `left`, the number of bytes that were left at the fault, identifies the fault.
     #[cold]
     pub(super) fn note(&mut self, parts: &Parts<'_>, left: usize, is_json: bool) {
         let is_in_key = match parts.want {
@@ -55,6 +57,7 @@ impl FaultPath {
     }
 }
 
+/// Returns the error for a fault. `path` has the fields that it was in, the innermost first.
 pub(super) fn refusal(fault: &Fault, path: &[String]) -> CodecError {
     let why = match fault {
         Fault::MissingField(field) => format!("the field `{field}` is not written, and has no default"),

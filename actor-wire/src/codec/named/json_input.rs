@@ -61,6 +61,7 @@ impl<'de> JsonInput<'de> {
         is_key: bool,
     ) -> Result<Token<'de>, Fault> {
         Ok(match (Token::read(reader)?, meaning) {
+            // In JSON, this tag is `VERBATIM`. The text of a number follows it.
             (Token::Some, _) => number(verbatim(reader).ok_or(Fault::CutOff)?, meaning)?,
             // JavaScript cannot write long integers as numbers.
             (Token::Text(text), Meaning::Integer) => integer(text).unwrap_or(Token::Text(text)),
@@ -70,6 +71,7 @@ impl<'de> JsonInput<'de> {
             (Token::Text(text), Meaning::F32 | Meaning::F64) if is_key => number(text, meaning)?,
             (Token::Text(text @ ("true" | "false")), Meaning::Bool) if is_key => Token::Bool(text == "true"),
             (Token::Text(text), Meaning::Bytes | Meaning::List) => {
+                // The second attempt, after a refusal, accepts only strict base64.
                 let bytes = (self.forms.bytes)(text, self.refusal.is_some());
                 let expected = |why| Fault::custom(format_args!("expected an array, or bytes in base64: {why}"));
                 Token::Bytes(self.keep(bytes.map_err(expected)?))
@@ -122,6 +124,7 @@ impl<'de> JsonInput<'de> {
         CodecError::new(format_args!("`{}`: {why}", path.join(".")))
     }
 
+    /// Appends `bytes` to the list of kept ones, and returns them with the lifetime of the input.
     fn keep(&mut self, bytes: Vec<u8>) -> &'de [u8] {
         let (bytes, next) = &**self.kept.0.get_or_init(|| Box::new((bytes, Kept::default())));
         self.kept = next;
@@ -143,6 +146,7 @@ fn number(text: &str, meaning: Meaning) -> Result<Token<'static>, Fault> {
     token.ok_or_else(|| Fault::custom(format_args!("`{text}` is not a number in the range of its type")))
 }
 
+/// Parses an integer as the first of `u64`, `i64`, `u128` and `i128` that holds it.
 pub(super) fn integer(text: &str) -> Option<Token<'static>> {
     (text.parse().map(Token::U64).ok())
         .or_else(|| text.parse().map(Token::I64).ok())
@@ -159,6 +163,7 @@ fn without_point(number: &str) -> Option<String> {
     if matches!(significant, "" | "-") {
         return Some("0".into());
     }
+    // The exponent moves the point. No significant digit may stay behind it, and no integer type has 40 digits.
     let length = whole.len().checked_add_signed(exponent.parse().ok()?)?;
     let zeros = length.checked_sub(significant.len()).filter(|zeros| *zeros < 40)?;
     Some([significant, &"0".repeat(zeros)].concat())

@@ -61,6 +61,7 @@ struct Packer<'a> {
 impl<'a> Packer<'a> {
     /// Adds the token at `position`, which is `None` for an end. `data` follows its tag.
     fn add(&mut self, tag: u8, token: Option<Token<'a>>, data: &[u8], position: usize) {
+        // Keys and values alternate in a map. A `Some` is only the prefix of one of them.
         let is_key = match (self.open.last_mut(), token) {
             (_, Some(Token::Some)) => false,
             (Some(Some(is_key)), _) => std::mem::replace(is_key, !*is_key),
@@ -176,7 +177,7 @@ fn copy(input: &mut Reader<'_>, tag: u8, out: &mut Vec<u8>) -> Result<(), Fault>
     Ok(())
 }
 
-/// The tokens in `out` begin at `start`.
+/// Appends a text that follows in `input`, or that `out` has already: see `add_text`. The tokens in `out` begin at `start`.
 fn unpack_text(input: &mut Reader<'_>, start: usize, out: &mut Vec<u8>) -> Result<(), Fault> {
     let number = input.count()?;
     if number & 1 == 0 {

@@ -135,6 +135,7 @@ pub(super) fn verbatim<'a>(reader: &mut Reader<'a>) -> Option<&'a str> {
     }
 }
 
+/// Appends a length as a varint.
 pub(super) fn put_length(mut length: usize, out: &mut Vec<u8>) {
     while length >= 0x80 {
         out.push(length as u8 | 0x80);

@@ -58,6 +58,7 @@ pub(in crate::codec) struct NamedReader<'de> {
 }
 
 impl<'de> NamedReader<'de> {
+    /// Begins to read a value of `size` bytes, whose memory is limited by the `length` of its message.
     pub(super) fn new(
         input: &'de [u8],
         context: &'de DecodeContext,
@@ -79,6 +80,7 @@ impl<'de> NamedReader<'de> {
         Ok(Self { budget, ..Self::at(Reader::new(rest), dialect, context, size, None) })
     }
 
+    /// Creates a reader that stands at the first token of the value.
     fn at(
         reader: Reader<'de>,
         dialect: Dialect,
@@ -128,6 +130,7 @@ impl<'de> NamedReader<'de> {
         Ok(())
     }
 
+    /// Logs a part that the type reads without saying as what, unless it is inside another such part.
     fn note_untyped(&mut self, left: usize) {
         if let Some(log) = &mut self.log
             && self.untyped == 0
@@ -146,6 +149,7 @@ impl<'de> NamedReader<'de> {
     /// Notes that the type asks what comes next, and gets `token`.
     fn note_any(&mut self, left: usize, token: &Token<'de>, ty: Type) {
         self.note_untyped(left);
+        // serde may buffer such a part, and lose a field in it. A `serde_json::Value` keeps all that it reads.
         if (self.is_flattened || matches!(token, Token::List | Token::Tuple | Token::Map))
             && (ty.name != JSON_VALUE || !matches!(self.entered, JSON_VALUE | OPTIONAL_JSON_VALUE))
         {
@@ -153,6 +157,7 @@ impl<'de> NamedReader<'de> {
         }
     }
 
+    /// Reads the next token as what the type asks for, and charges the memory of a text or of bytes.
     fn token(&mut self, meaning: Meaning) -> Result<Token<'de>, Fault> {
         if let Some(byte) = self.byte.take() {
             return Ok(Token::U8(byte));
@@ -426,6 +431,7 @@ impl<'de> NamedReader<'de> {
         true
     }
 
+    /// Charges the memory of an element, a key or a value of a map, before it is read.
     #[inline]
     pub(in crate::codec) fn charge(&mut self, ty: Type) -> Result<(), Fault> {
         self.budget.charge(ty.size)?;
@@ -439,7 +445,7 @@ impl<'de> NamedReader<'de> {
         let mut after = self.reader;
         parts.value = NOWHERE;
         self.name_at = after.left();
-        // The usual name needs no check that it is UTF-8.
+        // The usual name is that of the type's own field at this position. It needs no check that it is UTF-8.
         let usual = if self.json.is_some() { None } else { parts.members.get(parts.position.wrapping_sub(1)) };
         self.name = usual.and_then(|name| Some((*name, after_text(after, name)?)));
         if self.name.is_some() && self.written.is_none() {
@@ -454,6 +460,7 @@ impl<'de> NamedReader<'de> {
         if self.name.is_some() || parts.members.contains(&name) {
             return Some(Name::Next);
         }
+        // The type does not know this name, but the writer's schema may have an alias of it that the type knows.
         let member = member.or_else(|| self.written?.member_of(parts.name, name))?;
         let known = member.name_among(|name| parts.members.contains(&name))?;
         self.reader = after;
@@ -629,6 +636,7 @@ impl<'de> Source<'de> for NamedReader<'de> {
     }
 
     fn variant(&mut self, parts: &mut Parts<'de>) -> Result<Name<'de>, Fault> {
+        // `open_enum` has stored there how many bytes were left where the enum began.
         let left = std::mem::take(&mut parts.position);
         Ok(self.member(parts).unwrap_or_else(|| {
             self.note_untyped(left);

@@ -44,6 +44,7 @@ type Tokens<'a> = &'a [u8];
 impl<'a> Search<'a, '_> {
     /// Passes over the next value that was sent. Returns `None` if the search is over.
     fn value(&mut self, read: Tokens<'a>, is_unchecked: bool, depth: u32) -> Option<()> {
+        // A value that is written again byte for byte has lost nothing.
         if let Some(rest) = self.sent.rest().strip_prefix(read) {
             self.sent = Reader::new(rest);
             return Some(());
@@ -67,6 +68,9 @@ impl<'a> Search<'a, '_> {
         }
     }
 
+    /// Compares the map that was sent with the entries that were `read`. Returns `None` if the search is over.
+    ///
+    /// A field is *lost* if it was sent and not read, and *absent* if it was read and not sent.
     fn entries(&mut self, mut read: Reader<'a>, is_unchecked: bool, depth: u32) -> Option<()> {
         let entries = std::iter::from_fn(|| take(&mut read).zip(take(&mut read)));
         let mut absent: HashMap<_, _> =
@@ -104,6 +108,7 @@ impl<'a> Search<'a, '_> {
         let surplus = self.surplus.get_or_insert_with(|| surplus(self.whole));
         let surplus = |key| Some((text(key)?, surplus.get(text(key)?).copied().unwrap_or(-1)));
         self.found = lost.iter().find_map(|(key, value)| {
+            // The lost name needs a negative surplus, and the absent one a positive surplus.
             let (lost, ..0) = surplus(key)? else { return None };
             let fitting = absent.iter().filter(|(.., default)| could_hold(default, value));
             fitting.filter_map(|(_, key, _)| surplus(key)).find(|(_, more)| *more > 0).map(|(other, _)| [lost, other])
@@ -111,11 +116,13 @@ impl<'a> Search<'a, '_> {
         if self.found.is_some() { None } else { Some(()) }
     }
 
+    /// Returns `true` if the type has buffered or passed over the value that comes next.
     fn is_unchecked(&self) -> bool {
         self.unchecked.binary_search_by(|left| self.sent.left().cmp(left)).is_ok()
     }
 }
 
+/// Returns, for each text in `read`, how much more often it occurs there than in `sent`.
 fn surplus<'a>([sent, read]: [Tokens<'a>; 2]) -> HashMap<&'a str, isize> {
     let texts = |value| {
         let mut value = take(&mut Reader::new(value)).unwrap_or_default();

@@ -106,6 +106,7 @@ impl Writer {
         Ok(())
     }
 
+    /// Writes an unsigned integer. An element of a list of bytes is that byte alone, without a tag.
     #[inline]
     fn unsigned(&mut self, tag: u8, value: u128) -> Written {
         if self.bytes_from.is_some() {
@@ -116,6 +117,7 @@ impl Writer {
         self.varint(if is_widened { tag::U64 } else { tag }, value)
     }
 
+    /// Writes a signed integer. In the dialect of JSON, it is a `u64` if it fits that, or else an `i64` if it fits that.
     fn signed(&mut self, mut tag: u8, value: i128) -> Written {
         if self.dialect == Dialect::Json {
             if let Ok(value) = u64::try_from(value) {
@@ -201,6 +203,7 @@ impl Writer {
         self.open(tag::LIST).map(drop)
     }
 
+    /// Ends a collection. The length of a list of bytes is known only now, so its header is appended and rotated to the front.
     fn close_collection(&mut self) -> Written {
         let Some(start) = self.bytes_from.take() else { return self.close() };
         let end = self.bytes.len();
@@ -235,13 +238,14 @@ impl Writer {
     /// Ends the content of an option, which begins at `start`.
     fn end_some(&mut self, start: usize) {
         self.leave();
+        // Only content that would be taken for `None` gets a tag before it. JSON has no such tag.
         let is_marked = matches!(self.dialect, Dialect::Readable | Dialect::Binary);
         if is_marked && matches!(self.bytes.get(start), Some(&(tag::UNIT | tag::NONE | tag::SOME))) {
             self.bytes.insert(start, tag::SOME);
         }
     }
 
-    /// Ends the key of a map, which begins at `start`.
+    /// Ends the key of a map, which begins at `start`. The dialect of JSON replaces a number or a bool with its text.
     fn end_key(&mut self, start: usize) -> Written {
         if self.dialect == Dialect::Json
             && let Ok(key) = Token::read(&mut Reader::new(self.bytes.get(start..).unwrap_or_default()))
@@ -293,6 +297,7 @@ impl ser::Serializer for &mut Writer {
 
     fn serialize_f32(self, value: f32) -> Written {
         if self.dialect == Dialect::Json {
+            // Goes through the text, as JSON does. A cast would turn 0.1 into 0.10000000149.
             return self.serialize_f64(value.to_string().parse().unwrap_or(value.into()));
         }
         self.put(tag::F32)?;

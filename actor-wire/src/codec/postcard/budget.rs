@@ -107,6 +107,7 @@ impl<'a> Budget<'a> {
         Ok(Outer { depth_left, inline_left })
     }
 
+    /// Checks a level beyond the shallow ones. The first such level notes the position of the stack, and later ones measure it.
     #[cold]
     #[inline(never)]
     fn enter_deep(&mut self) -> Result<(), Fault> {

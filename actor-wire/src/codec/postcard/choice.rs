@@ -49,6 +49,7 @@ pub(super) fn choose(
     }
     Trial::run(|| {
         let check = Verifier::new(value, ty);
+        // Compact bytes that begin with the mark would be taken for a value with names.
         let is_candidate = failure.is_none() && !wants_names && !written.starts_with(&MARK);
         if is_candidate && (was_planned || fits_completed_plan(value, ty, plan)) && !check.has_scope() {
             out.put_slice(&written);
@@ -60,6 +61,7 @@ pub(super) fn choose(
             out.put_slice(&written);
             return Ok(());
         }
+        // The outer result is that of a panic. The inner one has the value with names, or `None` if it takes no bytes.
         let named = catch_panic(|| {
             // The reader would take the mark for the beginning of the next value.
             if !wants_names && Plan::takes_no_bytes(ty) {
@@ -84,6 +86,7 @@ pub(super) fn choose(
                 put_named(named, substitute, out);
             }
             (_, Some(error)) => return Err(error),
+            // No dialect with names carries the value, but its compact bytes do.
             _ if comes_back => out.put_slice(&written),
             // A panic says nothing about the encoding. The receiver reports it.
             (Err(_), _) if matches!(compact, Some(Err(_))) => out.put_slice(&written),
@@ -129,6 +132,7 @@ fn put_named(named: Named, compact: Option<Bytes>, out: &mut EncodeBuffer) {
     put(Encodings { named, with_byte_lists, compact, streams: Trial::choose_names() }, out);
 }
 
+/// Appends the encoding that the reader of `out` needs, and the shortest one if the message grows too long.
 fn put(encodings: Encodings, out: &mut EncodeBuffer) {
     let length = encodings.with_byte_lists.as_ref().unwrap_or(&encodings.named).len();
     let is_too_long = out.len().saturating_add(length) > PLAIN_LENGTH_MAX;

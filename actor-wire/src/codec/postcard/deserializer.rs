@@ -55,6 +55,7 @@ pub(super) fn fill(
     Ok(())
 }
 
+/// Advances `input` past what was read, so that only its last `length` bytes remain.
 #[inline]
 pub(in crate::codec) fn keep_last(input: &mut Bytes, length: usize) {
     input.advance(input.len().saturating_sub(length));
@@ -392,6 +393,7 @@ impl<'a, 'de> ElementAccess<'a, 'de> {
         };
         let before = self.deserializer.reader.left();
         let value = seed.deserialize(&mut *self.deserializer)?;
+        // More elements are announced than bytes are left. One that takes a byte proves that number wrong.
         if self.deserializer.reader.left() == before {
             self.deserializer.budget.count_empty().map(|()| value)
         } else {
@@ -417,6 +419,7 @@ impl<'a, 'de> ElementAccess<'a, 'de> {
         self.read(seed).map(Some)
     }
 
+    /// Returns the size hint, by which a collection preallocates. A peer chooses the count, so the budget limits it.
     #[inline]
     fn preallocated(&self) -> usize {
         if self.beyond.is_some() { 0 } else { self.left.min(self.deserializer.budget.preallocated_max()) }

@@ -143,6 +143,7 @@ impl Postcard {
             let stops_at_mark = !is_plain;
             deserialize_many(input, count, context.limits(), context.memory(), values, stops_at_mark)?;
         }
+        // The fast path stops at the first value with names. The rest is decoded one by one.
         for _ in values.len().saturating_sub(before)..count {
             values.push(Self::decode(input, context)?);
         }
@@ -233,13 +234,15 @@ impl<T: Serialize + DeserializeOwned + 'static> ValueEncoder<T> {
         let ty = UserType::of::<T>();
         let start = out.position();
         match value.serialize(Serializer::new(out, self.0)) {
+            // A plain type always reads what it writes, so it needs no check.
             Ok(_) if top_level::plain(ty.id).is_some() => Ok(()),
             written => conclude(value, ty, written, self.0, out, start),
         }
     }
 }
 
-/// Keeps the code for byte strings and lists of numbers out of most types.
+/// Returns `true` if `T` has the layout of `Bytes` or of a `Vec`. As a constant, that keeps the code for byte strings and
+/// lists of numbers out of most types.
 const fn may_be_byte_string<T>() -> bool {
     align_of::<T>() == align_of::<Bytes>()
         && (size_of::<T>() == size_of::<Bytes>() || size_of::<T>() == size_of::<Vec<u8>>())
@@ -274,6 +277,7 @@ fn conclude(
     }
 }
 
+/// Returns `true` if a value with names comes next. The first byte alone rules that out for most values.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn is_marked(input: &[u8]) -> bool {
     matches!(input, [first, ..] if *first == MARK[0]) && input.starts_with(&MARK)

@@ -22,7 +22,7 @@ trait Number: Sized {
     /// The fewest bytes that one takes.
     const LENGTH_MIN: usize;
     fn put_all(numbers: &[Self], out: &mut Vec<u8>);
-    /// `reader` has at least the fewest bytes for them.
+    /// Takes `count` numbers. The caller has checked that `reader` has at least `LENGTH_MIN` bytes for each.
     fn take_all(reader: &mut Reader<'_>, count: usize) -> Result<Vec<Self>, Fault>;
 }
 
@@ -128,6 +128,7 @@ macro_rules! lists {
 
 lists!(f32 f64 u32 u64 i32 i64);
 
+/// Takes a list of numbers. Its announced length is checked against the input and the budget before it is allocated.
 #[inline(never)]
 fn take<N: Number>(input: &mut Bytes, context: &DecodeContext) -> Result<Vec<N>, CodecError> {
     let mut reader = Reader::new(input);

@@ -92,7 +92,7 @@ struct TypePlan {
 static PLANS: Mutex<BTreeMap<TypeId, &'static TypePlan>> = Mutex::new(BTreeMap::new());
 
 thread_local! {
-    /// Some of them, so that most values need no lock.
+    /// The plans that this thread has used recently, so that most values need no lock.
     static RECENT: [Cell<Option<(TypeId, &'static TypePlan)>>; 64] = const { [const { Cell::new(None) }; 64] };
 }
 
@@ -109,6 +109,7 @@ impl Plan {
         }
     }
 
+    /// Returns the plan of a type, which is made at its first use.
     #[inline(never)]
     pub(super) fn of(ty: UserType) -> &'static Self {
         match recent(ty.id) {
@@ -166,6 +167,7 @@ impl Plan {
 /// Returns the place of a type among the recent ones, which is a constant to the compiler.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn slot(id: TypeId) -> usize {
+    // A `TypeId` shows its bits only to a hasher.
     struct Bits(u64);
     impl std::hash::Hasher for Bits {
         #[cfg_attr(not(debug_assertions), inline(always))]
@@ -184,6 +186,9 @@ fn slot(id: TypeId) -> usize {
     bits.0 as usize % 64
 }
 
+/// Returns the plan from the cache of the thread or of the process, or else traces the type to make one.
+///
+/// A plan that was made without a system is replaced once `with_system` provides one.
 #[cold]
 fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan {
     let id = ty.id;
@@ -239,6 +244,7 @@ pub(super) fn sign(signature: u64, name: u64, kind: Kind) -> u64 {
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(in crate::codec) fn hash(name: &str) -> u64 {
     let name = name.as_bytes();
+    // The branches infer chunks of 16, 8 and 4 bytes: the longest that the name has.
     let [first, last] = if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
         let fold = |bits: u128| sign(bits as u64, (bits >> 64) as u64, 0);
         [fold(u128::from_le_bytes(*first)), fold(u128::from_le_bytes(*last))]
@@ -263,6 +269,7 @@ struct Builder<'a> {
 type PlannedParts = (&'static [Plan], &'static [u64]);
 
 impl Builder<'_> {
+    /// Returns the plan of a node of the schema. Its parts are made once for each depth, and are never freed.
     fn plan(&mut self, node: u32, depth: u32) -> Plan {
         let shape = self.schema.shape(node);
         let inside = depth.saturating_add(1);

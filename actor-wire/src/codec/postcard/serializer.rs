@@ -30,7 +30,7 @@ pub(super) fn is_as_planned(written: &WrittenKind, plan: &Plan, out: &EncodeBuff
     matches!(written, Ok(kind) if *kind == plan.kind) && (out.doubted_at == 0 || out.doubts_only_scopes)
 }
 
-/// Notes that the value is not written as expected.
+/// Notes that the value is not written as its plan expects, so that `choice.rs` checks it when it is complete.
 #[cold]
 #[inline(never)]
 fn doubt(out: &mut EncodeBuffer) {
@@ -51,12 +51,14 @@ fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// Checks a variant's name by its hash, after the comparison of addresses in `was_named` has failed.
 #[cold]
 #[inline(never)]
 fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static str) -> Result<(), Refusal> {
     if variant.is_named(name) { Ok(()) } else { doubt_parts(out) }
 }
 
+/// Checks fields whose signature is not the remembered one. Those of a socket address are doubted only for their scope.
 #[cold]
 #[inline(never)]
 fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) {
@@ -109,6 +111,7 @@ impl<'a> Serializer<'a> {
         Ok(Self { out: self.out, plan })
     }
 
+    /// Writes a unit variant that the fast path of `serialize_unit_variant` does not cover.
     #[cold]
     #[inline(never)]
     fn any_unit_variant(self, number: u32, name: &'static str) -> WrittenKind {
@@ -122,6 +125,7 @@ impl<'a> Serializer<'a> {
         self.end_content(written, whole)
     }
 
+    /// Checks that the content was `written` as the kind that its plan expects. Not generic, so it is compiled once.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn end_content(self, written: WrittenKind, whole: Kind) -> WrittenKind {
         if written? != self.plan.kind {
@@ -130,6 +134,7 @@ impl<'a> Serializer<'a> {
         Ok(whole)
     }
 
+    /// Begins a struct or a tuple. Its `signature` starts with which of the two it is. `kind` is that of the whole value.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn fields(self, signature: Kind, kind: Kind) -> FieldWriter<'a> {
         FieldWriter { out: self.out, plan: self.plan, position: 0, signature: signature.into(), kind }
@@ -145,6 +150,7 @@ impl<'a> Serializer<'a> {
         Ok(list)
     }
 
+    /// Begins a list or a map. The format needs the length first, so a value without a known one is doubted.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn elements(self, length: Option<usize>) -> Result<ElementWriter<'a>, Refusal> {
         let values = self.plan.part(1);
@@ -392,6 +398,7 @@ fields! {
 /// The elements of a list, or the keys and values of a map.
 pub(in crate::codec) struct ElementWriter<'a> {
     out: &'a mut EncodeBuffer,
+    /// The plan of the elements or keys, and that of the values of a map.
     plans: [&'static Plan; 2],
     /// All kinds that were written.
     kinds: [Kind; 2],

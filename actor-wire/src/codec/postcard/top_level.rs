@@ -56,6 +56,7 @@ pub(super) fn is_byte_string(id: TypeId) -> bool {
     id == TypeId::of::<Bytes>() || id == TypeId::of::<Vec<u8>>()
 }
 
+/// Takes a byte string. It shares the memory of the message if it is long, or is the end of a message with no other owner.
 fn take_byte_string(input: &mut Bytes, memory: Option<&dyn DecodeMemory>) -> Result<Bytes, CodecError> {
     let mut reader = Reader::new(input);
     let found = reader.byte_string();

@@ -77,6 +77,7 @@ impl<'a> Verifier<'a> {
         if count > 0 && count > count_scopes(binary) { Some(count) } else { None }
     }
 
+    /// Checks that the type reads exactly the compact bytes that were `written`, and gets an equal value from them.
     pub(super) fn compact(&self, written: &[u8]) -> Result<(), String> {
         let mut input = Bytes::from([written, &PADDING].concat());
         self.with_copy(&mut |copy| {
@@ -125,6 +126,7 @@ impl<'a> Verifier<'a> {
         if log.lacks_field { Some(Named::of(*dialect, form, bytes, &log)) } else { None }
     }
 
+    /// Returns the value in this dialect, if it comes back from that unchanged.
     fn in_dialect(&self, dialect: Dialect) -> Result<Named, Loss> {
         let made;
         let form = match self.forms.iter().find(|(known, _)| *known == dialect) {
@@ -205,6 +207,7 @@ impl<'a> Verifier<'a> {
     /// A value that is written differently each time, with a nonce for example, cannot be compared. It passes if it
     /// `has_names`.
     fn compare(&self, copy: &dyn Slot, has_names: bool) -> Result<(), String> {
+        // Becomes `Ok` once a form was compared. Until then, it holds the error of the first form that cannot be written.
         let mut result = Err(None);
         for (dialect, sent) in &self.forms {
             let sent = match sent {
@@ -259,6 +262,7 @@ fn count_scopes(form: &Writer) -> usize {
     if form.bytes.contains(&b'%') { form.bytes.split(|byte| *byte == b'%').skip(1).filter(is_scope).count() } else { 0 }
 }
 
+/// Puts the mark and the dialect before the tokens of a value.
 fn marked(dialect: Dialect, value: &[u8]) -> Bytes {
     [&MARK[..], &[dialect as u8], value].concat().into()
 }

@@ -66,6 +66,7 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
         let why = "it has a struct whose `Deserialize` has no `visit_map`, so it must be the same in both versions";
         return Err(Mismatch::new(path, why));
     }
+    // The nodes hide the names of variants with aliases. The notes have them, and they are used if both sides know all.
     let revealed = if have_notes { writer.with_variants_named().zip(reader.with_variants_named()) } else { None };
     let (writer, reader) = revealed.as_ref().map_or((writer, reader), |(writer, reader)| (writer, reader));
     let mut comparison = Comparison {
@@ -155,6 +156,7 @@ impl Part {
 }
 
 impl Comparison<'_> {
+    /// Compares a node of the writer with one of the reader. Each pair is compared once, so recursive types come to an end.
     fn compare(&mut self, writer: u32, reader: u32, path: &str) -> Result<(), Mismatch> {
         if !self.compared.insert((writer, reader)) {
             return Ok(());
@@ -192,6 +194,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
+    /// Counts work, and fails once the comparison has taken too much of it, or is too deep.
     fn work(&mut self, work: usize, path: &str) -> Result<(), Mismatch> {
         self.work = self.work.saturating_add(work);
         if self.work > WORK_MAX || self.depth > DEPTH_MAX {
@@ -200,6 +203,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
+    /// Decides whether the writer's shape can be read as the reader's, and notes what the reader has to bridge.
     fn compare_shapes(&mut self, at_writer: u32, at_reader: u32, path: &str) -> Result<(), Mismatch> {
         let writer = self.writer.shape(at_writer);
         let reader = self.reader.shape(at_reader);
@@ -300,6 +304,7 @@ impl Comparison<'_> {
 
     /// Returns `true` if two nodes, of which one has an unknown structure, may be versions of one type. Reading will tell.
     fn may_be_the_same(&self, at_writer: u32, at_reader: u32) -> bool {
+        // `name` is that of the opaque type at `at` in `schema`. `other` is the shape that the other version has there.
         let is_like = |schema: &Schema, at: u32, name: &str, other: &Shape| match other {
             // That is the error of a method that has none.
             Shape::Opaque(other) => name != "Never" && **other != *"Never",
@@ -343,6 +348,7 @@ impl Comparison<'_> {
         path: &str,
     ) -> Result<(), Mismatch> {
         self.work(theirs.len().saturating_mul(ours.len()), path)?;
+        // The compact encoding goes by position, so each member must also have kept its place.
         let is_same = |(theirs, ours): (&Member, &Member)| theirs.names.iter().any(|name| ours.has_name(name));
         let has_changed = theirs.len() != ours.len() || !theirs.iter().zip(ours).all(is_same);
         let has_unknown =

@@ -75,6 +75,7 @@ impl<T> Serialize for Follows<T> {
 
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Follows<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        /// The deserializer chooses one of this visitor's methods, depending on where the value comes from.
         struct Ways<T>(PhantomData<T>);
 
         impl<'de, T: DeserializeOwned> Visitor<'de> for Ways<T> {

@@ -44,7 +44,7 @@ struct Known {
 }
 
 thread_local! {
-    /// Some of them, so that most calls need no lock.
+    /// The addresses and structures that this thread has used recently, so that most calls need no lock.
     static RECENT: [Cell<(usize, u64)>; 64] = const { [const { Cell::new((0, 0)) }; 64] };
 }
 
@@ -97,6 +97,7 @@ impl MethodTypes {
         self.find_out(context).has_flat_arguments
     }
 
+    /// Returns what is known of the method, and traces its types the first time. The lock is not held while user code runs.
     fn find_out(self, context: &DecodeContext) -> Known {
         let address = self.describe as usize;
         let structures = || lock(&STRUCTURES);
@@ -266,6 +267,7 @@ impl MethodSchema {
         parameters.map(|(index, (name, ours))| self.parameter(index, name, ours, caller)).collect()
     }
 
+    /// Compares the parameter at `index` with the caller's. Returns how the caller writes it, or `None` if that is as here.
     fn parameter(
         &self,
         index: usize,
@@ -328,6 +330,7 @@ impl MethodSchema {
     }
 }
 
+/// Returns the schema by which the peer's value is read, or `None` if both versions write it alike.
 fn written(theirs: &Schema, ours: &Schema, path: &str, rules: Rules) -> Result<Option<Arc<Schema>>, Mismatch> {
     Ok(compare(theirs, ours, path, rules)?.map(Arc::new))
 }

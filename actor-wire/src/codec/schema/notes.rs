@@ -36,6 +36,7 @@ impl Note {
         }
     }
 
+    /// Returns the kind of the note and its content, which travel as the names of a field.
     fn to_words(&self) -> Vec<Box<str>> {
         match self {
             Self::Named => vec!["n".into()],
@@ -94,6 +95,7 @@ impl Schema {
         self.notes_of(node).any(|note| matches!(note, Note::Shortest(shortest) if *shortest <= length))
     }
 
+    /// Returns the hash in the note `Outline`, if the value has a struct that reads no names.
     pub(super) fn outline(&self) -> Option<u64> {
         self.notes_of(0).find_map(|note| if let Note::Outline(hash) = note { Some(*hash) } else { None })
     }
@@ -107,6 +109,7 @@ impl Schema {
                 for field in fields.iter_mut().filter(|field| field.has_name(name)) {
                     field.node = unknown;
                 }
+                // Appends the node `unknown`, only once for all such enums.
                 schema.nodes.resize(self.nodes.len() + 1, Shape::opaque("content"));
             }
         }

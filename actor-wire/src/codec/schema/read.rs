@@ -45,6 +45,7 @@ impl Schema {
     }
 }
 
+/// The `Source` for the compact encoding of another version. The numbers of places are the nodes of the writer's schema.
 struct Reading<'de> {
     /// Without nodes for a parameter that was not sent.
     schema: &'de Schema,
@@ -303,6 +304,7 @@ impl<'de> Source<'de> for Reading<'de> {
     }
 
     fn value(&mut self, parts: &mut Parts<'de>, ty: Type) -> Result<Entered, Fault> {
+        // The first value of a map shows how large its values are, so all of them are charged then.
         if matches!(parts.want, Want::Map) && !std::mem::replace(&mut parts.is_in_value, true) {
             self.input.budget.charge_elements(parts.length, ty.size.max(1))?;
         }

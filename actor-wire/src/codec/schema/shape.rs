@@ -26,6 +26,7 @@ pub struct Schema {
     /// Known only in the process that has the type.
     #[serde(skip)]
     pub(super) quirks: Vec<(u32, Quirk)>,
+    /// The pieces of JSON that `Serialize` has written for made-up values.
     #[serde(skip)]
     pub(super) samples: Vec<Vec<u8>>,
     /// `None` if the schema is from a release before 0.1.2, or from another codec.

@@ -95,7 +95,7 @@ pub async fn unconstrained<F: Future>(future: F) -> F::Output {
     .await
 }
 
-/// Begins a slice if none has begun.
+/// Returns `true` until the current slice is over. Begins a slice if none has begun.
 fn has_time_left() -> bool {
     if let Some(began) = BEGAN.get() {
         return began.elapsed() < SLICE;
@@ -105,10 +105,12 @@ fn has_time_left() -> bool {
     true
 }
 
+/// Returns a key for the task of a waker, which implements neither `Eq` nor `Hash`.
 fn identity(task: &Waker) -> (usize, usize) {
     (task.data().addr(), ptr::from_ref(task.vtable()).addr())
 }
 
+/// Queues a task that has yielded, unless it is queued already. The first one in the queue schedules `go_on`.
 fn defer(task: &Waker) {
     YIELDED.with_borrow_mut(|yielded| {
         if yielded.order.is_empty() {

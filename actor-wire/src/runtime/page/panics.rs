@@ -58,7 +58,9 @@ pub fn after_panic(step: Box<dyn FnOnce()>) -> Arc<()> {
     wanted
 }
 
-/// Must be called between tasks.
+/// Checks whether a callback has ended in a panic, and then wakes the watches and schedules the steps of `after_panic`.
+///
+/// Must be called between tasks: a task that is still the current one then has not returned from its poll.
 pub(super) fn notice_panic() {
     if (thread::panicking() || try_id().is_some()) && !HAS_PANICKED.replace(true) {
         // A new task also restarts the queue of tasks, which the panic may have left.

@@ -71,6 +71,7 @@ pub fn spawn<T: 'static>(task: impl Future<Output = T> + 'static) -> JoinHandle<
     JoinHandle { output, task: run(Box::pin(async move { drop(done.send(task.await)) })) }
 }
 
+/// Spawns a boxed task on the event loop. Each poll first checks for a panic, an abort and the end of the time slice.
 fn run(mut task: Pin<Box<dyn Future<Output = ()>>>) -> AbortHandle {
     let handle = AbortHandle(Arc::default());
     let own = handle.clone();

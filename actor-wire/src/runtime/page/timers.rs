@@ -33,6 +33,7 @@ struct Timers {
 }
 
 impl Timers {
+    /// Sets the browser's timer for the earliest deadline, unless it fires by then anyway.
     fn arm(&mut self) {
         let Some((&(first, _), _)) = self.waiting.first_key_value() else { return };
         if self.armed.as_ref().is_some_and(|(at, _)| *at <= first) {
@@ -46,6 +47,7 @@ impl Timers {
     }
 }
 
+/// Wakes the sleeps that are due, and sets the browser's timer for the rest.
 fn fire() {
     notice_panic();
     let due = TIMERS.with_borrow_mut(|timers| {

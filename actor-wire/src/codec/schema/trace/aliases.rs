@@ -16,10 +16,12 @@ pub(super) struct Aliases {
 }
 
 impl Aliases {
+    /// Notes the variant that the enum has made of this position.
     pub(super) fn chosen(&mut self, position: usize, variant: u64) {
         self.by_position.insert(position, variant);
     }
 
+    /// Notes the variant that the enum has made of the next of its names. They are tried in order.
     pub(super) fn tried(&mut self, variant: u64) {
         self.by_name.push(variant);
     }

@@ -10,8 +10,10 @@ use crate::codec::{
     source::{Entered, Following, Form, Name, Parts, Source, Type, Want},
 };
 
+/// A longer tuple or array is not traced: its structure stays unknown.
 const LENGTH_MAX: usize = 1024;
 
+// The values that are tried in turn, until a type accepts one. The texts and bytes have the forms that common types parse.
 const NUMBERS: [u8; 5] = [1, 0, 2, 10, 100];
 const CHARACTERS: [&str; 4] = ["a", "A", "0", " "];
 #[rustfmt::skip]
@@ -237,6 +239,7 @@ impl Tracer {
         Ok(if is_map { Token::Map } else { Token::List })
     }
 
+    /// Begins a tuple. Once its structure is known, it may be given with fewer fields, to see whether the last have defaults.
     fn tuple(&mut self, parts: &mut Parts<'_>) -> Result<Token<'static>, Fault> {
         let at = parts.at;
         let length = parts.length;
@@ -247,6 +250,7 @@ impl Tracer {
             tracer.at(at).may_be_shorter = parts.want == Want::TupleStruct && length > 1;
             Shape::Tuple((0..length).map(|_| tracer.node()).collect())
         });
+        // A run tries only one omission, so that a failure has one cause.
         let is_free = self.finds_notes && self.omitted.is_none() && !self.is_cut;
         if is_free && self.at(at).may_be_shorter && self.is_complete(&shape) {
             parts.form = Form::Cut;
@@ -292,6 +296,7 @@ impl Tracer {
         node
     }
 
+    /// Returns the name of the next field to give to a struct. While one is omitted, only fields that were read before are given.
     fn next_field(&mut self, parts: &mut Parts<'_>) -> Option<&'static str> {
         let at = parts.at;
         let node = &self.nodes[parts.at as usize];
@@ -318,6 +323,7 @@ impl Tracer {
     fn choose_variant(&mut self, of: &Parts<'_>) -> Result<(Name<'static>, u32), Fault> {
         let node = self.type_at(of.at, of.ty.name, of.name, of.members.len());
         let shape = self.shape(node, |tracer| Shape::Enum(of.name.into(), tracer.members(of.members)));
+        // An enum gets an unknown name once, which shows whether it has `#[serde(other)]`.
         if self.with_defaults && !self.is_json && self.omitted.is_none() && self.at(node).stranger.is_none() {
             let content = self.node();
             self.at(node).stranger = Some(content);
@@ -379,6 +385,7 @@ impl Tracer {
         Fault::NotSelfDescribing
     }
 
+    /// Marks a type or a variant as being read, until the current place is left. A recursive type is recognized by that.
     fn keep_open(&mut self, node: u32) {
         self.at(node).open += 1;
         self.open.push(node);

@@ -31,6 +31,7 @@ use crate::{
 
 /// The place of the whole value.
 const ROOT: u32 = 0;
+/// The limits of a trace: the values that are read, the places that are entered in all of them, and their nesting.
 const RUNS_MAX: usize = 4000;
 const STEPS_MAX: u32 = 200_000;
 const DEPTH_MAX: usize = 64;
@@ -91,10 +92,12 @@ fn names(shape: &Shape) -> impl Iterator<Item = &str> {
 
 /// Returns a hash of the structure of a type with structs that read no names, which are given lists to see their fields.
 fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
+    // Most types have no such struct.
     first.nameless().next()?;
     let mut next = Tracer::new(WITHOUT_DEFAULTS, ty);
     let mut as_lists = Vec::new();
     let mut schema = next.run(ty).0;
+    // The fields of such a struct may show further ones, so this repeats until no new one appears.
     while next.nameless().any(|ty| !as_lists.contains(&ty)) {
         as_lists.extend(next.nameless());
         next = Tracer { as_lists: as_lists.clone(), ..Tracer::new(WITHOUT_DEFAULTS, ty) };
@@ -107,6 +110,7 @@ fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
     Some(hash_bytes(&encoded))
 }
 
+/// What is known of a type so far. A *run* reads one made-up value, for which the tracer is the `Source` (`made_up.rs`).
 #[derive(Default)]
 struct Tracer {
     nodes: Vec<Node>,
@@ -182,11 +186,13 @@ struct Node {
     aliases: Aliases,
 }
 
+/// A place that is being read, and the length of `Tracer::open` when it was entered.
 struct Step {
     at: u32,
     open: usize,
 }
 
+/// What a type was given last: a made-up value at a place, or the field or variant at a position of a node.
 #[derive(Default, Clone, Copy)]
 enum Given {
     #[default]
@@ -251,6 +257,7 @@ impl Tracer {
         true
     }
 
+    /// Learns with a fresh limit of steps, and also at the places that were given up.
     fn learn_again(&mut self, ty: UserType) -> bool {
         self.steps = 0;
         for node in &mut self.nodes {
@@ -264,6 +271,7 @@ impl Tracer {
         self.with_defaults && !self.is_json
     }
 
+    /// Keeps what `Serialize` writes for a made-up value. That shows its JSON, and which name of a variant is no alias.
     fn sample(&mut self, value: &dyn Slot) {
         if self.is_json || self.finds_aliases {
             let mut writer = Writer::new(Dialect::Gateway);
@@ -315,6 +323,7 @@ impl Tracer {
         !whole.ty.is_empty() && self.nodes[field.node as usize].ty == whole.ty
     }
 
+    /// Makes the contents of adjacently tagged enums unknown, because their nodes show only one variant.
     fn forget_tagged_contents(&mut self) {
         for at in 0..self.nodes.len() {
             let ty = self.nodes[at].ty;
@@ -356,6 +365,7 @@ impl Tracer {
         self.mark(self.with_defaults);
     }
 
+    /// Sets `is_wanted` on each node with more to learn, and repeats until that has spread to all nodes around them.
     fn mark(&mut self, with_defaults: bool) {
         let mut has_changed = true;
         while has_changed {
@@ -369,6 +379,7 @@ impl Tracer {
         }
     }
 
+    /// Returns `true` if another run could show more of this node, or of one of its parts.
     fn wants(&self, node: &Node, with_defaults: bool) -> bool {
         let is_wanted = |part: u32| self.nodes[part as usize].is_wanted;
         let is_untried = |field: &Member| with_defaults && field.default == HasDefault::Unknown;
@@ -385,7 +396,7 @@ impl Tracer {
             }
     }
 
-    /// After a run in vain, gives up the innermost place that failed, or a variant. Returns `false` if there is none left.
+    /// After a run that learned nothing, gives up the innermost failed place, or a variant. Returns `false` if there is none left.
     fn give_up(&mut self) -> bool {
         // A field that cannot be made up fails each run, and must not end the search for defaults in the others.
         let first = if self.tries_defaults() { &self.chosen[..] } else { &[] };
@@ -407,6 +418,7 @@ impl Tracer {
         }
         let Err(fault) = result else { return };
         match (self.given, fault) {
+            // The next run gives this place the next made-up value.
             (Given::Value(at), _) => {
                 let node = self.at(at);
                 if node.refused < candidates(node.shape.as_ref()) {
@@ -415,12 +427,14 @@ impl Tracer {
                 }
             }
             (Given::Field(at, alias), Fault::DuplicateField(name)) => self.merge(at, alias, name),
+            // The enum has refused this position, so it has only the variants before it.
             (Given::Variant(at, count), _) if !self.is_json => self.hide_aliases(at, count),
             _ => {}
         }
     }
 
-    /// serde lists the aliases of a field among the fields, next to its name.
+    /// Merges the field at `alias` into the field `name`, which the type has reported as a duplicate. serde lists the aliases
+    /// of a field among the fields, next to its name.
     fn merge(&mut self, at: u32, alias: usize, name: &'static str) {
         self.at(at).own_names.push(name);
         if let Some(Shape::Struct(_, fields)) = &mut self.at(at).shape {
@@ -448,6 +462,7 @@ impl Tracer {
         }
     }
 
+    /// Adds a node of which nothing is known yet, and returns its number.
     fn node(&mut self) -> u32 {
         self.nodes.push(Node { is_wanted: true, is_incomplete: true, ..Node::default() });
         self.nodes.len() as u32 - 1
@@ -457,6 +472,7 @@ impl Tracer {
         &mut self.nodes[node as usize]
     }
 
+    /// Returns the node of the named type at this place, or the place itself if it has none.
     fn named(&self, at: u32) -> u32 {
         self.nodes[at as usize].named.unwrap_or(at)
     }
@@ -470,6 +486,7 @@ impl Tracer {
         position
     }
 
+    /// Copies a node with its parts and its quirks. `known` has the nodes that were copied before, which ends recursion.
     fn copy_named(&self, node: u32, known: &mut HashMap<u32, u32>, schema: &mut Schema) -> u32 {
         if let Some(copy) = known.get(&node) {
             return *copy;

@@ -30,6 +30,7 @@ pub(in crate::codec::schema) fn quiet(ty: &'static str) -> OnDrop<impl FnMut()> 
 /// Wraps the current hook, unless that is the wrapper. The program may have set another one since the last time.
 fn wrap() {
     let mut wrapper = lock(&WRAPPER);
+    // A new hook may have the address of a wrapper that was freed. So each wrapper owns an `Arc`, which shows that it lives.
     let mut hook = panic::take_hook();
     if ptr::from_ref(&*hook).addr() != wrapper.0 || wrapper.1.strong_count() == 0 {
         let inner = hook;
@@ -39,6 +40,7 @@ fn wrap() {
             let _alive = &alive;
             match TRACED.get() {
                 None => inner(info),
+                // The tracer catches this panic. Without unwinding it cannot, and the process aborts.
                 Some(_) if cfg!(panic = "unwind") => {}
                 Some(ty) => {
                     explain(ty);
