@@ -51,7 +51,8 @@ impl Lineage {
     pub(super) fn remove_lines(&mut self, count: u64) {
         self.first += count;
         // The run of the last removed line stays, because the cursor before the first line has its mark.
-        self.runs.drain(..self.runs_before(self.first).saturating_sub(1));
+        let unneeded = self.runs_before(self.first).saturating_sub(1);
+        self.runs.drain(..unneeded);
     }
 
     /// Returns the cursor behind this many lines.

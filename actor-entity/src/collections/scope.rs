@@ -111,8 +111,9 @@ pub(crate) fn loading<A>(
     let (state, mut notes) = read?;
     if let Some(Scope { mut known, has_plain, .. }) = scope {
         let may_lose = !known.unread.is_empty() || (has_plain && notes.unknown_field().is_some());
-        known.record = may_lose.then(|| record.clone());
-        notes.tables = (may_lose || !known.numbers.is_empty()).then(|| Box::new(known));
+        known.record = if may_lose { Some(record.clone()) } else { None };
+        let is_needed = may_lose || !known.numbers.is_empty();
+        notes.tables = if is_needed { Some(Box::new(known)) } else { None };
     }
     Ok((state, notes))
 }
@@ -152,7 +153,7 @@ pub(crate) fn saving(
         known.unread.retain(|(number, _), _| is_kept(number));
     }
     known.numbers.clone_from(&numbers);
-    known.record = (!known.unread.is_empty()).then(|| bytes.clone());
+    known.record = if known.unread.is_empty() { None } else { Some(bytes.clone()) };
     notes.tables = Some(Box::new(known));
     Ok((bytes, Some(TableChanges { numbers, edits })))
 }

@@ -153,7 +153,8 @@ impl<S: ActorSystem> Committer<S> {
             self.alarm.note_used();
         }
         let edits: usize = changes.iter().map(|(_, edits)| edits.len()).sum();
-        let limits = u32::try_from(edits.saturating_add(removed) / EDITS_PER_LIMIT + 1).unwrap_or(u32::MAX);
+        let entries_touched = edits.saturating_add(removed);
+        let limits = u32::try_from(entries_touched / EDITS_PER_LIMIT + 1).unwrap_or(u32::MAX);
         let written = self.request_within(self.timeout.saturating_mul(limits), |store| match store.entries() {
             _ if edits == 0 => store.save(changes.into_iter().map(|(change, _)| change).collect()),
             Some(store) => store.save_with(changes),

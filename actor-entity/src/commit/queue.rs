@@ -107,8 +107,9 @@ impl<S: ActorSystem> Postponed<S> {
         let now = Instant::now();
         let mut given_up = Vec::new();
         for mut row in rows {
-            // The time that the row will have waited by its next attempt.
-            if now + LOCKED_PAUSE - *row.locked_since.get_or_insert(now) < patience {
+            let locked_since = *row.locked_since.get_or_insert(now);
+            let waited_by_next_attempt = now + LOCKED_PAUSE - locked_since;
+            if waited_by_next_attempt < patience {
                 self.due.get_or_insert(now + LOCKED_PAUSE);
                 given_up.extend(self.rows.insert(row.change.id.clone(), row));
             } else {
@@ -120,8 +121,14 @@ impl<S: ActorSystem> Postponed<S> {
 
     /// Returns the changes and the requests that were held back for them, if it is time for another attempt.
     pub(super) fn take_due(&mut self) -> Option<(Vec<Saving<S>>, Queue<S>)> {
-        self.due.take_if(|due| *due <= Instant::now())?;
-        Some((self.rows.drain().map(|(_, row)| row).collect(), mem::replace(&mut self.held, Queue::new())))
+        let due = self.due?;
+        if due > Instant::now() {
+            return None;
+        }
+        self.due = None;
+        let rows = self.rows.drain().map(|(_, row)| row).collect();
+        let held = mem::replace(&mut self.held, Queue::new());
+        Some((rows, held))
     }
 
     /// Holds back the activations that have a postponed change.

@@ -75,8 +75,8 @@ impl<S: ActorSystem> Committer<S> {
                     for (row, version) in rows.iter().zip(versions) {
                         row.activation.set_version(version);
                     }
-                    let first = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
-                    fenced = fenced.or(first.map(|(row, _)| row.activation.clone()));
+                    let first_fenced = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
+                    fenced = fenced.or(first_fenced.map(|(row, _)| row.activation.clone()));
                     let mut written = self.reply(rows, results, was_sent);
                     written.retain(|row| was_sent || (!row.edits.is_empty() && row.activation.version().is_none()));
                     self.renew(written).await;
@@ -197,7 +197,11 @@ fn finish_unchanged<S: ActorSystem>(
     confirmed: Result<bool, StoreError>,
 ) {
     match confirmed {
-        Ok(true) => replies.into_iter().for_each(HeldReply::finish_confirmed),
+        Ok(true) => {
+            for reply in replies {
+                reply.finish_confirmed();
+            }
+        }
         Ok(false) => activation.lose(replies, FENCED, Outcome::NotExecuted),
         Err(error) => activation.lose(replies, &error.to_string(), Outcome::NotExecuted),
     }

@@ -91,7 +91,7 @@ impl<S: ActorSystem> Activation<S> {
             is_leaving: false,
             is_released: false,
         };
-        let notes = (!notes.is_empty()).then(|| Box::new(notes));
+        let notes = if notes.is_empty() { None } else { Some(Box::new(notes)) };
         Arc::new(Self { id, actor, unsaved: Mutex::new(unsaved), notes: Mutex::new(notes) })
     }
 
@@ -138,7 +138,9 @@ impl<S: ActorSystem> Activation<S> {
         }
         let mut first = Notes::default();
         let result = run(&mut first);
-        *notes = (!first.is_empty()).then(|| Box::new(first));
+        if !first.is_empty() {
+            *notes = Some(Box::new(first));
+        }
         result
     }
 
@@ -223,7 +225,11 @@ impl<S: ActorSystem> Activation<S> {
                 // A new ledger has no state yet, so it has to write this one even if it is unchanged.
                 let updated = open.update(&self.id, update, is_other || is_first, (epoch, stamp_of));
                 // An update that fails changes nothing, so it must not leave a new, empty ledger behind.
-                unsaved.ledger = (updated.is_ok() || !is_first).then_some(open);
+                if updated.is_ok() || !is_first {
+                    unsaved.ledger = Some(open);
+                } else {
+                    drop(open);
+                }
                 if let Err(error) = updated {
                     drop(unsaved);
                     self.refuse(reply, error);

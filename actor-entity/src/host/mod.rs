@@ -182,8 +182,10 @@ impl<S: ActorSystem> HostCore<S> {
             };
             // If this node holds the row itself, an earlier activation has left it, and no other node has to be asked.
             let lets_go = owner == self.node || self.placement.lets_go(id, owner).await;
-            replaces = (lets_go || Instant::now() >= patience_ends).then_some(epoch);
-            if replaces.is_none() {
+            if lets_go || Instant::now() >= patience_ends {
+                replaces = Some(epoch);
+            } else {
+                replaces = None;
                 // Boxed, like all rare waits of a load: above 1 KiB, its future would miss the allocator's caches.
                 Box::pin(sleep(pauses.take())).await;
             }
@@ -592,8 +594,10 @@ impl<S: ActorSystem> Entity<S> {
         // While it is loading, later messages line up behind those that wait for it. This is called again after that.
         if !self.is_loading.load(Ordering::SeqCst) {
             self.presence.set_here(false);
-            let actor =
-                self.lock().as_ref().and_then(|loaded| loaded.activation.leaves().then(|| loaded.actor.clone()));
+            let actor = match &*self.lock() {
+                Some(loaded) if loaded.activation.leaves() => Some(loaded.actor.clone()),
+                _ => None,
+            };
             if let Some(actor) = actor {
                 let entity = self.clone();
                 drop(self.host.system().execute(Box::pin(async move { entity.let_go(actor).await })));

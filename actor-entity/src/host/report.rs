@@ -135,7 +135,8 @@ impl StoreMeter {
     pub(crate) fn count(&self, begun: Instant, error: Option<&StoreError>) {
         let time = begun.elapsed();
         let report = &mut self.lock().report;
-        report.latencies[LATENCY_BOUNDS.partition_point(|bound| u128::from(*bound) < time.as_nanos())] += 1;
+        let bucket = LATENCY_BOUNDS.partition_point(|bound| u128::from(*bound) < time.as_nanos());
+        report.latencies[bucket] += 1;
         report.seconds += time.as_secs_f64();
         if let Some(error) = error {
             report.errors += 1;

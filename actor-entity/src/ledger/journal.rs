@@ -53,7 +53,7 @@ pub(crate) struct Entry<'a> {
 impl Journal {
     /// Begins or ends to note changes.
     pub(crate) fn set_on(&mut self, is_on: bool) {
-        self.0 = is_on.then(BTreeMap::new);
+        self.0 = if is_on { Some(BTreeMap::new()) } else { None };
     }
 
     pub(crate) fn put(&mut self, part: Part, numbers: &[u64], value: &impl Serialize) {
@@ -99,7 +99,8 @@ impl<'a> Entry<'a> {
     }
 
     pub(crate) fn value<T: DeserializeOwned>(&self) -> Option<T> {
-        Postcard::take_own(self.value).ok().filter(|(_, rest)| rest.is_empty()).map(|(value, _)| value)
+        let (value, rest) = Postcard::take_own(self.value).ok()?;
+        if rest.is_empty() { Some(value) } else { None }
     }
 }
 

@@ -137,7 +137,8 @@ impl Ledger {
             bytes = without;
         }
         ledger.marks.ends_at = if has_state { None } else { remind_at };
-        Ok((Some(ledger), has_state.then_some(Record { bytes, version: record.version, remind_at })))
+        let state = if has_state { Some(Record { bytes, version: record.version, remind_at }) } else { None };
+        Ok((Some(ledger), state))
     }
 
     fn parse_short(encoded: &[u8]) -> Option<(Self, Option<u64>, &[u8])> {
@@ -145,7 +146,10 @@ impl Ledger {
             Postcard::take_own(encoded).ok()?;
         let mut ledger = Self { outbox, marks, signatures, expiry, tables, ..Self::default() };
         ledger.results.read_list(Results::from_stateless(results));
-        ledger.loaded().then_some((ledger, remind_at, rest))
+        if !ledger.loaded() {
+            return None;
+        }
+        Some((ledger, remind_at, rest))
     }
 
     fn parse_long(encoded: &[u8]) -> Option<(Self, Option<u64>, &[u8])> {
@@ -237,7 +241,9 @@ impl Ledger {
         let is_long = may_be_long && self.weighs_more_than(bytes_max);
         if was_long {
             // An edit that clears the collections must not remove the ledger's entries with them.
-            edits.iter_mut().for_each(journal::spare);
+            for edit in edits.iter_mut() {
+                journal::spare(edit);
+            }
         }
         if is_long != was_long {
             for journal in self.journals() {
@@ -317,10 +323,13 @@ impl Ledger {
 
     fn weighs_more_than(&self, limit: usize) -> bool {
         let mut sum = 0;
-        self.outbox.weights().chain(self.marks.weights()).chain(self.results.weights()).any(|weight| {
+        for weight in self.outbox.weights().chain(self.marks.weights()).chain(self.results.weights()) {
             sum += weight;
-            sum > limit
-        })
+            if sum > limit {
+                return true;
+            }
+        }
+        false
     }
 
     fn journals(&mut self) -> [&mut Journal; 4] {

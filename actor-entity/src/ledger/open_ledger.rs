@@ -251,9 +251,11 @@ impl OpenLedger {
         self.revision += 1;
         self.removed += self.entry_count();
         self.was_deleted = true;
-        let clear = self.ledger.delete(id, self.revision);
+        let mut clear = self.ledger.delete(id, self.revision);
         // Edits that no commit has taken yet are replaced, too.
-        let clear = clear.or((!self.edits.is_empty()).then_some(Edit::Clear));
+        if clear.is_none() && !self.edits.is_empty() {
+            clear = Some(Edit::Clear);
+        }
         self.state = None;
         self.edits = clear.into_iter().collect();
         self.table_entries = None;
@@ -418,7 +420,10 @@ impl OpenLedger {
             edits.insert(0, Edit::Clear);
         }
         let record = self.ledger.write(state, lifetime, may_be_long, &mut edits);
-        let removed = std::mem::take(&mut self.removed) + if self.ledger.is_long() { 0 } else { before };
+        let mut removed = std::mem::take(&mut self.removed);
+        if !self.ledger.is_long() {
+            removed += before;
+        }
         Some(Write {
             record,
             edits,

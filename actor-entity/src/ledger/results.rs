@@ -172,7 +172,10 @@ impl KeptResults {
         match of_caller().find(|((_, number), _)| *number == call.number) {
             Some((_, kept)) => Some(kept.result.clone()),
             None if call.has_key() => of_caller().next().map(|_| OnceId::reused_key()),
-            None => of_caller().any(|(_, kept)| call.number < kept.oldest).then(Bytes::new),
+            None => {
+                let is_over = of_caller().any(|(_, kept)| call.number < kept.oldest);
+                if is_over { Some(Bytes::new()) } else { None }
+            }
         }
     }
 
@@ -182,7 +185,11 @@ impl KeptResults {
         if count(self) < count_max || !user.is_limited_in(call.has_key()) {
             return true;
         }
-        while count(self) >= count_max && self.remove_ended(1) {}
+        while count(self) >= count_max {
+            if !self.remove_ended(1) {
+                break;
+            }
+        }
         // The call also fits if it lets `add` remove an earlier result of its caller.
         count(self) < count_max || self.of_caller(call.caller).any(|((_, number), _)| *number < call.oldest)
     }

@@ -44,7 +44,10 @@ impl Stuck {
             all.reserve(count);
         }
         let mut next = all.remove(id).map_or(PAUSES, |pause| pause.next);
-        let time = next.take().min(if is_posting { POSTING_PAUSE_MAX } else { Duration::MAX });
+        let mut time = next.take();
+        if is_posting {
+            time = time.min(POSTING_PAUSE_MAX);
+        }
         let ends_at = (now + time.as_millis() as u64).min(later_time.unwrap_or(u64::MAX));
         all.insert(id.clone(), Pause { began_at: now, ends_at, next, reminder });
     }

@@ -152,8 +152,8 @@ impl Watchers {
     /// Returns who is present. The running method, and those that wait for it, depend on that from now on.
     pub(crate) fn present(&self) -> Vec<String> {
         let chain = CallScope::current().map(|scope| scope.to_links()).unwrap_or_default();
-        let unknown = chain.is_empty().then(String::new);
-        for method in chain.into_iter().map(|link| link.method).chain(unknown) {
+        let outside_of_method = if chain.is_empty() { Some(String::new()) } else { None };
+        for method in chain.into_iter().map(|link| link.method).chain(outside_of_method) {
             let mut readers = lock(&self.readers);
             match &mut *readers {
                 Some(known) if known.contains(&method) => {}

@@ -107,7 +107,7 @@ impl<'a> Exported<'a> {
             fields
                 .extend(notes.into_iter().map(|(hash, note)| (name(&place, &hash), Json::Text(STANDARD.encode(note)))));
         }
-        (!fields.is_empty()).then(|| Json::Object(fields.into_iter().collect()))
+        if fields.is_empty() { None } else { Some(Json::Object(fields.into_iter().collect())) }
     }
 }
 
@@ -159,7 +159,8 @@ impl Imported {
             _ => None,
         };
         let plain = |json| record_of(json, &Default::default(), &mut |tag, _| Err(malformed(tag)));
-        for (slot, json) in (lineage.as_ref().map_or(0, |lineage| lineage.first)..).zip(values) {
+        let first_slot = lineage.as_ref().map_or(0, |lineage| lineage.first);
+        for (slot, json) in (first_slot..).zip(values) {
             let value = match json {
                 _ if lineage.is_some() => with_note(plain(json)?, note(json)),
                 Json::List(pair) if pair.len() == 2 => {

@@ -147,7 +147,8 @@ fn with_earlier_time(record: Record, lifetime: Option<u64>) -> Option<Record> {
     let due = if ledger.is_long() { ledger.expires_at(lifetime) } else { ledger.remind_at(state.as_ref(), lifetime) }?;
     // The time 0 stands for open posts.
     let due = due.max(1);
-    record.remind_at.is_none_or(|at| due < at).then_some(Record { remind_at: Some(due), ..record })
+    let is_earlier = record.remind_at.is_none_or(|at| due < at);
+    if is_earlier { Some(Record { remind_at: Some(due), ..record }) } else { None }
 }
 
 fn closed() -> StoreError {

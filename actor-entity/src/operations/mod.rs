@@ -259,7 +259,8 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
                 return Err(StoreError::new("another node has taken it over"));
             }
         }
-        Ok(removing_others(edits.into_iter().filter_map(Edit::into_entry).map(|(key, _)| key).collect()))
+        let staged_keys = edits.into_iter().filter_map(Edit::into_entry).map(|(key, _)| key).collect();
+        Ok(removing_others(staged_keys))
     }
 
     /// Releases the row and waits for that, so that a vacant one is gone when the operation returns.

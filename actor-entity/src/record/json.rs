@@ -153,7 +153,10 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         (_, Some(("$map", pairs))) => {
             let pairs = pairs.as_pairs().ok_or_else(|| malformed("$map"))?;
             put_map_length(pairs.len(), out);
-            pairs.into_iter().flat_map(<[_; 2]>::from).try_for_each(|part| put_json(part, take, out))?;
+            for (key, value) in pairs {
+                put_json(key, take, out)?;
+                put_json(value, take, out)?;
+            }
         }
         (_, Some((tag, value))) => put_binary(&take(tag, value)?, out),
         (Json::Scalar(value), _) => match (value.as_bool(), value.as_u64(), value.as_i64(), value.as_f64()) {
@@ -166,7 +169,9 @@ fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), 
         (Json::Text(value), _) => put_text(value, out),
         (Json::List(values), _) => {
             put_list_length(values.len(), out);
-            values.iter().try_for_each(|value| put_json(value, take, out))?;
+            for value in values {
+                put_json(value, take, out)?;
+            }
         }
         (Json::Object(fields), _) => {
             put_map_length(fields.len(), out);

@@ -139,7 +139,8 @@ impl Search<'_> {
                     known.origins(stored)
                 };
                 let elements: Vec<_> = known.parts.iter().zip(origins).map(element).collect();
-                elements.iter().any(|element| element.patch.is_some()).then_some(Patch::List(elements))
+                let has_patch = elements.iter().any(|element| element.patch.is_some());
+                if has_patch { Some(Patch::List(elements)) } else { None }
             }
             _ => None,
         }
@@ -167,8 +168,10 @@ impl Search<'_> {
                 None => {}
             }
         }
-        let is_whole = unknown.is_empty() && inner.is_empty();
-        (!is_whole).then(|| Patch::Map(Box::new(MapPatch { mark: known.mark, print: known.print, unknown, inner })))
+        if unknown.is_empty() && inner.is_empty() {
+            return None;
+        }
+        Some(Patch::Map(Box::new(MapPatch { mark: known.mark, print: known.print, unknown, inner })))
     }
 
     /// Returns `true` if this struct has the field, and has skipped it for its value.

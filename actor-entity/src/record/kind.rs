@@ -44,7 +44,7 @@ fn name_in_methods<A: DistributedActor>() -> Option<&'static str> {
         let prefix = info.name().strip_suffix(info.method())?.strip_suffix("::")?;
         let is_default =
             prefix.strip_suffix(info.actor()).is_some_and(|rest| rest.strip_suffix("::") == Some(info.module()));
-        (!is_default).then_some(prefix)
+        if is_default { None } else { Some(prefix) }
     });
     given.or_else(|| infos().map(|info| info.actor()).next())
 }

@@ -21,7 +21,8 @@ pub(super) fn mix(first: Print, second: Print) -> Print {
 pub(crate) fn print_of(bytes: &[u8]) -> Print {
     let (words, rest) = bytes.as_chunks();
     let last = rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
-    mix(words.iter().fold(bytes.len() as u64, |print, word| mix(print, u64::from_le_bytes(*word))), last)
+    let of_words = words.iter().fold(bytes.len() as u64, |print, word| mix(print, u64::from_le_bytes(*word)));
+    mix(of_words, last)
 }
 
 /// A field, wherever its type occurs in a state.

@@ -435,7 +435,8 @@ impl Compound<'_, '_> {
             put_length(matches!(self.kind, Kind::Map | Kind::Struct), self.count, &mut head);
             self.writer.out.splice(self.head, head);
         }
-        self.writer.depth -= 1 + usize::from(self.variant.is_some());
+        let levels = if self.variant.is_some() { 2 } else { 1 };
+        self.writer.depth -= levels;
         Ok(mix(self.kind as u64, self.print))
     }
 }
@@ -495,7 +496,8 @@ impl ser::SerializeMap for Compound<'_, '_> {
     #[inline]
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Fault> {
         // Only the name of a flattened field arrives as a `str`. A map passes its keys as references to references.
-        self.key_name = (type_name::<T>() == "str").then_some(self.writer.out.len());
+        let is_flattened = type_name::<T>() == "str";
+        self.key_name = if is_flattened { Some(self.writer.out.len()) } else { None };
         self.key = self.writer.nested(key)?;
         Ok(())
     }

@@ -40,5 +40,7 @@ pub(crate) fn read_record(bytes: &[u8]) -> Option<Record> {
 
 /// Returns the time of a state's reminder.
 pub(crate) fn remind_at_of(bytes: &[u8]) -> Option<u64> {
-    Some(u64::from_be_bytes(*bytes.get(..HEAD_LENGTH)?.last_chunk()?)).filter(|at| *at != NEVER)
+    let head = bytes.get(..HEAD_LENGTH)?;
+    let at = u64::from_be_bytes(*head.last_chunk()?);
+    if at == NEVER { None } else { Some(at) }
 }

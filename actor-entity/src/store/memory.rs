@@ -209,8 +209,11 @@ impl EntryStore for MemoryStore {
         Box::pin(async move {
             let content = self.lock();
             let is_owner = content.rows.get(&id).is_some_and(|row| row.epoch == Some(epoch));
+            if !is_owner {
+                return Ok(None);
+            }
             let entries = content.entries.get(&id).into_iter().flat_map(|all| page(all, after.as_deref(), Bytes::len));
-            Ok(is_owner.then(|| entries.map(|(key, value)| (key.clone(), value.clone())).collect()))
+            Ok(Some(entries.map(|(key, value)| (key.clone(), value.clone())).collect()))
         })
     }
 }

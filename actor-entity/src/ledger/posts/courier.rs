@@ -462,7 +462,7 @@ impl<S: ActorSystem> Courier<S> {
     /// Returns `None` if another task has entered the way.
     fn enter<'a>(&'a self, way: &'a Way) -> Option<Entered<'a>> {
         let is_free = lock(&self.entered).insert(way.clone());
-        is_free.then(|| Entered(&self.entered, way))
+        if is_free { Some(Entered(&self.entered, way)) } else { None }
     }
 
     fn keep_late(&self, way: &Way, receipt: Receipt) {

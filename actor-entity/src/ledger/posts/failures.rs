@@ -64,8 +64,10 @@ impl Way {
 impl Failures {
     /// Returns the time of the next attempt, if the last one has failed, or if the posts wait for imports.
     pub(crate) fn pause_end(&self, way: &Way) -> Option<Instant> {
-        let imported =
-            self.imported().as_ref().and_then(|(senders, end)| senders.contains(&way.sender).then_some(*end));
+        let imported = match &*self.imported() {
+            Some((senders, end)) if senders.contains(&way.sender) => Some(*end),
+            _ => None,
+        };
         imported.max(self.lock().get(way).map(|failure| failure.again_at))
     }
 
@@ -158,7 +160,9 @@ impl Failures {
 
     fn imported(&self) -> MutexGuard<'_, Option<(HashSet<EntityId>, Instant)>> {
         let mut imported = actor_wire::lock(&self.imported);
-        imported.take_if(|(_, end)| *end <= Instant::now());
+        if imported.as_ref().is_some_and(|(_, end)| *end <= Instant::now()) {
+            *imported = None;
+        }
         imported
     }
 

@@ -172,7 +172,8 @@ impl Lane {
     }
 
     pub(super) fn remove_post(&mut self, number: PostNumber, journal: &mut Journal) -> Option<Unsent> {
-        let (_, post) = self.posts.remove(self.posts.iter().position(|(own, _)| *own == number)?)?;
+        let position = self.posts.iter().position(|(own, _)| *own == number)?;
+        let (_, post) = self.posts.remove(position)?;
         journal.remove(Part::Post, &self.key(number));
         Some(post)
     }
@@ -184,7 +185,8 @@ impl Lane {
 
     /// Returns the arguments of the reply method.
     pub(super) fn remove_reply(&mut self, number: PostNumber, journal: &mut Journal) -> Option<Values> {
-        let (_, own, _) = self.replies.remove(self.replies.iter().position(|(own, ..)| *own == number)?)?;
+        let position = self.replies.iter().position(|(own, ..)| *own == number)?;
+        let (_, own, _) = self.replies.remove(position)?;
         journal.remove(Part::Reply, &self.key(number));
         Some(own)
     }

@@ -115,7 +115,8 @@ impl Marks {
 
     /// Returns when an entity without a state has to be [tended](Self::tend).
     pub(crate) fn next_time(&self) -> Option<u64> {
-        (self.open.is_empty() && !self.is_empty()).then(|| self.ends_at.unwrap_or(0))
+        let has_only_count = self.open.is_empty() && !self.is_empty();
+        if has_only_count { Some(self.ends_at.unwrap_or(0)) } else { None }
     }
 
     /// Begins or ends the time for which the count outlives the state. Returns `true` if that has to be written.
@@ -203,7 +204,8 @@ impl Marks {
         self.journal.remove(Part::Mark, &key(sender));
         let PostNumber(epoch, count) = self.stamp(epoch);
         // Each epoch begins to count at its time, so that the counts of two stores differ.
-        self.confirmed = PostNumber(epoch, if count == 0 { milliseconds(calendar_time()) } else { count } + 1);
+        let count = if count == 0 { milliseconds(calendar_time()) } else { count };
+        self.confirmed = PostNumber(epoch, count + 1);
         self.ends_at = None;
         self.has_ended = false;
         self.recent.add(sender, last, self.confirmed);

@@ -431,9 +431,11 @@ fn without_empty_lanes<S: Serializer>(
     lanes: &BTreeMap<PostAddress, Box<Lane>>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    let mut used = lanes.iter().filter(|(_, lane)| !lane.is_empty());
+    let used = lanes.iter().filter(|(_, lane)| !lane.is_empty());
     let mut map = serializer.serialize_map(Some(used.clone().count()))?;
-    used.try_for_each(|(to, lane)| map.serialize_entry(to, lane))?;
+    for (to, lane) in used {
+        map.serialize_entry(to, lane)?;
+    }
     map.end()
 }
 

@@ -126,7 +126,9 @@ impl Servers {
     /// Returns the token. Signs in if there is none, or only the one that was `refused`.
     async fn token(&self, user: &User, refused: Option<Token>) -> Result<Token, Failed> {
         let mut current = self.token.lock().await;
-        current.take_if(|token| Some(&*token) == refused.as_ref());
+        if *current == refused {
+            *current = None;
+        }
         if let Some(token) = &*current {
             return Ok(token.clone());
         }

@@ -89,7 +89,10 @@ impl<'a> LogEntry<'a> {
         let (action, id, state_length) = Self::decode_start(fields)?;
         let holder = if action.is_edit() { Holder::default() } else { Holder(fields.array()?) };
         let entry = Self { action, id, holder, state: fields.bytes(state_length)? };
-        (!action.is_edit() || entry.parts().is_some()).then_some(entry)
+        if action.is_edit() && entry.parts().is_none() {
+            return None;
+        }
+        Some(entry)
     }
 
     /// Reads the action, the id, and the length of the state.
@@ -124,9 +127,11 @@ impl<'a> LogEntry<'a> {
         out.push(self.action as u8);
         out.extend((self.id.len() as u32).to_be_bytes());
         out.extend((self.state.len() as u32).to_be_bytes());
-        for part in [self.id, if self.action.is_edit() { &[] } else { &self.holder.0 }, self.state] {
-            out.extend_from_slice(part);
+        out.extend_from_slice(self.id);
+        if !self.action.is_edit() {
+            out.extend_from_slice(&self.holder.0);
         }
+        out.extend_from_slice(self.state);
         out
     }
 

@@ -54,7 +54,9 @@ impl Deletions {
         let mut blanks = Vec::new();
         LogEntry::each(start, frame, |entry, position, bytes| {
             let key = if entry.action == Action::Put { entry.parts().map(|(key, _)| key) } else { None };
-            let deleted = self.rows.get(entry.id).max(key.and_then(|key| self.entries.get(&hash(entry.id, key))));
+            let row_deleted = self.rows.get(entry.id);
+            let entry_deleted = key.and_then(|key| self.entries.get(&hash(entry.id, key)));
+            let deleted = row_deleted.max(entry_deleted);
             if deleted.is_some_and(|deleted| position <= *deleted) && !is_live(entry, position) {
                 blanks.push(((position - start) as usize, entry.blank(bytes.len())));
             }

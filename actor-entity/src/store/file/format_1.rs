@@ -86,7 +86,9 @@ impl Rows {
                 }
                 lowest = sequence.saturating_add(1);
                 expected = expected.max(lowest);
-                items.into_iter().for_each(&mut note);
+                for item in items {
+                    note(item);
+                }
                 Ok(())
             })?;
             if is_torn && Some(path) != journals.last() {
@@ -163,7 +165,8 @@ fn decode_levels(levels: &[u8]) -> Option<Vec<u64>> {
         }
     }
     numbers.sort_unstable();
-    (fields.0.is_empty() && numbers.is_sorted_by(|a, b| a < b)).then_some(numbers)
+    let are_distinct = numbers.is_sorted_by(|a, b| a < b);
+    if fields.0.is_empty() && are_distinct { Some(numbers) } else { None }
 }
 
 /// Returns the journals, the oldest first. They are numbered from zero, and removed in order once segments have their rows.
@@ -197,14 +200,19 @@ fn read_segment(path: &Path, mut visit: impl FnMut(RowVersion<'_>) -> io::Result
 
 /// Returns the blocks of rows, and the number of rows.
 fn split_segment<'a>(segment: &'a [u8], path: &Path) -> Option<(&'a [u8], u64)> {
-    let mut trailer = Fields(segment.get(segment.len().checked_sub(TRAILER_LENGTH)?..)?.strip_suffix(TREE_MAGIC)?);
+    let trailer_start = segment.len().checked_sub(TRAILER_LENGTH)?;
+    let mut trailer = Fields(segment.get(trailer_start..)?.strip_suffix(TREE_MAGIC)?);
     let summary_start = usize::try_from(trailer.u64()?).ok()?;
     let blocks_length = trailer.u64()?;
     let mut summary = Fields(segment.get(summary_start..)?.strip_prefix(TREE_MAGIC)?);
     let number = summary.u64()?;
     let _created_at = summary.bytes(16)?;
     let count = summary.u64()?;
-    path.ends_with(number.to_string()).then_some((Fields(segment).bytes(blocks_length)?, count))
+    if !path.ends_with(number.to_string()) {
+        return None;
+    }
+    let blocks = Fields(segment).bytes(blocks_length)?;
+    Some((blocks, count))
 }
 
 fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {

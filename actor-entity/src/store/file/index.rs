@@ -263,7 +263,9 @@ impl KindIndex {
             Action::Hand => {
                 // If the row is missing, cleaning has removed its segment. Its copy follows later in the log, with its
                 // holder.
-                self.rows.entry(key).and_modify(|slot| slot.holder = entry.holder);
+                if let Some(slot) = self.rows.get_mut(&key) {
+                    slot.holder = entry.holder;
+                }
                 Outdated::default()
             }
             Action::Remove => {

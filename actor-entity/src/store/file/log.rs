@@ -78,7 +78,8 @@ impl Log {
         let mut start = confirmed.start;
         for next in later.filter(|start| *start > confirmed.start) {
             read_frames(folder, start..next, SegmentKind::Sealed, &mut visit)?;
-            sealed.push_back(std::mem::replace(&mut start, next));
+            sealed.push_back(start);
+            start = next;
         }
         let end = read_frames(folder, start..confirmed.end, SegmentKind::Last, &mut visit)?;
         Ok(Self {
@@ -111,7 +112,8 @@ impl Log {
         let (frame_head, content) = frame.split_at_mut(FRAME_HEAD_LENGTH);
         frame_head.copy_from_slice(&encode_frame_head(self.last.end, content));
 
-        let writer = self.take_writer((self.length() / 16).clamp(SEGMENT_LENGTHS.start, SEGMENT_LENGTHS.end))?;
+        let segment_length = (self.length() / 16).clamp(SEGMENT_LENGTHS.start, SEGMENT_LENGTHS.end);
+        let writer = self.take_writer(segment_length)?;
         let path = segment_path(&self.folder, self.last.start);
         let offset = self.last.end - self.last.start;
         if let Err(error) = write_at(&writer, &frame, offset).and_then(|()| writer.sync_data()) {
@@ -447,5 +449,6 @@ fn encode_head(confirmed: Range<u64>) -> Vec<u8> {
 pub(super) fn decode_head(head: &[u8]) -> Option<Range<u64>> {
     let mut fields = Fields(head);
     let confirmed = fields.u64()?..fields.u64()?;
-    (encode_head(confirmed.clone()) == head).then_some(confirmed)
+    let is_intact = encode_head(confirmed.clone()) == head;
+    if is_intact { Some(confirmed) } else { None }
 }

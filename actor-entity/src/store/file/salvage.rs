@@ -122,8 +122,9 @@ impl Survey {
                 self.last_gap = self.last_gap.max(Some(gap.start));
                 while let Some((frame_head, rest)) = bytes.split_first_chunk::<FRAME_HEAD_LENGTH>() {
                     let length = Fields(frame_head).u32().map_or(0, |length| length as usize);
-                    let frame;
-                    (frame, bytes) = rest.split_at(if length == 0 { rest.len() } else { length.min(rest.len()) });
+                    let length = if length == 0 { rest.len() } else { length.min(rest.len()) };
+                    let (frame, later) = rest.split_at(length);
+                    bytes = later;
                     self.add_names(gap.start, frame);
                 }
             }
@@ -249,10 +250,12 @@ impl Files {
 fn frame_at(position: u64, bytes: &[u8]) -> Option<&[u8]> {
     let mut fields = Fields(bytes);
     let frame_head = fields.array::<FRAME_HEAD_LENGTH>()?;
-    let content = fields.bytes(Fields(&frame_head).u32().filter(|length| *length > 0)?)?;
+    let length = Fields(&frame_head).u32().filter(|length| *length > 0)?;
+    let content = fields.bytes(length)?;
     // The entries first: they rule out a wrong offset much sooner than the checksum does.
     LogEntry::each(0, content, |_, _, _| {})?;
-    (frame_head == encode_frame_head(position, content)).then_some(content)
+    let is_whole = frame_head == encode_frame_head(position, content);
+    if is_whole { Some(content) } else { None }
 }
 
 /// Returns the content of a frame that differs from a whole one in a single bit.

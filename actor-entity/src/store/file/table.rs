@@ -125,11 +125,12 @@ impl Table {
         let frees = |(change, edits): &(Change, Vec<Edit>)| {
             // A deletion also writes to a long ledger, which keeps the keys of calls without their results.
             let mut edits = edits.iter().filter(|edit| !journal::is_own(edit)).peekable();
-            (change.record.as_deleted().is_some() || edits.peek().is_some()) && edits.all(|it| it.removed().is_some())
+            let deletes_or_edits = change.record.as_deleted().is_some() || edits.peek().is_some();
+            deletes_or_edits && edits.all(|it| it.removed().is_some())
         };
         let request = if changes.iter().all(frees) { Request::Frees } else { Request::Saves };
         let changes = changes.into_iter().map(|(Change { id, epoch, record }, edits)| {
-            let change = builds_on(&id).then_some((epoch, record, edits));
+            let change = if builds_on(&id) { Some((epoch, record, edits)) } else { None };
             (id, change)
         });
         self.run(request, changes, |_, id, slot, change| {
@@ -151,7 +152,8 @@ impl Table {
     /// Returns a page of a row's entries, if `epoch` is the row's.
     pub(super) fn read(&mut self, id: &EntityId, epoch: Epoch, after: Option<&[u8]>) -> io::Result<Option<EntryPage>> {
         let id = key_of(id);
-        if holder(self.index.find([&*id].into_iter()).pop().flatten()).row().epoch != Some(epoch) {
+        let slot = self.index.find([&*id].into_iter()).pop().flatten();
+        if holder(slot).row().epoch != Some(epoch) {
             return Ok(None);
         }
         let extents = self.index.entries(&id).into_iter().flat_map(|all| page(all, after, |at| at.length as usize));
@@ -171,7 +173,8 @@ impl Table {
             let is_released = row.release(epoch);
             let action = if removes { Action::Remove } else { Action::Hand };
             let entry = LogEntry { action, id, holder: Holder::of(&row), state: &[] };
-            Ok(((), (is_released || removes).then(|| entry.encode())))
+            let encoded = if is_released || removes { Some(entry.encode()) } else { None };
+            Ok(((), encoded))
         });
         results.map(drop)
     }

@@ -129,7 +129,7 @@ impl Dialer {
             if let Some(ip) = ip {
                 config.hostaddr(ip);
             }
-            let tls = (mode != SslMode::Disable).then(|| self.address.tls.clone());
+            let tls = if mode == SslMode::Disable { None } else { Some(self.address.tls.clone()) };
             open(config, Endpoint { name: host.name.clone(), ip, port: host.port, tls })
         };
         let plain = open_with(NoTls);

@@ -37,7 +37,8 @@ impl<'a> EditColumns<'a> {
             if to <= covered {
                 continue;
             }
-            let from = from.max(std::mem::replace(&mut covered, to));
+            let from = from.max(covered);
+            covered = to;
             // The range is split around each key that is put in it.
             let mut first = Cow::Borrowed(from);
             for (&key, _) in put.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to))) {

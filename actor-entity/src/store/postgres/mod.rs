@@ -523,7 +523,7 @@ impl EntryStore for PostgresStore {
                     page.push((key.into(), column::<Vec<u8>>(row, 1)?.into()));
                 }
             }
-            Ok((!rows.is_empty()).then_some(page))
+            Ok(if rows.is_empty() { None } else { Some(page) })
         })
     }
 }

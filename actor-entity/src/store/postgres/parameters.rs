@@ -127,7 +127,8 @@ fn value_of(rest: &mut Peekable<Chars<'_>>) -> Option<String> {
             Some('\\') => value.extend(rest.next()),
             Some('\'') if is_quoted => return Some(value),
             Some(c) if is_quoted || !c.is_whitespace() => value.push(c),
-            _ => return (!is_quoted).then_some(value),
+            _ if is_quoted => return None,
+            _ => return Some(value),
         }
     }
 }

@@ -94,8 +94,11 @@ impl ConnectionPool {
             let mut running = RunningQuery { pool: self, used: None };
             let (connection, _) = running.used.insert((connection, permit));
             // Behind a proxy, the server may be another one for each statement. So a write also returns its timeline.
-            let checked =
-                (access == Access::Write && connection.timeline.is_some()).then(|| format!("{sql}, {TIMELINE}"));
+            let checked = if access == Access::Write && connection.timeline.is_some() {
+                Some(format!("{sql}, {TIMELINE}"))
+            } else {
+                None
+            };
             let result = connection.client.query_typed(checked.as_deref().unwrap_or(sql), values).await;
             if checked.is_some()
                 && let Ok([row]) = result.as_deref()
@@ -106,7 +109,8 @@ impl ConnectionPool {
             }
             let has_skipped_standby = connection.has_skipped_standby();
             let is_current = self.dialer.is_current(connection);
-            running.end(is_current && result.as_ref().err().is_none_or(is_about_statement), failures);
+            let is_sound = is_current && result.as_ref().err().is_none_or(is_about_statement);
+            running.end(is_sound, failures);
             match result {
                 Err(error) if was_rolled_back(&error) => sleep(pauses.take()).await,
                 Err(error) => return Err(Failure::of(&error)),
