@@ -24,7 +24,7 @@ use crate::{
         batches::{Batch, Batches, LENGTH_MAX},
         kinds::OWN_KINDS,
         queue::{Claiming, LOCKED_PAUSE, Queue},
-        task::{Running, run},
+        task::{CommitterTask, run},
     },
     host::{activation::Activation, report::StoreMeter},
     ledger::reminders::Alarm,
@@ -391,7 +391,7 @@ impl<S: ActorSystem> Committer<S> {
             !mem::replace(&mut queue.is_running, true)
         };
         if starts {
-            let running = Running { committer: self.clone(), is_over: false };
+            let running = CommitterTask { committer: self.clone(), is_over: false };
             // Without a runtime the task is dropped, which fails all requests.
             drop(self.system.execute(Box::pin(run(running))));
         }

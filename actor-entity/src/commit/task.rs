@@ -11,12 +11,12 @@ use crate::commit::{
 };
 
 /// Stands for the committer's task. If that is dropped before its end, all requests fail.
-pub(super) struct Running<S: ActorSystem> {
+pub(super) struct CommitterTask<S: ActorSystem> {
     pub(super) committer: Arc<Committer<S>>,
     pub(super) is_over: bool,
 }
 
-pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
+pub(super) async fn run<S: ActorSystem>(mut running: CommitterTask<S>) {
     let committer = running.committer.clone();
     let mut claims_max = *CLAIMS.start();
     let mut postponed = Postponed::new();
@@ -64,7 +64,7 @@ pub(super) async fn run<S: ActorSystem>(mut running: Running<S>) {
     committer.emptied.notify_waiters();
 }
 
-impl<S: ActorSystem> Drop for Running<S> {
+impl<S: ActorSystem> Drop for CommitterTask<S> {
     fn drop(&mut self) {
         if self.is_over {
             return;

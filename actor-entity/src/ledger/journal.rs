@@ -44,7 +44,7 @@ pub(crate) enum Part {
 pub(crate) struct Journal(Option<BTreeMap<Bytes, Option<Bytes>>>);
 
 /// An entry of a ledger, as the store has returned it.
-pub(crate) struct Entry<'a> {
+pub(crate) struct LedgerEntry<'a> {
     pub(crate) part: Part,
     pub(crate) numbers: Vec<u64>,
     value: &'a [u8],
@@ -83,7 +83,7 @@ impl Journal {
     }
 }
 
-impl<'a> Entry<'a> {
+impl<'a> LedgerEntry<'a> {
     /// Returns `true` if the entry with this key belongs to a ledger.
     pub(crate) fn is_key(key: &[u8]) -> bool {
         key.starts_with(&START)
@@ -112,7 +112,7 @@ pub(crate) fn remove_all() -> Edit {
 /// Returns `true` if an edit changes entries of a ledger.
 #[cfg(feature = "file")]
 pub(crate) fn is_own(edit: &Edit) -> bool {
-    matches!(edit, Edit::Put { key, .. } | Edit::Remove { from: key, .. } if Entry::is_key(key))
+    matches!(edit, Edit::Put { key, .. } | Edit::Remove { from: key, .. } if LedgerEntry::is_key(key))
 }
 
 /// Changes an edit of collections so that it removes no entry of a ledger.

@@ -48,7 +48,7 @@ use crate::{
     Edit, EntityId, Record,
     collections::scope::random,
     ledger::{
-        journal::{Entry, Journal, Part},
+        journal::{Journal, LedgerEntry, Part},
         posts::{
             marks::Marks,
             outbox::Outbox,
@@ -169,13 +169,13 @@ impl Ledger {
     /// After an error, it has the entries that can be read, and must not be saved.
     pub(crate) fn read_entries(&mut self, entries: &mut Vec<(Bytes, Bytes)>) -> Result<(), Box<str>> {
         let Some((count, _)) = self.entries else { return Ok(()) };
-        let own = entries.partition_point(|(key, _)| Entry::is_key(key));
+        let own = entries.partition_point(|(key, _)| LedgerEntry::is_key(key));
         let mut receivers = HashMap::new();
         let mut is_whole = true;
         // Results that were inherited from an earlier activation are not among the entries.
         let found = own + self.results.len();
         for (key, value) in entries.drain(..own) {
-            let read = Entry::parse(&key, &value).and_then(|entry| match entry.part {
+            let read = LedgerEntry::parse(&key, &value).and_then(|entry| match entry.part {
                 Part::Signature => self.signatures.read_entry(&entry),
                 Part::Lane | Part::Post | Part::Reply | Part::Delayed => self.outbox.read_entry(&entry, &mut receivers),
                 Part::Mark | Part::PostResult => self.marks.read_entry(&entry),

@@ -12,7 +12,7 @@ use actor_core::{__json::stable_hash, OnceId, Signature, calendar_time};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::journal::{Entry, Journal, Part};
+use super::journal::{Journal, LedgerEntry, Part};
 
 /// No call lasts longer than this. Then its caller cannot ask again, whatever has become of it.
 const CALL_TIME_MAX: Duration = Duration::from_secs(60 * 60);
@@ -280,7 +280,7 @@ impl KeptResults {
         }
     }
 
-    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
+    pub(crate) fn read_entry(&mut self, entry: &LedgerEntry<'_>) -> Option<()> {
         let [caller, number] = entry.numbers[..] else { return None };
         self.insert((caller, number), entry.value()?);
         Some(())

@@ -15,7 +15,7 @@ use super::{
     fault::Fault,
     format::{Dialect, Head, Value, put_text, with_stack_for},
     item::Item,
-    patch::{Element, Entry, MapPatch, Patch, would_lose},
+    patch::{Element, EncodedField, MapPatch, Patch, would_lose},
     reader::{IgnoredKind, Unread},
     survey::{Print, Survey, mix},
     writer::Written,
@@ -163,7 +163,7 @@ impl Search<'_> {
                 None if self.removed.iter().any(|name| Some(&**name) == key.text()) => self.close(value),
                 None if self.is_unknown(value, mix(mix(known.mark.kind, known.mark.form), key.print)) => {
                     self.close(value);
-                    unknown.push(Entry { key: key.bytes.into(), value: value.bytes.into() });
+                    unknown.push(EncodedField { key: key.bytes.into(), value: value.bytes.into() });
                 }
                 None => {}
             }

@@ -27,13 +27,13 @@ pub(super) struct MapPatch {
     pub(super) mark: Mark,
     pub(super) print: Print,
     /// The unknown fields, encoded.
-    pub(super) unknown: Vec<Entry>,
+    pub(super) unknown: Vec<EncodedField>,
     /// The patches of known values, by their encoded keys.
     pub(super) inner: HashMap<Box<[u8]>, Patch>,
 }
 
 #[derive(Debug, PartialEq)]
-pub(super) struct Entry {
+pub(super) struct EncodedField {
     pub(super) key: Box<[u8]>,
     pub(super) value: Box<[u8]>,
 }
@@ -156,7 +156,7 @@ impl Patching {
             self.out.extend_from_slice(key.bytes);
             self.value(patch.inner.get(key.bytes), value)?;
         }
-        for Entry { key, value } in unknown() {
+        for EncodedField { key, value } in unknown() {
             self.out.extend_from_slice(key);
             self.out.extend_from_slice(value);
         }

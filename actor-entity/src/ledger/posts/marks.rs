@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::signatures::Values;
 use crate::ledger::{
-    journal::{Entry, Journal, Part},
+    journal::{Journal, LedgerEntry, Part},
     reminders::milliseconds,
 };
 
@@ -225,7 +225,7 @@ impl Marks {
         }
     }
 
-    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
+    pub(crate) fn read_entry(&mut self, entry: &LedgerEntry<'_>) -> Option<()> {
         let ([high, low], rest) = entry.numbers.split_first_chunk()?;
         let sender = Sender(u128::from(*high) << 64 | u128::from(*low));
         match (entry.part, rest) {

@@ -11,7 +11,7 @@ use super::{
     numbers::Numbers,
     signatures::{Signatures, Values},
 };
-use crate::ledger::journal::{Entry, Journal, Part};
+use crate::ledger::journal::{Journal, LedgerEntry, Part};
 
 /// Maximum number of open posts, and of the bytes of their arguments.
 const LIMITS: Room = Room { count: 1000, bytes: 1 << 20 };
@@ -381,7 +381,11 @@ impl Outbox {
     }
 
     /// Adds an entry. `receivers` has those of the lanes that were read before, by their slots.
-    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>, receivers: &mut HashMap<u64, PostAddress>) -> Option<()> {
+    pub(crate) fn read_entry(
+        &mut self,
+        entry: &LedgerEntry<'_>,
+        receivers: &mut HashMap<u64, PostAddress>,
+    ) -> Option<()> {
         match (entry.part, &entry.numbers[..]) {
             (Part::Lane, &[slot]) => {
                 let (to, stamp, done): (PostAddress, _, _) = entry.value()?;

@@ -86,14 +86,14 @@ async fn active<S: ActorSystem>(entity: &dyn Receiving<S>) -> Result<Arc<Activat
     }
 }
 
-type Running = oneshot::Receiver<Result<(), SystemError>>;
+type PostEnd = oneshot::Receiver<Result<(), SystemError>>;
 
 /// Queues the posts that have not run. Each is checked again at its turn.
 fn begin<S: ActorSystem>(
     activation: &Activation<S>,
     delivery: &Delivery,
     run: Run<'_>,
-) -> (Vec<Running>, Option<SystemError>) {
+) -> (Vec<PostEnd>, Option<SystemError>) {
     let mut runs = Vec::new();
     for (post, mark) in delivery.posts.iter().zip(marks(delivery)).take(Delivery::POSTS_MAX) {
         if runs.is_empty() {

@@ -4,7 +4,7 @@ use actor_core::{Postcard, Signature, StoredValues};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::journal::{Entry, Journal, Part};
+use crate::ledger::journal::{Journal, LedgerEntry, Part};
 
 /// Encoded arguments or an encoded result, whose method is in the row's [`Signatures`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -78,7 +78,7 @@ impl Signatures {
         }
     }
 
-    pub(crate) fn read_entry(&mut self, entry: &Entry<'_>) -> Option<()> {
+    pub(crate) fn read_entry(&mut self, entry: &LedgerEntry<'_>) -> Option<()> {
         self.all.push(entry.value()?);
         Some(())
     }

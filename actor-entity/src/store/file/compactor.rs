@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use super::table::Table;
+use super::table::RowTable;
 
 const PERIOD: Duration = Duration::from_secs(3600);
 /// The first look comes early, for programs that never run for a whole period.
@@ -26,7 +26,7 @@ pub(super) struct Compactor {
 }
 
 impl Compactor {
-    pub(super) fn start(table: Arc<Mutex<Table>>) -> io::Result<Self> {
+    pub(super) fn start(table: Arc<Mutex<RowTable>>) -> io::Result<Self> {
         let (orders, received) = mpsc::channel();
         let thread = thread::Builder::new().name("file-store".into()).spawn(move || run(&table, &received))?;
         Ok(Self { orders, thread: Some(thread) })
@@ -44,7 +44,7 @@ impl Drop for Compactor {
     }
 }
 
-fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
+fn run(table: &Mutex<RowTable>, orders: &Receiver<Option<Duration>>) {
     let mut period = PERIOD;
     let mut pause = FIRST_PAUSE;
     loop {
@@ -68,6 +68,6 @@ fn run(table: &Mutex<Table>, orders: &Receiver<Option<Duration>>) {
 }
 
 /// Fails after a panic, which may have left the index behind the log.
-pub(super) fn lock(table: &Mutex<Table>) -> io::Result<MutexGuard<'_, Table>> {
+pub(super) fn lock(table: &Mutex<RowTable>) -> io::Result<MutexGuard<'_, RowTable>> {
     table.lock().map_err(|_| io::Error::other("the store has panicked, and must be opened again"))
 }

@@ -27,9 +27,9 @@ use fs4::fs_std::FileExt;
 use super::{
     disk::{at, damaged, optional, sync_folder},
     format_1,
-    log::{HEAD, Log, Snapshot},
+    log::{FrameLog, HEAD, Snapshot},
     reserve::Reserve,
-    table::{FRAME_LENGTH, Table},
+    table::{FRAME_LENGTH, RowTable},
 };
 use crate::collections::scope::random;
 
@@ -66,7 +66,7 @@ impl Folder {
     }
 
     /// Reads the store, after creating or migrating it if necessary.
-    pub(super) fn open(&self) -> io::Result<Table> {
+    pub(super) fn open(&self) -> io::Result<RowTable> {
         let data = self.data();
         let log = self.log();
         let new_log = self.path.join("entity-log.new");
@@ -100,7 +100,7 @@ impl Folder {
             fs::rename(&new_log, &log).map_err(at(&new_log))?;
         }
         sync_folder(&self.path)?;
-        let mut table = Table::open(&log, Reserve(self.lock.try_clone()?))?;
+        let mut table = RowTable::open(&log, Reserve(self.lock.try_clone()?))?;
         self.check_restore(&mut table)?;
         if let Err(error) = format_1::remove(&data) {
             tracing::warn!(%error, "the files that a `FileStore` was migrated from cannot be removed");
@@ -119,7 +119,7 @@ impl Folder {
     }
 
     /// Finds a backup that was copied over the files of a store. Their later changes would be read as its continuation.
-    fn check_restore(&self, table: &mut Table) -> io::Result<()> {
+    fn check_restore(&self, table: &mut RowTable) -> io::Result<()> {
         const ADVICE: &str = "restore a backup into an empty folder";
         let path = self.data().join(BACKUP_MARK);
         let head = self.log().join(HEAD);
@@ -186,7 +186,7 @@ impl Folder {
     fn create(&self, new_log: &Path, rows: Option<format_1::Rows>) -> io::Result<()> {
         optional(fs::remove_dir_all(new_log), new_log)?;
         let write = || {
-            let mut log = Log::create(new_log)?;
+            let mut log = FrameLog::create(new_log)?;
             let mut frame = Vec::new();
             let mut flush = |frame: &mut Vec<u8>| match std::mem::take(frame) {
                 frame if frame.is_empty() => Ok(()),
@@ -200,7 +200,7 @@ impl Folder {
             }
             flush(&mut frame)?;
             drop(log);
-            Log::open(new_log, |_, _| Some(())).map(drop)
+            FrameLog::open(new_log, |_, _| Some(())).map(drop)
         };
         if let Err(error) = write() {
             let _ = fs::remove_dir_all(new_log);

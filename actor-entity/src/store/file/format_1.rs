@@ -47,7 +47,7 @@ pub(super) struct Rows {
 }
 
 /// One version of a row.
-struct RowVersion<'a> {
+struct FjallItem<'a> {
     sequence: u64,
     id: &'a [u8],
     value: &'a [u8],
@@ -59,7 +59,7 @@ impl Rows {
         let segments = list_segments(&data.join(PARTITIONS).join(PARTITION))?;
         let journals = list_journals(&data.join(JOURNALS), segments.is_empty())?;
         let mut latest = HashMap::<Box<[u8]>, u64>::new();
-        let mut note = |item: RowVersion<'_>| match latest.get_mut(item.id) {
+        let mut note = |item: FjallItem<'_>| match latest.get_mut(item.id) {
             Some(sequence) => *sequence = item.sequence.max(*sequence),
             None => drop(latest.insert(item.id.into(), item.sequence)),
         };
@@ -103,7 +103,7 @@ impl Rows {
     /// Passes the latest version of each row to `visit`.
     pub(super) fn read(self, mut visit: impl FnMut(LogEntry<'_>) -> io::Result<()>) -> io::Result<()> {
         let Self { segments, journals, mut latest } = self;
-        let mut take = |path: &Path, item: RowVersion<'_>| {
+        let mut take = |path: &Path, item: FjallItem<'_>| {
             if latest.get(item.id) != Some(&item.sequence) {
                 return Ok(());
             }
@@ -181,7 +181,7 @@ fn list_journals(folder: &Path, needs_all: bool) -> io::Result<Vec<PathBuf>> {
 }
 
 /// A segment has blocks of rows, then indexes and a summary, and last a trailer that says where these start.
-fn read_segment(path: &Path, mut visit: impl FnMut(RowVersion<'_>) -> io::Result<()>) -> io::Result<()> {
+fn read_segment(path: &Path, mut visit: impl FnMut(FjallItem<'_>) -> io::Result<()>) -> io::Result<()> {
     let segment = fs::read(path).map_err(required(path))?;
     let (blocks, mut missing) = split_segment(&segment, path).ok_or_else(|| damaged(path, "has no valid trailer"))?;
     let mut fields = Fields(blocks);
@@ -236,7 +236,7 @@ fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {
     }
 }
 
-fn decode_block_item<'a>(fields: &mut Fields<'a>) -> Option<RowVersion<'a>> {
+fn decode_block_item<'a>(fields: &mut Fields<'a>) -> Option<FjallItem<'a>> {
     let sequence = varint(fields)?;
     // Other values mark a deletion, and rows were never deleted.
     let value_type = fields.u8()?;
@@ -244,7 +244,7 @@ fn decode_block_item<'a>(fields: &mut Fields<'a>) -> Option<RowVersion<'a>> {
         return None;
     }
     let id = varint(fields).and_then(|length| fields.bytes(length))?;
-    Some(RowVersion { sequence, id, value: varint(fields).and_then(|length| fields.bytes(length))? })
+    Some(FjallItem { sequence, id, value: varint(fields).and_then(|length| fields.bytes(length))? })
 }
 
 fn varint(fields: &mut Fields<'_>) -> Option<u64> {
@@ -260,7 +260,7 @@ fn varint(fields: &mut Fields<'_>) -> Option<u64> {
 }
 
 /// Passes each batch to `visit`. Returns `true` if the journal ends with the first part of a batch.
-fn read_journal(path: &Path, mut visit: impl FnMut(u64, Vec<RowVersion<'_>>) -> io::Result<()>) -> io::Result<bool> {
+fn read_journal(path: &Path, mut visit: impl FnMut(u64, Vec<FjallItem<'_>>) -> io::Result<()>) -> io::Result<bool> {
     let journal = fs::read(path).map_err(required(path))?;
     let journal = without_padding(&journal);
     let mut fields = Fields(journal);
@@ -279,7 +279,7 @@ fn read_journal(path: &Path, mut visit: impl FnMut(u64, Vec<RowVersion<'_>>) -> 
 }
 
 /// Returns `None` if the bytes run out, and an error if they are wrong.
-fn decode_batch<'a>(fields: &mut Fields<'a>) -> Option<Result<(u64, Vec<RowVersion<'a>>), ()>> {
+fn decode_batch<'a>(fields: &mut Fields<'a>) -> Option<Result<(u64, Vec<FjallItem<'a>>), ()>> {
     if fields.u8()? != START {
         return Some(Err(()));
     }
@@ -297,7 +297,7 @@ fn decode_batch<'a>(fields: &mut Fields<'a>) -> Option<Result<(u64, Vec<RowVersi
         let id = fields.array().map(u16::from_be_bytes).and_then(|length| fields.bytes(length))?;
         let value = fields.u32().and_then(|length| fields.bytes(length))?;
         if partition == PARTITION.as_bytes() {
-            items.push(RowVersion { sequence, id, value });
+            items.push(FjallItem { sequence, id, value });
         }
     }
     let checksum = xxh3_64(&content[..content.len() - fields.0.len()]);

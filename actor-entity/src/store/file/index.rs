@@ -31,7 +31,7 @@ pub(super) struct Index {
 #[derive(Default)]
 struct KindIndex {
     /// A search in a tree gets slower with each level, and a `HashMap` spreads its rows over up to twice the memory.
-    rows: IndexMap<Key, Slot>,
+    rows: IndexMap<Key, IndexedRow>,
     due: BTreeSet<(u64, Key)>,
     entries: HashMap<Key, Entries>,
 }
@@ -41,7 +41,7 @@ pub(super) type Entries = BTreeMap<Box<[u8]>, Extent>;
 
 /// The latest entry that has replaced a row, and the row's holder since then.
 #[derive(Clone, Copy)]
-pub(super) struct Slot {
+pub(super) struct IndexedRow {
     pub(super) holder: Holder,
     pub(super) extent: Extent,
     pub(super) content: RecordKind,
@@ -69,15 +69,15 @@ impl Extent {
 }
 
 impl Index {
-    /// Returns the slot of each id.
-    pub(super) fn find<'a>(&self, ids: impl Iterator<Item = &'a [u8]>) -> Vec<Option<Slot>> {
+    /// Returns the row of each id, if the index has one.
+    pub(super) fn find<'a>(&self, ids: impl Iterator<Item = &'a [u8]>) -> Vec<Option<IndexedRow>> {
         // All hashes come first, so that the processor overlaps the cache misses of the searches in a large index.
         let hashed = ids.map(|id| {
             let (kind, key) = split(id);
             self.kinds.get(kind).map(|kind| (&kind.rows, kind.rows.hasher().hash_one(&key), key))
         });
-        let search = |(rows, hash, key): &(&IndexMap<Key, Slot>, u64, Key)| {
-            rows.raw_entry_v1().from_key_hashed_nocheck(*hash, key).map(|(_, slot)| *slot)
+        let search = |(rows, hash, key): &(&IndexMap<Key, IndexedRow>, u64, Key)| {
+            rows.raw_entry_v1().from_key_hashed_nocheck(*hash, key).map(|(_, indexed)| *indexed)
         };
         hashed.collect::<Vec<_>>().iter().map(|hashed| search(hashed.as_ref()?)).collect()
     }
@@ -94,7 +94,7 @@ impl Index {
     /// Returns `true` if an entry of the log is the latest version of a row, or of one of its entries.
     pub(super) fn is_live(&self, entry: LogEntry<'_>, position: u64) -> bool {
         let latest = match entry.action {
-            Action::Replace => self.slot(entry.id).map(|slot| slot.extent),
+            Action::Replace => self.row(entry.id).map(|indexed| indexed.extent),
             Action::Put => self.entries(entry.id).zip(entry.parts()).and_then(|(all, (key, _))| all.get(key).copied()),
             _ => None,
         };
@@ -103,12 +103,12 @@ impl Index {
 
     /// Returns the extents of all that is live in a range of the log. Looks at the whole index.
     pub(super) fn live_in(&self, range: &Range<u64>) -> Vec<Extent> {
-        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|slot| slot.extent);
+        let rows = self.kinds.values().flat_map(|kind| kind.rows.values()).map(|indexed| indexed.extent);
         let entries = self.kinds.values().flat_map(|kind| kind.entries.values()).flat_map(Entries::values).copied();
         rows.chain(entries).filter(|extent| range.contains(&extent.position)).collect()
     }
 
-    pub(super) fn slot(&self, id: &[u8]) -> Option<Slot> {
+    pub(super) fn row(&self, id: &[u8]) -> Option<IndexedRow> {
         let (kind, key) = split(id);
         self.kinds.get(kind)?.rows.get(&key).copied()
     }
@@ -133,7 +133,7 @@ impl Index {
     /// Applies a claim or a release that is not in the log. A row that is there stays, so that both have the same data.
     pub(super) fn apply_unwritten(&mut self, bytes: &[u8]) {
         LogEntry::each(0, bytes, |mut entry, _, _| {
-            if self.slot(entry.id).is_some_and(|slot| !slot.extent.is_nowhere()) {
+            if self.row(entry.id).is_some_and(|indexed| !indexed.extent.is_nowhere()) {
                 entry.action = Action::Hand;
             }
             self.apply_entry(entry, 0, || Extent::NOWHERE);
@@ -174,22 +174,25 @@ impl Index {
     /// Returns the first entities in a range that have a state.
     pub(super) fn keys(&self, range: &KeyRange, limit: usize) -> Vec<EntityId> {
         // The keys with a prefix are next to each other, so only the last page has to drop others.
-        let keys = self.rows_from(range).filter(|(_, slot)| slot.content == RecordKind::State).map(|(key, _)| key);
+        let keys =
+            self.rows_from(range).filter(|(_, indexed)| indexed.content == RecordKind::State).map(|(key, _)| key);
         let keys = least(keys, limit).into_iter().map(Key::text).take_while(|key| range.contains(key));
         keys.map(|key| EntityId::new(&range.kind, &key)).collect()
     }
 
     /// Returns the first rows from the start of a range that have nothing to keep.
     pub(super) fn vacant(&self, range: &KeyRange) -> VacantPage {
-        VacantPage::of(self.rows_from(range).filter(|(_, slot)| slot.content.is_vacant()).filter_map(|(key, slot)| {
-            let row = slot.holder.row();
-            Some((EntityId::new(&range.kind, &key.text()), row.epoch?, row.owner))
-        }))
+        VacantPage::of(self.rows_from(range).filter(|(_, indexed)| indexed.content.is_vacant()).filter_map(
+            |(key, indexed)| {
+                let row = indexed.holder.row();
+                Some((EntityId::new(&range.kind, &key.text()), row.epoch?, row.owner))
+            },
+        ))
     }
 
     /// Returns the kinds of which an entity has a state.
     pub(super) fn kinds(&self) -> Vec<String> {
-        let has_state = |kind: &KindIndex| kind.rows.values().any(|slot| slot.content == RecordKind::State);
+        let has_state = |kind: &KindIndex| kind.rows.values().any(|indexed| indexed.content == RecordKind::State);
         let kinds = self.kinds.iter().filter(|(_, kind)| has_state(kind));
         kinds.map(|(name, _)| String::from_utf8_lossy(name).into()).collect()
     }
@@ -206,7 +209,7 @@ impl Index {
         pages.find(|page| !page.is_empty()).unwrap_or_default()
     }
 
-    fn rows_from(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &Slot)> {
+    fn rows_from(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &IndexedRow)> {
         let prefix = Key::new(range.prefix.as_bytes());
         let after = range.after.as_ref().map(|after| Key::new(after.as_bytes()));
         let rows = self.kinds.get(range.kind.as_bytes()).into_iter().flat_map(|kind| &kind.rows);
@@ -250,7 +253,7 @@ impl KindIndex {
             Action::Replace => {
                 let content = entry.content();
                 let remind_at = entry.remind_at().unwrap_or(NEVER);
-                let new = Slot { holder: entry.holder, extent: extent(), content, has_remains: false, remind_at };
+                let new = IndexedRow { holder: entry.holder, extent: extent(), content, has_remains: false, remind_at };
                 let (index, old) = self.rows.insert_full(key, new);
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
                 let had_remains = old.is_some_and(|old| old.has_remains);
@@ -263,8 +266,8 @@ impl KindIndex {
             Action::Hand => {
                 // If the row is missing, cleaning has removed its segment. Its copy follows later in the log, with its
                 // holder.
-                if let Some(slot) = self.rows.get_mut(&key) {
-                    slot.holder = entry.holder;
+                if let Some(indexed) = self.rows.get_mut(&key) {
+                    indexed.holder = entry.holder;
                 }
                 Outdated::default()
             }

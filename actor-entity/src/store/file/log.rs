@@ -33,7 +33,7 @@ const SEGMENT_LENGTHS: Range<u64> = 1 << 20..1 << 25;
 /// Maximum number of segments that are open for reading.
 const READERS_MAX: usize = 32;
 
-pub(super) struct Log {
+pub(super) struct FrameLog {
     folder: PathBuf,
     /// The start of each segment but the last.
     sealed: VecDeque<u64>,
@@ -50,7 +50,7 @@ pub(super) struct Log {
     pub(super) opened: (u64, usize),
 }
 
-impl Log {
+impl FrameLog {
     /// Creates an empty log in a folder that is missing or empty.
     pub(super) fn create(folder: &Path) -> io::Result<Self> {
         fs::create_dir_all(folder).map_err(at(folder))?;
@@ -299,7 +299,7 @@ impl Log {
     }
 }
 
-impl Drop for Log {
+impl Drop for FrameLog {
     fn drop(&mut self) {
         if self.head_synced.is_some() {
             // The frames are durable either way.

@@ -39,7 +39,7 @@ use self::{
     compactor::{Compactor, SEGMENT_PAUSE},
     disk::{Damage, is_damage},
     folder::Folder,
-    table::Table,
+    table::RowTable,
 };
 use crate::{
     Change, Claim, Claimed, DuePage, Edit, EntityId, EntryPage, EntryStore, Epoch, Inventory, KeyRange, Saved,
@@ -76,7 +76,7 @@ pub struct FileStore {
 
 struct Files {
     compactor: Compactor,
-    table: Arc<Mutex<Table>>,
+    table: Arc<Mutex<RowTable>>,
     damage: Damage,
     /// The version of all rows. An open folder never goes back, but a wrapper may turn to one that was restored.
     version: RowVersion,
@@ -305,7 +305,7 @@ impl Inventory for FileStore {
 }
 
 impl Files {
-    fn lock(&self) -> io::Result<MutexGuard<'_, Table>> {
+    fn lock(&self) -> io::Result<MutexGuard<'_, RowTable>> {
         compactor::lock(&self.table)
     }
 

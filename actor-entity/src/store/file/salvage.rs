@@ -15,8 +15,8 @@ use super::{
     disk::{Fields, at, numbered_files},
     entry::{Action, Holder, LogEntry, RecordKind},
     folder::{Folder, LOG},
-    index::{Index, Slot},
-    log::{FRAME_HEAD_LENGTH, HEAD, Log, SUFFIX, decode_head, encode_frame_head},
+    index::{Index, IndexedRow},
+    log::{FRAME_HEAD_LENGTH, FrameLog, HEAD, SUFFIX, decode_head, encode_frame_head},
     table::FRAME_LENGTH,
 };
 use crate::{
@@ -58,7 +58,7 @@ enum Piece<'a> {
 }
 
 /// The files of a log.
-struct Files {
+struct LogFiles {
     segments: Vec<(u64, PathBuf)>,
     /// `None` if the head is damaged.
     confirmed: Option<Range<u64>>,
@@ -81,7 +81,7 @@ pub(super) fn salvage(from: &Path, to: &Path) -> io::Result<Salvaged> {
     }
     let folder = Folder::lock(from)?;
     folder.check_format()?;
-    let files = Files::list(&folder.log())?;
+    let files = LogFiles::list(&folder.log())?;
     let mut report = Salvaged::default();
     let mut survey = Survey::default();
     if files.confirmed.is_none() {
@@ -102,7 +102,7 @@ pub(super) fn salvage(from: &Path, to: &Path) -> io::Result<Salvaged> {
         survey.add(piece);
         Ok(())
     })?;
-    Folder::fill(to, |log| survey.copy(&files, Log::create(log)?, &mut report))?;
+    Folder::fill(to, |log| survey.copy(&files, FrameLog::create(log)?, &mut report))?;
     Ok(report)
 }
 
@@ -145,7 +145,7 @@ impl Survey {
     }
 
     /// Writes the live entries of all rows that are not lost.
-    fn copy(&self, files: &Files, mut log: Log, report: &mut Salvaged) -> io::Result<()> {
+    fn copy(&self, files: &LogFiles, mut log: FrameLog, report: &mut Salvaged) -> io::Result<()> {
         let leap = |epoch: Option<Epoch>| match self.last_gap {
             Some(_) => Some(epoch.unwrap_or(Epoch::MIN).saturating_add(EPOCH_LEAP)),
             None => epoch,
@@ -155,14 +155,14 @@ impl Survey {
         files.read(|_, _, piece| {
             let (Piece::Frame(start, content) | Piece::Mended(start, content)) = piece else { return Ok(()) };
             LogEntry::each(start, content, |entry, position, _| {
-                let Some(slot) = self.kept(entry.id) else { return };
+                let Some(indexed) = self.kept(entry.id) else { return };
                 if !self.index.is_live(entry, position) {
                     return;
                 }
-                let epoch = leap(slot.holder.row().epoch);
+                let epoch = leap(indexed.holder.row().epoch);
                 frame.extend(LogEntry { holder: Holder::of(&Row { epoch, ..Row::default() }), ..entry }.encode());
                 let is_row = entry.action == Action::Replace;
-                if is_row && slot.content == RecordKind::State {
+                if is_row && indexed.content == RecordKind::State {
                     report.copied += 1;
                 }
                 // A later change of the row does not repeat its entries.
@@ -179,17 +179,17 @@ impl Survey {
         if frame.is_empty() { Ok(()) } else { log.append(&[frame], |_, _| {}) }
     }
 
-    /// Returns the slot of a row that is copied.
-    fn kept(&self, id: &[u8]) -> Option<Slot> {
-        self.index.slot(id).filter(|slot| !slot.content.is_vacant() && !self.is_lost(id))
+    /// Returns a row if it is copied, which it is unless it is vacant or lost.
+    fn kept(&self, id: &[u8]) -> Option<IndexedRow> {
+        self.index.row(id).filter(|indexed| !indexed.content.is_vacant() && !self.is_lost(id))
     }
 
     fn is_lost(&self, id: &[u8]) -> bool {
-        self.named.get(id).is_some_and(|gap| self.index.slot(id).is_none_or(|slot| slot.extent.position < *gap))
+        self.named.get(id).is_some_and(|gap| self.index.row(id).is_none_or(|indexed| indexed.extent.position < *gap))
     }
 }
 
-impl Files {
+impl LogFiles {
     fn list(folder: &Path) -> io::Result<Self> {
         let confirmed = fs::read(folder.join(HEAD)).ok().and_then(|head| decode_head(&head));
         let mut segments = numbered_files(folder, SUFFIX)?;

@@ -16,8 +16,8 @@ use super::{
     disk::{Damage, Fields, is_damage, is_full, optional, sync_folder},
     entry::{Action, Holder, LogEntry, STATE_LENGTH_MAX},
     erasure::Deletions,
-    index::{Extent, Index, Slot},
-    log::Log,
+    index::{Extent, Index, IndexedRow},
+    log::FrameLog,
     reserve::Reserve,
 };
 use crate::{
@@ -42,8 +42,8 @@ const ROOM_TIME_MAX: Duration = Duration::from_secs(1);
 /// The reserve is adjusted whenever this many bytes were written.
 const RESERVE_STEP: u64 = 1 << 16;
 
-pub(super) struct Table {
-    log: Log,
+pub(super) struct RowTable {
+    log: FrameLog,
     index: Index,
     /// The bytes that cleaning has copied ahead of its pace.
     cleaning_debt: u64,
@@ -67,7 +67,7 @@ struct Erasure {
 
 /// What a request may do if the disk is full.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Request {
+enum RequestKind {
     /// A claim or a release, which may stay in memory. No owner outlives the open store, and each change has its epoch.
     Holds,
     /// A change that deletes, and may use the reserve.
@@ -75,10 +75,10 @@ enum Request {
     Saves,
 }
 
-impl Table {
+impl RowTable {
     pub(super) fn open(folder: &Path, reserve: Reserve) -> io::Result<Self> {
         let mut index = Index::default();
-        let log = Log::open(folder, |position, frame| index.apply(position, frame))?;
+        let log = FrameLog::open(folder, |position, frame| index.apply(position, frame))?;
         Ok(Self {
             log,
             index,
@@ -94,13 +94,13 @@ impl Table {
     pub(super) fn claim(&mut self, owner: NodeId, claims: Vec<Claim>) -> io::Result<Vec<Claimed>> {
         let claims = claims.into_iter().map(|Claim { id, replaces }| (id, replaces));
         let removed = self.index.removed();
-        self.run(Request::Holds, claims, |log, id, slot, replaces| {
-            let mut row = holder(slot).row();
+        self.run(RequestKind::Holds, claims, |log, id, indexed, replaces| {
+            let mut row = holder(indexed).row();
             let mut claimed = row.claim(owner, replaces, removed);
             let Claimed::Won { record, .. } = &mut claimed else { return Ok((claimed, None)) };
             let mut action = Action::Replace;
-            if let Some(slot) = slot.filter(|slot| !slot.extent.is_nowhere()) {
-                let bytes = read(log, slot.extent)?;
+            if let Some(indexed) = indexed.filter(|indexed| !indexed.extent.is_nowhere()) {
+                let bytes = read(log, indexed.extent)?;
                 *record = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record);
                 action = Action::Hand;
             }
@@ -128,18 +128,18 @@ impl Table {
             let deletes_or_edits = change.record.as_deleted().is_some() || edits.peek().is_some();
             deletes_or_edits && edits.all(|it| it.removed().is_some())
         };
-        let request = if changes.iter().all(frees) { Request::Frees } else { Request::Saves };
+        let request = if changes.iter().all(frees) { RequestKind::Frees } else { RequestKind::Saves };
         let changes = changes.into_iter().map(|(Change { id, epoch, record }, edits)| {
             let change = if builds_on(&id) { Some((epoch, record, edits)) } else { None };
             (id, change)
         });
-        self.run(request, changes, |_, id, slot, change| {
+        self.run(request, changes, |_, id, indexed, change| {
             let Some((epoch, record, edits)) = change else { return Ok((Saved::Fenced, None)) };
-            let mut row = holder(slot).row();
+            let mut row = holder(indexed).row();
             let saved = row.save(epoch, record);
             // All of it goes into one frame, which is written whole or not at all.
             let entries = row.record.map(|record| {
-                let mut entries = LogEntry::saving(id, holder(slot), &record);
+                let mut entries = LogEntry::saving(id, holder(indexed), &record);
                 for edit in edits.iter().filter_map(|edit| LogEntry::editing(id, edit)) {
                     entries.extend(edit);
                 }
@@ -152,8 +152,8 @@ impl Table {
     /// Returns a page of a row's entries, if `epoch` is the row's.
     pub(super) fn read(&mut self, id: &EntityId, epoch: Epoch, after: Option<&[u8]>) -> io::Result<Option<EntryPage>> {
         let id = key_of(id);
-        let slot = self.index.find([&*id].into_iter()).pop().flatten();
-        if holder(slot).row().epoch != Some(epoch) {
+        let indexed = self.index.find([&*id].into_iter()).pop().flatten();
+        if holder(indexed).row().epoch != Some(epoch) {
             return Ok(None);
         }
         let extents = self.index.entries(&id).into_iter().flat_map(|all| page(all, after, |at| at.length as usize));
@@ -167,9 +167,9 @@ impl Table {
     }
 
     pub(super) fn release(&mut self, held: Vec<(EntityId, Epoch)>) -> io::Result<()> {
-        let results = self.run(Request::Holds, held.into_iter(), |_, id, slot, epoch| {
-            let mut row = holder(slot).row();
-            let removes = row.epoch == Some(epoch) && slot.is_some_and(|slot| slot.content.is_vacant());
+        let results = self.run(RequestKind::Holds, held.into_iter(), |_, id, indexed, epoch| {
+            let mut row = holder(indexed).row();
+            let removes = row.epoch == Some(epoch) && indexed.is_some_and(|indexed| indexed.content.is_vacant());
             let is_released = row.release(epoch);
             let action = if removes { Action::Remove } else { Action::Hand };
             let entry = LogEntry { action, id, holder: Holder::of(&row), state: &[] };
@@ -183,7 +183,7 @@ impl Table {
         &self.index
     }
 
-    pub(super) fn log(&self) -> &Log {
+    pub(super) fn log(&self) -> &FrameLog {
         &self.log
     }
 
@@ -248,16 +248,16 @@ impl Table {
     /// Lets `decide` turn each request into its result and an entry. Returns the results once the entries are durable.
     fn run<R, T>(
         &mut self,
-        kind: Request,
+        kind: RequestKind,
         requests: impl Iterator<Item = (EntityId, R)>,
-        mut decide: impl FnMut(&mut Log, &[u8], Option<Slot>, R) -> io::Result<(T, Option<Vec<u8>>)>,
+        mut decide: impl FnMut(&mut FrameLog, &[u8], Option<IndexedRow>, R) -> io::Result<(T, Option<Vec<u8>>)>,
     ) -> io::Result<Vec<T>> {
         let requests: Vec<_> = requests.map(|(id, request)| (key_of(&id), request)).collect();
-        let slots = self.index.find(requests.iter().map(|(id, _)| &**id));
+        let indexed_rows = self.index.find(requests.iter().map(|(id, _)| &**id));
         let mut results = Vec::with_capacity(requests.len());
         let mut entries = Vec::with_capacity(requests.len());
-        for ((id, request), slot) in requests.into_iter().zip(slots) {
-            let (result, entry) = decide(&mut self.log, &id, slot, request)?;
+        for ((id, request), indexed) in requests.into_iter().zip(indexed_rows) {
+            let (result, entry) = decide(&mut self.log, &id, indexed, request)?;
             results.push(result);
             entries.extend(entry);
         }
@@ -290,22 +290,22 @@ impl Table {
         Ok(())
     }
 
-    fn write_to_full_disk(&mut self, kind: Request, entries: &[Vec<u8>], error: io::Error) -> io::Result<()> {
+    fn write_to_full_disk(&mut self, kind: RequestKind, entries: &[Vec<u8>], error: io::Error) -> io::Result<()> {
         match kind {
-            Request::Holds => {
+            RequestKind::Holds => {
                 for entry in entries {
                     self.index.apply_unwritten(entry);
                 }
             }
-            Request::Frees => {
+            RequestKind::Frees => {
                 self.with_reserve(|table| table.write(entries))?;
                 self.make_room();
             }
             // Cleaning does not help against a limit on the length of files.
-            Request::Saves if error.kind() != ErrorKind::FileTooLarge && self.make_room() => {
+            RequestKind::Saves if error.kind() != ErrorKind::FileTooLarge && self.make_room() => {
                 self.write(entries)?;
             }
-            Request::Saves => return Err(error),
+            RequestKind::Saves => return Err(error),
         }
         Ok(())
     }
@@ -423,11 +423,13 @@ impl Table {
                 Action::Remove | Action::Floor => has_removals = true,
                 Action::Put | Action::Hand | Action::Erase => {}
             })?;
-            for (&(entry, position), slot) in rows.iter().zip(self.index.find(rows.iter().map(|(entry, _)| entry.id))) {
-                if let Some(slot) = slot
-                    && slot.extent.position == position
+            for (&(entry, position), indexed) in
+                rows.iter().zip(self.index.find(rows.iter().map(|(entry, _)| entry.id)))
+            {
+                if let Some(indexed) = indexed
+                    && indexed.extent.position == position
                 {
-                    live.push(LogEntry { holder: slot.holder, ..entry }.encode());
+                    live.push(LogEntry { holder: indexed.holder, ..entry }.encode());
                 }
             }
             Some(())
@@ -444,7 +446,7 @@ impl Table {
         for extent in self.index.live_in(segment) {
             let bytes = read(&mut self.log, extent)?;
             let entry = LogEntry::decode(&mut Fields(&bytes)).ok_or_else(unreadable)?;
-            live.push(LogEntry { holder: holder(self.index.slot(entry.id)), ..entry }.encode());
+            live.push(LogEntry { holder: holder(self.index.row(entry.id)), ..entry }.encode());
         }
         Ok(live)
     }
@@ -454,10 +456,10 @@ fn unreadable() -> io::Error {
     io::Error::other("an entry of the log cannot be read")
 }
 
-fn read(log: &mut Log, extent: Extent) -> io::Result<Vec<u8>> {
+fn read(log: &mut FrameLog, extent: Extent) -> io::Result<Vec<u8>> {
     log.read(extent.position, extent.length, extent.checksum)
 }
 
-fn holder(slot: Option<Slot>) -> Holder {
-    slot.map(|slot| slot.holder).unwrap_or_default()
+fn holder(indexed: Option<IndexedRow>) -> Holder {
+    indexed.map(|indexed| indexed.holder).unwrap_or_default()
 }
