@@ -32,11 +32,14 @@ pub struct MemoryTransport {
 #[derive(Default)]
 struct Listening {
     listeners: HashMap<String, mpsc::Sender<Box<dyn Connection>>>,
+    /// The number in the last name that was tried for `mem://?`.
     next: u64,
+    /// How many connections were dialed so far.
     connections: u64,
 }
 
 impl Listening {
+    /// A dropped listener stays in the map, but its channel is closed, so its name is free again.
     fn is_taken(&self, name: &str) -> bool {
         self.listeners.get(name).is_some_and(|known| !known.is_closed())
     }

@@ -37,6 +37,7 @@ struct Pipe {
 #[derive(Default)]
 struct State {
     pieces: VecDeque<Bytes>,
+    /// The bytes in all of `pieces`.
     length: usize,
     closed: bool,
     receiver: Option<Waker>,

@@ -19,6 +19,7 @@ use crate::{
 /// publishes to a very long subject.
 const REPLY_LENGTH_MAX: usize = 256;
 
+/// The pipes and listeners of one uplink, by the subject at which each receives.
 pub(crate) struct Addressees {
     /// The wildcard for all inboxes of the uplink.
     inboxes: Subject,
@@ -100,12 +101,14 @@ impl Addressees {
         tracing::warn!(?error, "a NATS server refused an operation");
         let mut table = lock(&self.table);
         table.complaint = Some(error.into());
+        // The refused subject stands in quotes. Only what depends on that subject ends.
         let Some(subject) = error.split('"').nth(1) else { return };
         let denied = Fault::Denied(error.into());
         if subject == self.inboxes.as_str() {
             return table.end(denied);
         }
         table.by_subject.retain(|own, addressee| match addressee {
+            // Removing a listener closes its channel, which tells it that it has ended.
             Addressee::Listener(_) => own.as_str() != subject,
             Addressee::Pipe(pipe) => {
                 if pipe.uses(subject) {
@@ -125,6 +128,7 @@ impl Addressees {
 }
 
 impl Table {
+    /// Fails all pipes and removes all listeners. If the uplink has ended before, the first reason stays.
     fn end(&mut self, fault: Fault) {
         let fault = self.fault.get_or_insert(fault);
         for (_, addressee) in self.by_subject.drain() {

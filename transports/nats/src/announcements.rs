@@ -44,6 +44,7 @@ pub(crate) async fn follow(servers: Arc<Servers>, authority: String) {
     }
 }
 
+/// Connects and logs in by the text protocol of NATS, without `async_nats`.
 async fn connect(servers: &Servers, authority: &str) -> Result<Stream, TransportError> {
     let access = servers.access();
     let mut socket = Box::new(TcpStream::connect(authority).await?) as Box<dyn Socket>;
@@ -83,6 +84,7 @@ async fn encrypted(_: &Servers, _: &str, _: Box<dyn Socket>) -> Result<Box<dyn S
     Err(TransportError::Other("TLS needs the feature `tls`".into()))
 }
 
+/// Passes on announcements and answers pings, until the connection fails.
 async fn listen(servers: &Servers, mut stream: Stream) -> io::Result<()> {
     let mut line = Vec::new();
     loop {
@@ -114,6 +116,7 @@ async fn send(stream: &mut Stream, text: &str) -> io::Result<()> {
     stream.flush().await
 }
 
+/// Parses the line, if it is an `INFO`: the server's greeting, or a later announcement.
 fn info_in(line: &[u8]) -> Option<ServerInfo> {
     serde_json::from_slice(line.strip_prefix(b"INFO")?).ok()
 }

@@ -40,6 +40,7 @@ pub(crate) enum Command {
     Flush(oneshot::Sender<()>),
 }
 
+/// Carries out the commands of an uplink, and delivers the messages that arrive over it.
 pub(crate) struct Driver {
     server: Server,
     servers: Arc<Servers>,
@@ -127,6 +128,7 @@ impl Driver {
         Ok(())
     }
 
+    /// Passes a message to its pipe or listener. If none takes it, its sender gets a refusal.
     async fn deliver(&mut self, message: Message) {
         let Some(sender) = self.addressees.deliver(message) else { return };
         let refusal = compose(&sender, None, Kind::Refuse, 0, &[]);

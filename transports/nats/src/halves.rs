@@ -72,6 +72,7 @@ impl Drop for Reader {
 pub(crate) struct Writer {
     end: Arc<End>,
     content_length_max: usize,
+    /// Permits for data messages, which all connections of the uplink share.
     room: PollSemaphore,
     /// Ends when the last message is written.
     shutdown: Option<oneshot::Receiver<()>>,
@@ -130,6 +131,7 @@ impl AsyncWrite for Writer {
 }
 
 impl Writer {
+    /// Tells the peer how many bytes were sent in all, so that it can tell the end from a lost message.
     fn close(&mut self) {
         if let Some((peer, position)) = self.end.pipe.close() {
             self.end.uplink().publish(&peer, None, Kind::End, position, b"");

@@ -184,6 +184,7 @@ impl Pipe {
         if grantable < state.window / 4 || state.end.is_some() {
             return Poll::Ready(Ok(None));
         }
+        // A peer that has come close to its limit is held up by the window, so the window doubles.
         let is_used_up = state.granted - state.received < state.window / 2;
         if is_used_up && state.window < WINDOW_MAX && self.budget.take(state.window) {
             state.window *= 2;
@@ -234,6 +235,7 @@ impl Drop for Pipe {
 }
 
 impl PipeState {
+    /// Appends data that has arrived. A gap before it, or more than was granted, ends the input with an error.
     fn add(&mut self, position: u64, bytes: &[u8]) {
         if self.end.is_some() {
             return;

@@ -20,7 +20,7 @@ use crate::login::{Login, Logins};
 
 /// Time that the only server has to accept a connection and the login.
 pub(crate) const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
-/// Time that one of several servers has for that.
+/// Time that each of several servers has to accept a connection and the login.
 const TURN_TIME_MAX: Duration = Duration::from_secs(2);
 /// Pause between attempts to leave a server that retires.
 const SUCCESSOR_PAUSE: Duration = Duration::from_millis(200);
@@ -48,7 +48,7 @@ pub(crate) struct Servers {
     access: Access,
     /// The server of the address, and then those that the user has named with it.
     named: Vec<String>,
-    /// Those, and the ones that servers have announced. The first is tried next.
+    /// The named servers, and the ones that servers have announced. The first is tried next.
     order: Mutex<Vec<String>>,
 }
 
@@ -96,6 +96,7 @@ impl Servers {
         }
     }
 
+    /// Tries the servers one after the other, and gives each `patience` to accept.
     async fn connect_in_order(&self, order: &[String], patience: Duration) -> Result<Server, TransportError> {
         let mut first_error = None;
         for authority in order {
@@ -148,6 +149,7 @@ impl Servers {
         &self.access
     }
 
+    /// Returns the login for this server, or else the first one for a server that the user has named in its cluster.
     pub(crate) fn login(&self, authority: &str) -> Option<&Login> {
         let logins = &self.access.logins;
         logins.get(authority).or_else(|| self.named.iter().find_map(|named| logins.get(named)))
@@ -197,6 +199,7 @@ impl Servers {
         Ok(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth())
     }
 
+    /// Converts an error of the client into one that names the server, and the setting to change if there is one.
     fn explain(&self, authority: &str, patience: Duration, error: &ConnectError) -> TransportError {
         let io = std::error::Error::source(error).and_then(|source| source.downcast_ref::<std::io::Error>());
         let tls = io.and_then(|io| io.get_ref()?.downcast_ref::<rustls::Error>());

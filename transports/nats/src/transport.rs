@@ -137,6 +137,7 @@ impl NatsTransport {
         self.server_tls(tls)
     }
 
+    /// Fails if the transport uses TLS, but has no certificate of its own.
     fn can_listen(&self) -> Result<(), TransportError> {
         match &self.security {
             Security::None => Ok(()),
@@ -171,6 +172,7 @@ impl Transport for NatsTransport {
             address: address.clone(),
             server,
             subject: subject.to_owned(),
+            // A plain clone would have uplinks of its own. The listener shares those of the node's dials.
             transport: Self { uplinks: self.uplinks.clone(), ..self.clone() },
             listening: None,
         };
@@ -215,6 +217,7 @@ fn parts(address: &Address) -> Result<(String, &str), TransportError> {
 
 /// Adds the usual port of NATS servers, if there is none.
 fn with_port(server: &str) -> String {
+    // The colons of an IPv6 address stand in brackets.
     let has_port = server.rsplit_once(':').is_some_and(|(host, _)| !host.contains(':') || host.ends_with(']'));
     if has_port { server.to_owned() } else { format!("{server}:{PORT}") }
 }

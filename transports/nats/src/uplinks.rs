@@ -19,6 +19,7 @@ const ENTRIES_KEPT_MAX: usize = 64;
 #[derive(Default)]
 pub(crate) struct Uplinks(Mutex<HashMap<String, Arc<LazyUplink>>>);
 
+/// The uplink for one address, which is connected on demand, and the servers that it can connect to.
 struct LazyUplink {
     servers: Arc<Servers>,
     /// Locked while the uplink is connected, so that only one is made.
@@ -39,6 +40,7 @@ impl Uplinks {
         Ok(uplink)
     }
 
+    /// Returns the entry for `host:port`, and adds it if there is none.
     fn entry(&self, authority: &str, access: &Access) -> Arc<LazyUplink> {
         let mut entries = lock(&self.0);
         // Peers may name any server, so forget those that are not used.
@@ -53,6 +55,7 @@ impl Uplinks {
     }
 }
 
+/// Returns `true` if a call of `get` holds this entry, or its uplink is alive.
 fn is_used(entry: &Arc<LazyUplink>) -> bool {
     Arc::strong_count(entry) > 1 || entry.uplink.try_lock().is_ok_and(|uplink| uplink.strong_count() > 0)
 }

@@ -48,6 +48,7 @@ fn halves(
     (Box::new(receiver), Box::new(sender))
 }
 
+/// Returns the peer's certificate and the channel binding, from the TLS handshake within QUIC.
 fn proven(connection: &quinn::Connection) -> Proven {
     let certificates = connection.peer_identity().and_then(|any| any.downcast::<Vec<CertificateDer<'static>>>().ok());
     let mut binding = [0; 32];

@@ -12,6 +12,7 @@ const ALERTS: std::ops::RangeInclusive<u64> = 0x100..=0x1ff;
 /// Part of quinn's error text when the task of an endpoint was dropped, as it is when the peer's port is closed.
 const ENDPOINT_LOST: &str = "endpoint driver";
 
+/// Converts an error of a connection. If a certificate was refused, the result says why, and by which side.
 pub(crate) fn transport_error(error: ConnectionError) -> TransportError {
     let refused = match &error {
         ConnectionError::TransportError(own) if own.reason.contains(ENDPOINT_LOST) => return port_closed(),
@@ -32,6 +33,7 @@ pub(crate) fn is_port_closed(error: &TransportError) -> bool {
     matches!(error, TransportError::Io(error) if error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
+/// Returns the refusal that a QUIC error code stands for, if the code is a TLS alert.
 fn refusal(code: u64) -> Option<Refusal> {
     if !ALERTS.contains(&code) {
         return None;

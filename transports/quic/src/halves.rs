@@ -28,6 +28,7 @@ type NextStream<S> = Pin<Box<dyn Future<Output = Result<S, ConnectionError>> + S
 /// something to send on it.
 struct BulkStreams<S> {
     streams: Vec<S>,
+    /// The stream that is being opened or accepted. It is kept from one poll to the next.
     next: Option<NextStream<S>>,
     open: Box<dyn Fn() -> NextStream<S> + Send>,
 }
@@ -119,6 +120,7 @@ fn receive(stream: &mut RecvStream, cx: &mut Context<'_>, into: &mut BytesMut) -
     received(read.map(|chunk| chunk.map(|chunk| chunk.bytes)), into)
 }
 
+/// Appends what was read to `into`, and returns its length. A normal close of the connection counts as the end.
 fn received(read: Result<Option<Bytes>, ReadError>, into: &mut BytesMut) -> Poll<Result<usize, TransportError>> {
     match read {
         Ok(Some(bytes)) => {
@@ -205,6 +207,7 @@ impl Sender for QuicSender {
 }
 
 impl Drop for QuicSender {
+    /// Leaves a task behind that keeps the connection and the port open, until the peer has all data or the time is over.
     fn drop(&mut self) {
         self.finish();
         let connection = self.connection.clone();

@@ -79,6 +79,7 @@ impl Port {
 /// A value that its holder uses until the port takes it away.
 type Revocable<T> = Arc<Mutex<Option<T>>>;
 
+/// The values that a port can take away. The references are weak, so each value is dropped with its holder.
 struct Revocables<T>(Mutex<Vec<Weak<Mutex<Option<T>>>>>);
 
 impl<T> Default for Revocables<T> {
@@ -112,6 +113,7 @@ struct Drivers {
     tasks: Revocables<Driver>,
 }
 
+/// One of quinn's tasks, which drives the endpoint or a connection.
 struct Driver {
     future: Pin<Box<dyn Future<Output = ()> + Send>>,
     /// Wakes the task that runs the future.
@@ -136,6 +138,7 @@ impl Drivers {
         }
     }
 
+    /// Drops all drivers, and wakes their tasks so that these end.
     fn end(&self) {
         for revocable in self.tasks.all() {
             let driver = lock(&revocable).take();

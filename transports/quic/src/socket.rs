@@ -88,6 +88,7 @@ impl ConnectedSocket {
         }
     }
 
+    /// Remembers the error if it says that the peer's port is closed. Other errors are ignored.
     fn note(&self, error: &io::Error) {
         if error.kind() == io::ErrorKind::ConnectionRefused {
             self.is_refused.store(true, Ordering::Release);

@@ -238,6 +238,7 @@ impl Tls {
         self.changed_client_config(alpn, |verifier| verifier.other_hosts = hosts.collect())
     }
 
+    /// Returns a copy of the current client configuration, whose verifier was modified by `change`.
     fn changed_client_config(&self, alpn: Alpn, change: impl FnOnce(&mut Verifier)) -> ClientConfig {
         let current = self.current();
         let mut config = ClientConfig::clone(&current.client.get(alpn));
@@ -260,6 +261,7 @@ impl Tls {
             .ok_or_else(|| TransportError::Other("a node needs its own certificate to listen".into()))
     }
 
+    /// Changes the settings, and builds the configurations again. If that fails, the old settings stay.
     fn change(&self, change: impl FnOnce(&mut State)) -> Result<(), CertificateError> {
         let mut state = self.shared.write().unwrap_or_else(|poisoned| poisoned.into_inner());
         let mut next = state.clone();
@@ -274,6 +276,7 @@ impl Tls {
         self.shared.read().unwrap_or_else(|poisoned| poisoned.into_inner()).current.clone()
     }
 
+    /// Loads the certificate files again, if they are watched and have changed.
     fn follow_files(&self) {
         let Some(files) = &self.files else { return };
         let mut files = actor_wire::lock(files);
@@ -347,6 +350,7 @@ impl<C: Clone> Configs<C> {
     }
 }
 
+/// Returns rustls's own verifier of servers, for these authorities and revocation lists.
 fn verifier(trust: &Trust) -> Result<Arc<WebPkiServerVerifier>, CertificateError> {
     let mut verifier = WebPkiServerVerifier::builder_with_provider(trust.roots.clone(), provider());
     if !trust.revoked.is_empty() {

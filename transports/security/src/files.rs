@@ -42,12 +42,14 @@ impl WatchedFiles {
     }
 }
 
+/// Reads all files, always in the same order, so that two results can be compared.
 fn contents(files: &TlsFiles) -> Vec<Option<Vec<u8>>> {
     let identity = files.identity.iter().flat_map(|(chain, key)| [chain, key]);
     identity.chain([&files.authorities]).chain(&files.revocations).map(|path| read(path).ok()).collect()
 }
 
 fn identity(chain: &Path, key: &Path) -> Result<Identity, TlsFilesError> {
+    // The chain is parsed alone first, so that an error names the right one of the two files.
     let pem = parse(chain, |pem| certificates(&pem).map(|_| pem)).map_err(TlsFilesError::Certificate)?;
     let identity = parse(key, |key| Identity::from_pem(pem, key)).map_err(TlsFilesError::Key)?;
     if identity.names().is_empty() {

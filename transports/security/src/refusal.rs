@@ -17,6 +17,7 @@ pub fn transport_error(error: io::Error) -> TransportError {
     refused.unwrap_or(TransportError::Io(error))
 }
 
+/// Finds the error of rustls in a chain of causes.
 fn find<'a>(source: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
     std::iter::successors(Some(source), |&error| error.source()).find_map(|error| error.downcast_ref())
 }

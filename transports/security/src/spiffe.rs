@@ -27,6 +27,7 @@ impl SpiffeServers {
     pub(crate) fn accept(&self, own: &[String], server: &[String]) -> bool {
         let Some((id, domain)) = server.iter().find_map(|name| Some((name, trust_domain(name)?))) else { return false };
         match self {
+            // The SPIFFE ID is one of the names, so a certificate with a single name has no DNS name.
             Self::OwnDomain => server.len() == 1 && own.iter().any(|own| trust_domain(own) == Some(domain)),
             Self::Listed(ids) => ids.iter().any(|listed| listed == id || listed == domain),
         }

@@ -20,6 +20,7 @@ use crate::{
 /// Verifies a certificate as usual, except that the server may prove its identity by another name than its host's.
 #[derive(Debug, Clone)]
 pub(crate) struct Verifier {
+    /// rustls's own verifier, which accepts only the name of the dialed host.
     pub(crate) usual: Arc<WebPkiServerVerifier>,
     pub(crate) own_names: Vec<String>,
     pub(crate) spiffe: SpiffeServers,
@@ -29,6 +30,7 @@ pub(crate) struct Verifier {
 }
 
 impl Verifier {
+    /// Returns `true` if a certificate with these names may stand in for one that names the dialed host.
     fn accepts(&self, names: &[String]) -> bool {
         self.spiffe.accept(&self.own_names, names)
             || self.target.as_ref().is_some_and(|target| names.iter().any(|name| target.accepts(name)))

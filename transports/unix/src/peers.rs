@@ -1,4 +1,4 @@
-//! Who has connected to a listener, and whether they may.
+//! Identifies the process that has connected to a listener, and decides whether it may.
 
 use std::{fs, io, os::unix::fs::PermissionsExt, path::Path};
 
@@ -26,7 +26,7 @@ struct Owner {
 }
 
 impl Peers {
-    /// Leaves it to the socket's file who may connect.
+    /// Admits all peers: the permissions of the socket's file decide which can connect.
     pub(crate) fn new() -> Self {
         Self { unmapped_user: unmapped("uid"), only: None }
     }

@@ -117,6 +117,7 @@ async fn is_abandoned(path: &Path) -> bool {
     is_socket && UnixStream::connect(path).await.is_err_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
 }
 
+/// Returns the device and the inode of the file at this path.
 fn file(path: &Path) -> io::Result<(u64, u64)> {
     let file = fs::symlink_metadata(path)?;
     Ok((file.dev(), file.ino()))
@@ -142,6 +143,7 @@ impl Listener for Accepting {
         }
         let why = "this user may not connect; allow it with `UnixTransport::mode`";
         let refusal = io::Error::new(io::ErrorKind::PermissionDenied, why).into();
+        // An error here would mean that the listener is broken, so the handshake of this connection fails instead.
         Ok(Carries::INTACT.accepted(remote, Box::pin(std::future::ready(Err(refusal)))))
     }
 }

@@ -73,6 +73,7 @@ pub struct Pages {
     origins: Origins,
     admit: Option<Arc<Admit>>,
     login: Option<Arc<FindLogin>>,
+    /// Limits how often refusals are logged.
     lines: Arc<LogLimit>,
 }
 
@@ -183,12 +184,14 @@ impl Pages {
         let admitted: Attach = match self.admit.as_ref().map(|admit| admit(&request)) {
             None => Box::new(|accept| accept),
             Some(Some(attach)) => attach,
+            // A browser sends an origin, and gets a login that always fails. Other programs can read the status.
             Some(None) if request.headers().contains_key(ORIGIN) => {
                 return Ok(Box::new(|accept| accept.login(Arc::new(|| Box::pin(ready(None))))));
             }
             Some(None) => return Err((StatusCode::FORBIDDEN, "the hook of `Pages::admit` has found no user".into())),
         };
         let Some(find) = self.login.clone() else { return Ok(admitted) };
+        // The hook may run again, and only a request without its body can be cloned.
         let request = request.map(drop);
         Ok(Box::new(move |accept| {
             admitted(accept).login(Arc::new(move || {

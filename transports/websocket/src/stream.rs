@@ -48,6 +48,7 @@ impl Security {
     ) -> Result<(Box<dyn Stream>, Proven), TransportError> {
         match self {
             Self::None => {
+                // Without the feature `tls`, these would be unused.
                 let _ = (authority, target);
                 Ok((Box::new(stream), Proven::default()))
             }
