@@ -96,7 +96,8 @@ impl Failure {
 
     /// Reports the method's own error.
     pub(crate) fn of_method(error: Encoded, form: &ErrorForm, style: Style) -> Self {
-        let (pieces, verdict) = error.report.map(|report| (report.json, report.verdict)).unwrap_or_default();
+        let report = error.report.map(|report| (report.json, report.verdict));
+        let (pieces, verdict) = report.unwrap_or_default();
         let print = |style| form.layout.print(&pieces, style);
         let json = match print(style) {
             Ok(json) if error.streams.is_empty() => json,
@@ -112,14 +113,17 @@ impl Failure {
         let own = Some(Box::new(OwnError { encoded: error.body, json }));
         let failure = Self { outcome: Outcome::Executed, own, ..Self::new(Code::FailedPrecondition, message) };
         // The status that the application has chosen comes before that of a system's error which is passed on.
-        failure.with_status(chosen.or_else(|| relayed().as_ref().map(ErrorStatus::from)))
+        let status = chosen.or_else(|| relayed().as_ref().map(ErrorStatus::from));
+        failure.with_status(status)
     }
 
     /// Reports the error that ends a stream, with the status that the application has chosen.
     pub(crate) fn of_stream(error: &SystemError, statuses: &Statuses) -> Self {
         // The gateway's own shutdown keeps its status, whatever the application would choose.
         let is_ours = *error == SystemError::ShuttingDown;
-        Self::from(error.clone()).with_status(if is_ours { None } else { statuses.of(error) })
+        let failure = Self::from(error.clone());
+        let chosen = if is_ours { None } else { statuses.of(error) };
+        failure.with_status(chosen)
     }
 
     pub(crate) fn of_system(error: &SystemError) -> Self {

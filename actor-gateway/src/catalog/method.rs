@@ -43,7 +43,8 @@ impl<'a> Signature<'a> {
         }
         let value = Type::new(schema.value()).map_err(|why| format!("its result: {why}"))?;
         let has_error = !matches!(schema.error().shape(0), Shape::Opaque(name) if **name == *"Never");
-        let error = has_error.then(|| Type::new(schema.error()).map_err(|why| format!("its error: {why}")));
+        let error =
+            if has_error { Some(Type::new(schema.error()).map_err(|why| format!("its error: {why}"))) } else { None };
         Ok(Self { parameters, value, error })
     }
 }
@@ -77,7 +78,8 @@ impl Method {
             None => Vec::new(),
         };
         let written: Vec<_> = schema.parameters().map(|(_, schema)| schema.with_gaps().map(Arc::new)).collect();
-        let written = written.iter().any(Option::is_some).then(|| written.into());
+        let has_gaps = written.iter().any(Option::is_some);
+        let written = if has_gaps { Some(written.into()) } else { None };
         let error_form = ErrorForm::new(schema.error(), Layout::default());
         Ok(Self { info, rpc, parameters, written, value: Part::result(signature.value), errors, error_form })
     }

@@ -121,7 +121,8 @@ impl Catalog {
     /// Returns the names of all exposed actors.
     pub(crate) fn names(&self) -> Vec<String> {
         let exposed = self.node.registered_names().into_iter().filter(|name| self.is_exposed(name));
-        exposed.chain(self.settings.references.keys().cloned()).collect::<BTreeSet<_>>().into_iter().collect()
+        let sorted: BTreeSet<_> = exposed.chain(self.settings.references.keys().cloned()).collect();
+        sorted.into_iter().collect()
     }
 
     /// Returns the services that the client may use, each with the methods that it may call.
@@ -192,11 +193,19 @@ impl Catalog {
         }
         // Actors without a contract get a generated service. If its usual name is taken, the package gets a hash of the
         // actor's name.
-        for name in names.into_iter().filter(|name| contracts.clone().all(|(known, _)| known != name)) {
+        for name in names {
+            let has_contract = contracts.clone().any(|(known, _)| *known == name);
+            if has_contract {
+                continue;
+            }
             let (package, service) = service(&name);
             let usual = format!("{package}.{service}");
-            let is_free =
-                !all.contains_key(&usual) && *claims.entry(usual.clone()).or_insert_with(|| name.clone()) == name;
+            let is_free = if all.contains_key(&usual) {
+                false
+            } else {
+                let first_claimant = claims.entry(usual.clone()).or_insert_with(|| name.clone());
+                *first_claimant == name
+            };
             let full_name = if is_free { usual } else { format!("{package}_{}.{service}", number(&name)) };
             all.entry(full_name).or_insert(name);
         }
@@ -212,7 +221,7 @@ impl Catalog {
         } else {
             service.only(may_call)?.into()
         };
-        (!service.methods.is_empty()).then_some(service)
+        if service.methods.is_empty() { None } else { Some(service) }
     }
 
     /// Returns the service of an actor from the cache, or builds it. Fails if the actor does not fit its contract.

@@ -76,7 +76,9 @@ pub(crate) fn bind(
     });
     let parameters = parameters.collect::<Result<Vec<_>, _>>()?;
     // A well-known type takes the whole message.
-    if !parameters.iter().any(|part| matches!(part.ty.node(part.message), Node::Any(_) | Node::Timestamp)) {
+    let is_well_known =
+        parameters.iter().any(|part| matches!(part.ty.node(part.message), Node::Any(_) | Node::Timestamp));
+    if !is_well_known {
         check(request, &input, parameters.iter().flat_map(Part::members).collect())?;
     }
     let value = Binder::new(signature.value, response).result(&output);
@@ -119,7 +121,9 @@ fn errors(rpc: &MethodDescriptor, ty: &Type, usage: Use) -> Vec<(String, Part)> 
     let name = match ty.node(0) {
         // The method's error is a `GrpcStatus`, whose fields already have the numbers of the status.
         Node::Struct(named) if named.is_ours() => {
-            return vec![(STATUS.into(), Part { ty: Binder::new(ty.clone(), usage).ty, message: 0, envelope: None })];
+            let foreign = Binder::new(ty.clone(), usage).ty;
+            let part = Part { ty: foreign, message: 0, envelope: None };
+            return vec![(STATUS.into(), part)];
         }
         Node::Struct(named) | Node::Enum(named) => &named.name,
         _ => "",
@@ -158,7 +162,8 @@ fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>
             return Err(format!("both `{}` and `{}` stand for `{name}`", owner.name(), other.name()));
         }
         let has_rival = members.iter().any(|(ty, other)| is_beside(ty) && owner.rivals.contains(&other.number()));
-        if has_rival && usage != Use::Receives && !matches!(ty.node(owner.node), Node::Option(_) | Node::Ignored) {
+        let is_optional = matches!(ty.node(owner.node), Node::Option(_) | Node::Ignored);
+        if has_rival && usage != Use::Receives && !is_optional {
             return Err(format!(
                 "`{name}` is part of a `oneof`: use an enum with the name of the `oneof`, or `Option`s"
             ));
@@ -284,7 +289,10 @@ impl Binder {
                 let members = named.members.iter().map(|member| self.member(member, message));
                 Node::Struct(Named { members: members.collect::<Result<_, _>>()?, ..named })
             }
-            (Node::Enum(named), ..) => Node::Within(self.oneof(&Member::new(&named.name, 0, at), message, &fields)?),
+            (Node::Enum(named), ..) => {
+                let whole = Member::new(&named.name, 0, at);
+                Node::Within(self.oneof(&whole, message, &fields)?)
+            }
             // A wrapper such as `StringValue`, or a message around a list.
             (_, _, [only]) if only.number() == VALUE && (known.ends_with("Value") || self.ty.is_wrapped(at)) => {
                 Node::Within(self.field_member(&Member::new(only.name(), 0, at), only)?)
@@ -444,20 +452,27 @@ impl Binder {
             Kind::Enum(values) => match node {
                 Node::Integer(Integer { is_signed: true, bits: 32 }, _) => node,
                 Node::Enum(named) if self.ty.is_plain(&named) => {
-                    Node::Enum(self.variants(named, |_, variant| Ok((find_value(variant, &values)?, variant.node)))?)
+                    let numbered = self.variants(named, |_, variant| {
+                        let number = find_value(variant, &values)?;
+                        Ok((number, variant.node))
+                    })?;
+                    Node::Enum(numbered)
                 }
                 _ => return Err(format!("`{name}` is an enum there: use an enum without values, or `i32`")),
             },
             Kind::Message(message) => {
-                if let Some((.., known)) = self.known.iter().find(|known| known.0 == at && known.1 == message) {
+                let matched =
+                    self.known.iter().find(|(rust_node, descriptor, _)| *rust_node == at && *descriptor == message);
+                if let Some((.., known)) = matched {
                     return Ok(*known);
                 }
                 // Reserve the node before its content is matched, so that a message that contains itself finds it.
-                let place = self.ty.push(Node::Unit);
-                self.known.push((at, message.clone(), place));
-                self.ty.nodes[place as usize] = self.content(at, &message).map_err(|why| format!("`{name}`: {why}"))?;
-                self.check(place, &message)?;
-                return Ok(place);
+                let reserved = self.ty.push(Node::Unit);
+                self.known.push((at, message.clone(), reserved));
+                let content = self.content(at, &message).map_err(|why| format!("`{name}`: {why}"))?;
+                self.ty.nodes[reserved as usize] = content;
+                self.check(reserved, &message)?;
+                return Ok(reserved);
             }
         };
         Ok(self.ty.push(matched))
@@ -467,7 +482,8 @@ impl Binder {
 /// Returns `true` for the type of the standard library that stands for a well-known type.
 fn is_time(named: &Named, known: &str) -> bool {
     let names: Vec<_> = named.members.iter().map(Member::name).collect();
-    names == if known == "Duration" { ["secs", "nanos"] } else { ["secs_since_epoch", "nanos_since_epoch"] }
+    let expected = if known == "Duration" { ["secs", "nanos"] } else { ["secs_since_epoch", "nanos_since_epoch"] };
+    names == expected
 }
 
 fn find_field(member: &Member, message: &MessageDescriptor) -> Option<FieldDescriptor> {

@@ -64,7 +64,7 @@ pub(super) async fn run(
     let mut streams = Vec::new();
     let mut bad_item = None;
     if let Some(stream) = method.stream() {
-        let first_item = stream.is_in(&fields).then(|| first.clone());
+        let first_item = if stream.is_in(&fields) { Some(first.clone()) } else { None };
         let (items, noted) = items(&method, first_item, messages);
         streams = vec![items];
         bad_item = Some(noted);

@@ -134,7 +134,8 @@ impl FileBuilder {
             };
             // protoc refuses such JSON names.
             let is_odd = member.name().is_empty() || member.name().contains('\0') || member.name().starts_with('[');
-            field.json_name = Some(if is_odd { field_name } else { member.name() }.into());
+            let json_name = if is_odd { field_name.as_str() } else { member.name() };
+            field.json_name = Some(json_name.into());
             field.name = Some(field_name.clone());
             field.number = Some(member.number().cast_signed());
             message.field.push(field);
@@ -272,7 +273,11 @@ impl FileBuilder {
             }
             values.push(value(name, number));
         }
-        let options = (!aliases.is_empty()).then(|| EnumOptions { allow_alias: Some(true), ..EnumOptions::default() });
+        let options = if aliases.is_empty() {
+            None
+        } else {
+            Some(EnumOptions { allow_alias: Some(true), ..EnumOptions::default() })
+        };
         values.append(&mut aliases);
         self.file.enum_type.push(EnumDescriptorProto {
             name: Some(name),
@@ -284,14 +289,20 @@ impl FileBuilder {
 
     /// Reserves a name in the package, with a number after it if it is taken.
     fn unused(&mut self, name: &str) -> String {
-        let mut names = std::iter::once(name.to_owned()).chain((2..).map(|number| format!("{name}{number}")));
-        names.find(|name| self.taken.insert(name.clone())).unwrap_or_default()
+        let mut candidate = name.to_owned();
+        let mut number = 1;
+        while !self.taken.insert(candidate.clone()) {
+            number += 1;
+            candidate = format!("{name}{number}");
+        }
+        candidate
     }
 }
 
 /// Returns the name of a type with its generic arguments, such as `PageString`.
 fn type_name(named: &Named) -> String {
-    let arguments = named.path.strip_suffix('>').and_then(|path| path.split_once('<')).unwrap_or_default().1;
+    let generic = named.path.strip_suffix('>').and_then(|path| path.split_once('<'));
+    let (_, arguments) = generic.unwrap_or_default();
     let paths = arguments.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':');
     let words: Vec<_> = paths.filter_map(|path| path.rsplit("::").next()).collect();
     pascal(&format!("{} {}", named.name, words.join(" ")))

@@ -21,8 +21,9 @@ pub(crate) fn decode_file(encoded: &[u8]) -> Result<FileDescriptorProto, DecodeE
         file.syntax = None;
     }
     let features = view.options.and_then(|options| options.features).unwrap_or_default();
+    let inherited = if is_edition { Some(features) } else { None };
     for (message, view) in file.message_type.iter_mut().zip(&view.messages) {
-        apply(message, view, is_edition.then_some(features));
+        apply(message, view, inherited);
     }
     Ok(file)
 }

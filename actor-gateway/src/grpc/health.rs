@@ -20,7 +20,8 @@ pub(super) async fn check(
     client: Client,
     messages: Box<Streaming<Bytes>>,
 ) -> Result<Response<ResponseMessages>, Status> {
-    match status(&shared, &client, &service(messages).await?) {
+    let service = service(messages).await?;
+    match status(&shared, &client, &service) {
         ServingStatus::ServiceUnknown => Err(Status::not_found("the gateway exposes no such service")),
         status => Ok(once(answer(status))),
     }

@@ -41,7 +41,8 @@ pub(super) fn of_method(failure: Failure, method: &Method) -> Status {
 
 /// Returns the status for the message that stands for a `GrpcStatus`.
 pub(super) fn of_envelope(status: &[u8]) -> Status {
-    with_status(failure(Code::FailedPrecondition, "", Outcome::Executed), status, None).unwrap_or_else(bad_result)
+    let default = failure(Code::FailedPrecondition, "", Outcome::Executed);
+    with_status(default, status, None).unwrap_or_else(bad_result)
 }
 
 /// Returns the status of a method that ran, but whose result cannot be sent.
@@ -89,7 +90,7 @@ fn with_details(failure: Failure, details: Vec<Any>) -> Status {
         let details = encode(&text);
         let text_size: usize = text.bytes().map(escaped).sum();
         let base64_size = details.len() * 4 / 3;
-        (text_size + base64_size <= SIZE_MAX).then_some((details, text))
+        if text_size + base64_size <= SIZE_MAX { Some((details, text)) } else { None }
     });
     let (details, message) = fitting.unwrap_or_else(|| (Vec::new(), cut(&message, SIZE_MAX / 2)));
     let mut metadata = MetadataMap::from_headers(headers.into_iter().collect());

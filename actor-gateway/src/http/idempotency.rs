@@ -33,9 +33,12 @@ impl Idempotency {
         }
         let Some(oldest) = headers.get("idempotency-oldest") else { return Ok(Some(Self::Key(key.into()))) };
         let numbered = key.rsplit_once('.').and_then(|(client, number)| {
-            let number = number.parse().ok()?;
-            let oldest = oldest.to_str().ok()?.parse().ok()?;
-            (oldest <= number).then(|| Self::Numbered { client: client.into(), number, oldest })
+            let number: u64 = number.parse().ok()?;
+            let oldest: u64 = oldest.to_str().ok()?.parse().ok()?;
+            if oldest > number {
+                return None;
+            }
+            Some(Self::Numbered { client: client.into(), number, oldest })
         });
         numbered.map(Some).ok_or_else(|| invalid("has to end with a number that is not below `Idempotency-Oldest`"))
     }

@@ -82,11 +82,11 @@ impl Components {
     /// Returns the schema of a node, or a reference to it if its type has a name.
     fn reference(&mut self, ty: &mut Sampled<'_>, at: u32) -> Value {
         if let Some(form) = ty.hidden.of_node(at) {
-            let name = ty.schema.type_name(at).unwrap_or_default();
-            let wrapper = ["core::option::Option<", "alloc::boxed::Box<"];
-            let name = wrapper.iter().fold(name, |name, start| {
-                name.strip_prefix(start).and_then(|name| name.strip_suffix('>')).unwrap_or(name)
-            });
+            let mut name = ty.schema.type_name(at).unwrap_or_default();
+            for wrapper in ["core::option::Option<", "alloc::boxed::Box<"] {
+                let inner = name.strip_prefix(wrapper).and_then(|name| name.strip_suffix('>'));
+                name = inner.unwrap_or(name);
+            }
             return self.hidden(ty.hidden, form, name, &mut Vec::new());
         }
         let name = match ty.schema.shape(at) {
@@ -116,10 +116,10 @@ impl Components {
     /// Only the outermost type has a known full name. Those inside it get components only if they contain themselves.
     fn hidden(&mut self, hidden: &Hidden, at: usize, outer: &str, open: &mut Vec<usize>) -> Value {
         let name = if let Form::Object(name, _) = hidden.form(at) { name.as_str() } else { "" };
-        let depth = open.iter().position(|known| *known == at);
+        let contains_itself = open.contains(&at);
         let is_outermost = open.first().is_none_or(|first| *first == at);
         open.push(at);
-        let schema = if depth.is_some() || (is_outermost && !name.is_empty()) {
+        let schema = if contains_itself || (is_outermost && !name.is_empty()) {
             let key = if is_outermost { name.into() } else { format!("{name} {}", at - open[0]).into() };
             let name = if name.is_empty() { "Nested" } else { name };
             self.component((outer.into(), key), name, |components| components.form(hidden, at, outer, open))
@@ -217,7 +217,8 @@ impl Components {
     }
 
     fn variants(&mut self, ty: &mut Sampled<'_>, all: &[Member]) -> Value {
-        let mut content = |node| (*ty.schema.shape(node) != Shape::Unit).then(|| self.reference(ty, node));
+        let mut content =
+            |node| if *ty.schema.shape(node) == Shape::Unit { None } else { Some(self.reference(ty, node)) };
         variants(all.iter().map(|variant| (variant.name(), content(variant.node()))).collect())
     }
 }
@@ -232,14 +233,32 @@ impl<'a> Sampled<'a> {
         // `None` if the value does not have the node's shape.
         let parts: Option<Vec<(u32, &Value)>> = match (shape, value) {
             (Shape::Opaque(_), _) | (Shape::Unit | Shape::Option(_), Value::Null) => Some(Vec::new()),
-            (Shape::Option(inner) | Shape::Newtype(_, inner), _) => (depth < 256).then(|| vec![(*inner, value)]),
-            _ if is_bytes(self.schema, shape) => value.is_string().then(Vec::new),
+            (Shape::Option(inner) | Shape::Newtype(_, inner), _) => {
+                if depth < 256 {
+                    Some(vec![(*inner, value)])
+                } else {
+                    None
+                }
+            }
+            _ if is_bytes(self.schema, shape) => {
+                if value.is_string() {
+                    Some(Vec::new())
+                } else {
+                    None
+                }
+            }
             (Shape::List(element), Value::Array(all)) => Some(all.iter().map(|value| (*element, value)).collect()),
             (Shape::Tuple(parts), Value::Array(all)) if parts.len() == all.len() => {
                 Some(parts.iter().copied().zip(all).collect())
             }
             (Shape::Map(_, part), Value::Object(all)) => Some(all.values().map(|value| (*part, value)).collect()),
-            (Shape::Map(key, _), Value::Array(_)) => map_forms(self.schema, *key, 0).can_be_pairs().then(Vec::new),
+            (Shape::Map(key, _), Value::Array(_)) => {
+                if map_forms(self.schema, *key, 0).can_be_pairs() {
+                    Some(Vec::new())
+                } else {
+                    None
+                }
+            }
             (Shape::Struct(_, fields), Value::Object(all)) => {
                 Some(all.iter().filter_map(|(name, value)| Some((find(fields, name)?, value))).collect())
             }
@@ -250,7 +269,8 @@ impl<'a> Sampled<'a> {
             (Shape::Bool, Value::Bool(_))
             | (Shape::F32 | Shape::F64, Value::Number(_))
             | (Shape::Char | Shape::String, Value::String(_)) => Some(Vec::new()),
-            _ => integer(shape, style).is_some_and(|integer| integer["type"] == kind(value)).then(Vec::new),
+            _ if integer(shape, style).is_some_and(|integer| integer["type"] == kind(value)) => Some(Vec::new()),
+            _ => None,
         };
         let noted = if parts.is_some() { &mut self.fitting } else { &mut self.others };
         noted[at as usize].push(value);
@@ -285,7 +305,7 @@ fn tuple(items: Vec<Value>) -> Value {
 /// Returns the schema of an enum without a tag, from the names of its variants and the schemas of their contents.
 fn variants(all: Vec<(&str, Option<Value>)>) -> Value {
     let plain: Vec<_> = all.iter().filter(|(_, content)| content.is_none()).map(|(name, _)| *name).collect();
-    let plain = (!plain.is_empty()).then(|| json!({ "type": "string", "enum": plain }));
+    let plain = if plain.is_empty() { None } else { Some(json!({ "type": "string", "enum": plain })) };
     let object =
         |name: &str, content: Value| json!({ "type": "object", "properties": { name: content }, "required": [name] });
     let others = all.into_iter().filter_map(|(name, content)| Some(object(name, content?)));

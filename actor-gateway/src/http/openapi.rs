@@ -38,7 +38,8 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
-        let mut operation = operation(endpoint, !settings.statuses.is_empty(), takes_key, &mut components);
+        let has_statuses = !settings.statuses.is_empty();
+        let mut operation = operation(endpoint, has_statuses, takes_key, &mut components);
         operation["operationId"] = json!(id);
         operation["tags"] = json!([actor]);
         ids.insert(id.clone());

@@ -28,9 +28,11 @@ pub(crate) fn to_json(query: Option<&str>, method: &MethodSchema) -> Result<Stri
         let (name, value) = pair?;
         let is_text = method.parameters().any(|(known, schema)| known == name && is_text(schema, &value));
         let is_json = !is_text && serde_json::from_str::<IgnoredAny>(&value).is_ok();
-        Ok(format!("{}:{}", json!(name), if is_json { value } else { json!(value).to_string() }))
+        let value = if is_json { value } else { json!(value).to_string() };
+        Ok(format!("{}:{value}", json!(name)))
     });
-    Ok(format!("{{{}}}", fields.collect::<Result<Vec<_>, &str>>()?.join(",")))
+    let fields = fields.collect::<Result<Vec<_>, &str>>()?;
+    Ok(format!("{{{}}}", fields.join(",")))
 }
 
 /// Returns `true` if the value is a text for this type, even if it looks like JSON.

@@ -143,7 +143,8 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
         entities::key(&[])?;
     }
     let actor = shared.catalog.actor(name).ok_or_else(|| unknown(name, method))?;
-    Ok(Target { name, endpoint: endpoint(shared, client, (name, &actor), method)?, actor, entity })
+    let endpoint = endpoint(shared, client, (name, &actor), method)?;
+    Ok(Target { name, actor, entity, endpoint })
 }
 
 fn endpoint(
@@ -200,7 +201,9 @@ async fn answer(
     let called = Called { name, actor: &actor, method: endpoint.info, is_streaming: endpoint.item_out.is_some() };
     let mut options = Options::read(shared, client, (&head.headers, &head.extensions), &called)?;
     options.reads_stream = endpoint.takes_stream();
-    options.is_lasting |= is_live;
+    if is_live {
+        options.is_lasting = true;
+    }
     if options.ignores_key {
         notes.insert(KEY_IGNORED.0, HeaderValue::from_static(KEY_IGNORED.1));
     }
@@ -299,7 +302,8 @@ fn events(items: EncodedItems, shared: Arc<Shared>, endpoint: Arc<Endpoint>, sty
     let events = items.map(move |item| {
         let item = item.map_err(|error| Failure::of_stream(&error, &shared.settings.statuses))?;
         let id = if endpoint.cursor().is_some() { json::first_text(&item) } else { None };
-        Ok(event_text(id, &endpoint.value.print(&item, style).map_err(Failure::bad_result)?))
+        let printed = endpoint.value.print(&item, style).map_err(Failure::bad_result)?;
+        Ok(event_text(id, &printed))
     });
     events.boxed()
 }
@@ -325,7 +329,8 @@ async fn read(body: Body, headers: &HeaderMap, limit: usize) -> Result<Bytes, Fa
             // Read one byte more than the limit, to tell a body that fits exactly from one that is too long.
             let mut reader = flate2::bufread::MultiGzDecoder::new(&body[..]).take((limit as u64).saturating_add(1));
             let broken = |error| Failure::new(Code::InvalidArgument, format_args!("the body is not gzip: {error}"));
-            if reader.read_to_end(&mut plain).map_err(broken)? > limit { Err(too_long()) } else { Ok(plain.into()) }
+            let length = reader.read_to_end(&mut plain).map_err(broken)?;
+            if length > limit { Err(too_long()) } else { Ok(plain.into()) }
         }
         other => {
             let failure = Failure::new(Code::Unimplemented, format_args!("the gateway reads gzip, and not `{other}`"));

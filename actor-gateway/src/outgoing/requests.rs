@@ -49,7 +49,7 @@ impl Requests {
         items: Option<EncodedItems>,
     ) -> (Self, mpsc::UnboundedReceiver<Progress>) {
         let (progress, reports) = mpsc::unbounded_channel();
-        let first = (!method.takes_items_only()).then(|| first.into());
+        let first = if method.takes_items_only() { None } else { Some(Bytes::from(first)) };
         let source = Source { method, items, progress, attempt: 0, is_used: false, is_cut: false };
         (Self { first, source: Arc::new(source.into()), cancellation: None }, reports)
     }
@@ -74,7 +74,7 @@ impl Requests {
                 None => lock(&shared).poll_item(attempt, cx),
             }
         }));
-        self.cancellation = source.items.is_some().then(|| request.cancellation_handle());
+        self.cancellation = if source.items.is_some() { Some(request.cancellation_handle()) } else { None };
         Some(request)
     }
 }

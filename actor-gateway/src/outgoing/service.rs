@@ -237,7 +237,7 @@ impl GrpcService {
             return Err(bad("`https` needs the feature `tls`"));
         }
         #[cfg(feature = "tls")]
-        let tls = is_encrypted.then(|| self.tls.connector()).transpose().map_err(|why| bad(&why.to_string()))?;
+        let tls = if is_encrypted { Some(self.tls.connector().map_err(|why| bad(&why.to_string()))?) } else { None };
         Ok(Dialer {
             address,
             #[cfg(feature = "tls")]

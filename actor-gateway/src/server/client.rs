@@ -50,9 +50,10 @@ impl Client {
     /// Describes the client of one request.
     pub(crate) fn with_token<B>(mut self, request: &Request<B>) -> Self {
         let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
-        self.token = header
-            .and_then(|header| header.split_once(' '))
-            .and_then(|(scheme, token)| scheme.eq_ignore_ascii_case("bearer").then(|| token.trim().into()));
+        self.token = match header.and_then(|header| header.split_once(' ')) {
+            Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => Some(token.trim().into()),
+            _ => None,
+        };
         // `EventSource` cannot send headers.
         if self.token.is_none() && request.method() == Verb::GET {
             self.token = query::value(request.uri().query(), "access_token").map(Into::into);

@@ -53,7 +53,8 @@ impl Leases {
         counted: Counted,
     ) -> Result<Lease, Failure> {
         let user = user.map(|user| (self.clone(), Arc::from(user)));
-        let slot = Arc::new(Slot { user, state: Mutex::new(State { counted: Some(counted), ..State::default() }) });
+        let state = State { counted: Some(counted), ..State::default() };
+        let slot = Arc::new(Slot { user, state: Mutex::new(state) });
         if let Some((_, user)) = &slot.user {
             let mut open = lock(&self.open);
             if open.get(user).map_or(0, HashMap::len) >= limit {
@@ -152,7 +153,7 @@ impl Stream for Lease {
         }
         let end = std::task::ready!(self.poll_end(cx));
         let is_reported = std::mem::replace(&mut lock(&self.slot.state).is_reported, true);
-        Poll::Ready((!is_reported).then_some(Err(end)))
+        if is_reported { Poll::Ready(None) } else { Poll::Ready(Some(Err(end))) }
     }
 }
 
@@ -163,9 +164,12 @@ impl Drop for Lease {
         }
         self.slot.unlist();
         let mut state = lock(&self.slot.state);
+        let held = state.held.take();
+        let counted = state.counted.take();
         // The stream is dropped after the lock, because it may run code that ends leases.
-        let _held = (state.held.take(), state.counted.take());
         drop(state);
+        drop(held);
+        drop(counted);
     }
 }
 

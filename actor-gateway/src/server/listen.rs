@@ -104,7 +104,8 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
         Ok(_) = stop.wait_for(|stop| *stop) => {}
     }
     shared.stop.send_replace(true);
-    drop((listener, open));
+    drop(listener);
+    drop(open);
     // Each connection holds a permit, so this waits until all have ended.
     let _ = connections.acquire_many(connections_max).await;
     shared.sockets_closed().await;
@@ -179,7 +180,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     let service = service_fn(|request: Request<Incoming>| {
         let count = if request.version() == Version::HTTP_2 { &http2_requests } else { &http1_requests };
         count.fetch_add(1, Ordering::Relaxed);
-        let handover = (request.version() == Version::HTTP_11).then(|| handover.clone());
+        let handover = if request.version() == Version::HTTP_11 { Some(handover.clone()) } else { None };
         requests.clone().answer(request.map(Body::new)).map_ok(|response| match handover {
             Some(handover) => handover.prepare(response),
             None => response,

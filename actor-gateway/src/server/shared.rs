@@ -44,10 +44,13 @@ impl Shared {
         let requests = Arc::new(Semaphore::new(settings.requests_max));
         let streams = Arc::new(Semaphore::new(settings.streams_max()));
         let catalog = Catalog::new(node.clone(), &settings);
-        let judge = (!settings.statuses.is_empty()).then(|| {
+        let judge = if settings.statuses.is_empty() {
+            None
+        } else {
             let statuses = settings.statuses.clone();
-            Arc::new(move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>)) as ErrorJudge
-        });
+            let choose = move |error: &dyn Any| Some(Box::new(statuses.of(error)?) as Box<dyn Any + Send>);
+            Some(Arc::new(choose) as ErrorJudge)
+        };
         let counters = node.gateway_counters();
         let sockets = Arc::new(Semaphore::new(settings.connections_max() as usize));
         Arc::new(Self {

@@ -72,8 +72,11 @@ impl Sockets {
         let opened = table.events;
         let fate = watch::Sender::new(Fate::Open);
         let state = Arc::new(State { opened, has_credentials, users: Mutex::default(), fate });
-        let key = name.filter(|name| NAME_LENGTHS.contains(&name.len())).map(|name| Key::Name(name.into()));
-        let key = key.filter(|key| !table.open.contains_key(key)).unwrap_or(Key::Number(opened));
+        let named = name.filter(|name| NAME_LENGTHS.contains(&name.len())).map(|name| Key::Name(name.into()));
+        let key = match named {
+            Some(key) if !table.open.contains_key(&key) => key,
+            _ => Key::Number(opened),
+        };
         table.open.insert(key.clone(), state.clone());
         ListedSocket { sockets: self.clone(), key, state }
     }

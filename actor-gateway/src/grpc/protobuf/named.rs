@@ -47,7 +47,8 @@ pub(super) fn without_names(ty: &Type, input: &mut Reader<'_>) -> Result<Option<
     let mut trees = Vec::new();
     let mut compact = Vec::new();
     Postcard::decode_named(&mut rest, 1, &DecodeContext::new(()), &mut trees).map_err(Invalid::new)?;
-    input.take(input.0.len() - rest.len())?;
+    let decoded_length = input.0.len() - rest.len();
+    input.take(decoded_length)?;
     for tree in &trees {
         write(ty, 0, tree, &mut compact)?;
     }
@@ -57,7 +58,8 @@ pub(super) fn without_names(ty: &Type, input: &mut Reader<'_>) -> Result<Option<
 /// Returns the value with names for a compact form.
 pub(super) fn with_names(ty: &Type, compact: &[u8]) -> Result<Bytes, Invalid> {
     let mut named = EncodeBuffer::new();
-    Postcard::encode_named(&read(ty, 0, &mut Reader(compact))?, &mut named).map_err(Invalid::new)?;
+    let tree = read(ty, 0, &mut Reader(compact))?;
+    Postcard::encode_named(&tree, &mut named).map_err(Invalid::new)?;
     Ok(named.into_bytes())
 }
 
@@ -93,7 +95,8 @@ fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Inval
         (Node::Option(_), Tree::Unit) => out.push(0),
         (Node::Option(inner), _) => {
             out.push(1);
-            write(ty, *inner, if let Tree::Some(content) = tree { content } else { tree }, out)?;
+            let content: &Tree = if let Tree::Some(content) = tree { content } else { tree };
+            write(ty, *inner, content, out)?;
         }
         (Node::List(element), Tree::List(elements)) => {
             put_varint(elements.len() as u128, out);

@@ -132,7 +132,8 @@ impl MessageReader<'_> {
                     let entry = Fields::read(entry.bytes()?)?;
                     for (number, at) in [(1, *key), (2, *value)] {
                         // Some libraries leave out an empty message, too.
-                        self.element(at, entry.all(number).last().unwrap_or(self.zero(at)))?;
+                        let content = entry.all(number).last().unwrap_or(self.zero(at));
+                        self.element(at, content)?;
                     }
                 }
                 fields.all(number).count()
@@ -169,7 +170,7 @@ impl MessageReader<'_> {
             None if has_zero => self.element(at, self.zero(at)),
             None => Err(missing()),
             // A message that occurs several times is merged, which is the same as joining its bytes.
-            Some((1.., _)) if is_message => {
+            Some((last_index, _)) if last_index > 0 && is_message => {
                 let pieces = fields.all(number).map(Content::bytes).collect::<Result<Vec<_>, _>>()?;
                 self.element(at, Content::Bytes(&pieces.concat()))
             }

@@ -224,7 +224,8 @@ impl Translation<'_> {
         let position = self.ty.push(Node::Unit);
         let integer = |(is_signed, bits)| {
             let format = if is_signed { Format::Signed } else { Format::Unsigned };
-            Node::Integer(Integer { is_signed, bits }, if bits == 128 { Format::Text } else { format })
+            let format = if bits == 128 { Format::Text } else { format };
+            Node::Integer(Integer { is_signed, bits }, format)
         };
         self.ty.nodes[position as usize] = match self.schema.shape(at) {
             Shape::Unit => Node::Unit,

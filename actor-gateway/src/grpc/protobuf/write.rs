@@ -52,7 +52,8 @@ impl<'a> MessageWriter<'a> {
             }
             Node::Timestamp => {
                 let time = self.input.text()?.parse::<Timestamp>();
-                self.out.extend(time.map_err(|_| Invalid::new("expected a time as in RFC 3339"))?.encode_to_vec());
+                let time = time.map_err(|_| Invalid::new("expected a time as in RFC 3339"))?;
+                self.out.extend(time.encode_to_vec());
             }
             _ if self.ty.is_wrapped(at) => self.field(at, VALUE)?,
             Node::Tuple(parts) => {
@@ -106,8 +107,8 @@ impl<'a> MessageWriter<'a> {
 
     /// Reads the index of a variant, and returns that variant.
     fn choice(&mut self, named: &'a Named) -> Result<&'a Member, Invalid> {
-        let variant =
-            named.members.get(self.input.length()?).ok_or_else(|| Invalid::new("there is no such variant"))?;
+        let index = self.input.length()?;
+        let variant = named.members.get(index).ok_or_else(|| Invalid::new("there is no such variant"))?;
         if variant.numbers.is_empty() {
             return Err(Invalid::new(format!("`{}` stands for unknown values, and cannot be sent", variant.name())));
         }
@@ -140,9 +141,17 @@ impl<'a> MessageWriter<'a> {
     /// Writes a list. Numbers are packed into one field.
     fn elements(&mut self, at: u32, count: usize, number: u32) -> Written {
         if count == 0 || self.ty.wire_type(at) == WireType::LengthDelimited {
-            return (0..count).try_for_each(|_| self.element(at, number));
+            for _ in 0..count {
+                self.element(at, number)?;
+            }
+            return Ok(());
         }
-        self.nested(number, |this| (0..count).try_for_each(|_| this.number(at)))
+        self.nested(number, |this| {
+            for _ in 0..count {
+                this.number(at)?;
+            }
+            Ok(())
+        })
     }
 
     fn element(&mut self, at: u32, number: u32) -> Written {
@@ -172,7 +181,10 @@ impl<'a> MessageWriter<'a> {
             Node::Bool => self.out.push(self.input.flag()?.into()),
             Node::F32 => self.out.extend(self.input.array::<4>()?),
             Node::F64 => self.out.extend(self.input.array::<8>()?),
-            Node::Enum(named) => encode_varint(self.choice(named)?.number().cast_signed() as u64, self.out),
+            Node::Enum(named) => {
+                let value = self.choice(named)?.number().cast_signed();
+                encode_varint(value as u64, self.out);
+            }
             Node::Integer(integer, format) => match (self.input.integer(*integer)?, format) {
                 (value, Format::Signed) if value > i128::from(i64::MAX) => {
                     return Err(Invalid::new(format!("{value} does not fit into `int64`")));

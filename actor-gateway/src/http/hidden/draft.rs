@@ -191,7 +191,11 @@ impl<'a> Draft<'a> {
                 (Json::Object(entries), Value::Object(mut all)) => {
                     let (key, part) = &entries[*at];
                     // The index of a variant, or of a map's only key, is written as a name.
-                    (part, if let Some(name) = key.as_text() { all.remove(name)? } else { all.into_iter().next()?.1 })
+                    let value = match key.as_text() {
+                        Some(name) => all.remove(name)?,
+                        None => all.into_iter().next()?.1,
+                    };
+                    (part, value)
                 }
                 _ => return None,
             };
@@ -222,8 +226,11 @@ impl<'a> Draft<'a> {
             _ if starts(&["a tuple", "an array", "tuple "]) => {
                 // The error for an empty list names the expected length.
                 let Verdict::Refused(why) = self.judge_with(Json::List(Vec::new())) else { return Expected::Other };
-                let length = why.rsplit(' ').find_map(|word| word.parse().ok());
-                length.filter(|length| *length <= TUPLE_LENGTH_MAX).map_or(Expected::Other, Expected::Tuple)
+                let length: Option<usize> = why.rsplit(' ').find_map(|word| word.parse().ok());
+                match length {
+                    Some(length) if length <= TUPLE_LENGTH_MAX => Expected::Tuple(length),
+                    _ => Expected::Other,
+                }
             }
             _ => plain(what).map_or(Expected::Other, Expected::Plain),
         }
@@ -249,7 +256,12 @@ impl<'a> Draft<'a> {
             Expected::Tag => self.accepts(Json::Index(0)),
             Expected::Tuple(length) => {
                 *self.here() = Json::List(Vec::new());
-                (0..*length).all(|_| self.push_valid(Json::Null))
+                for _ in 0..*length {
+                    if !self.push_valid(Json::Null) {
+                        return false;
+                    }
+                }
+                true
             }
             // Give up on a type that is already nested in itself, so that the caller tries a variant that ends.
             Expected::Object(name) | Expected::Enum(name)
@@ -293,11 +305,14 @@ impl<'a> Draft<'a> {
                 self.push_valid(Json::Null)
             }
             Collection::Map => {
-                let mut keys = TEXTS.map(|text| Json::Text(text.into())).into_iter().chain([Json::Index(0)]);
-                keys.any(|key| {
+                let texts = TEXTS.map(|text| Json::Text(text.into()));
+                for key in texts.into_iter().chain([Json::Index(0)]) {
                     *self.here() = Json::Object(Vec::new());
-                    self.push_valid(key)
-                })
+                    if self.push_valid(key) {
+                        return true;
+                    }
+                }
+                false
             }
         }
     }
@@ -367,7 +382,10 @@ impl<'a> Draft<'a> {
                 let object = self.here().clone();
                 let is_tag = matches!(self.expected(), Expected::Object(name) if name.starts_with("adjacently "));
                 *self.here() = object;
-                is_tag.then_some(Json::variant)
+                if !is_tag {
+                    return None;
+                }
+                Some(Json::variant)
             }
             _ => None,
         }

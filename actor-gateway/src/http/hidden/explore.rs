@@ -58,9 +58,9 @@ impl Explorer<'_> {
             }
             // Prepare the draft so that the part has a valid position in it, and then go on there.
             let position = match shape {
-                Shape::List(_) => self.draft.fill_part(Collection::List).then_some(0),
-                Shape::Map(..) => self.draft.fill_part(Collection::Map).then_some(0),
-                Shape::Tuple(_) => self.draft.fill_some().then_some(index),
+                Shape::List(_) if self.draft.fill_part(Collection::List) => Some(0),
+                Shape::Map(..) if self.draft.fill_part(Collection::Map) => Some(0),
+                Shape::Tuple(_) if self.draft.fill_some() => Some(index),
                 Shape::Enum(_, variants) => {
                     *self.draft.here() = Json::Object(vec![(Json::Text(variants[index].name().into()), Json::Null)]);
                     Some(0)
@@ -70,7 +70,7 @@ impl Explorer<'_> {
                     self.found.required.insert(node, required);
                     Some(self.position_of(self.schema.own_name(node, &fields[index])))
                 }
-                Shape::Struct(..) => None,
+                Shape::List(_) | Shape::Map(..) | Shape::Tuple(_) | Shape::Struct(..) => None,
                 _ => return self.walk(part),
             };
             if let Some(position) = position {
@@ -224,7 +224,8 @@ impl Explorer<'_> {
             if variants.iter().any(|(known, _)| *known == name) {
                 return Some(variants);
             }
-            variants.push((name, has_content.then(|| self.at(0, Self::form))));
+            let content = if has_content { Some(self.at(0, Self::form)) } else { None };
+            variants.push((name, content));
         }
         None
     }
@@ -245,8 +246,10 @@ impl Explorer<'_> {
             let tags = [tags, &self.names()[position..]].concat();
             for index in INDEXES {
                 *self.draft.here() = before.clone();
-                if !self.draft.choose(position, tag(index)) || !self.cases(&tags, cases)? {
-                    return Some(index > 0);
+                let is_new_case = self.draft.choose(position, tag(index)) && self.cases(&tags, cases)?;
+                if !is_new_case {
+                    let has_added_cases = index > 0;
+                    return Some(has_added_cases);
                 }
             }
             return None;
@@ -260,7 +263,9 @@ impl Explorer<'_> {
         let required = self.names();
         let object = self.draft.here().clone();
         let mut known = tags.to_vec();
-        for name in [required.clone(), self.names_by_index(), written.keys().cloned().collect()].concat() {
+        let by_index = self.names_by_index();
+        let written_names: Vec<String> = written.keys().cloned().collect();
+        for name in [required.clone(), by_index, written_names].concat() {
             if !known.contains(&name) {
                 let position = self.position_of(&name);
                 let form = self.at(position, Self::form);

@@ -52,7 +52,8 @@ impl Layout {
         let unordered: Vec<_> = nodes.filter(|node| is_unordered(schema, *node)).collect();
         let is_unclear = |shape: &Shape| matches!(shape, Shape::Opaque(_) | Shape::Map(..));
         let matters = !unordered.is_empty() || schema.shapes().iter().any(is_unclear);
-        Self { root: matters.then(|| (schema.clone(), root)), hidden: None, unordered }
+        let root = if matters { Some((schema.clone(), root)) } else { None };
+        Self { root, hidden: None, unordered }
     }
 
     pub(crate) fn with_hidden(self, hidden: &Arc<Hidden>) -> Self {
@@ -145,7 +146,8 @@ impl<'a> Printer<'a> {
             |size: u128| self.style.is_marked && (!is_buffered || matches!(form, Form::Plain(_)) || size >= EXACT_MAX);
         let is_map = self.is_argument && (matches!(shape, Shape::Map(..)) || matches!(form, Form::Map(_)));
         let piece = Piece::take(&mut self.input).ok_or(INCOMPLETE)?;
-        match if is_map && piece == Piece::Object { Piece::Map } else { piece } {
+        let piece = if is_map && piece == Piece::Object { Piece::Map } else { piece };
+        match piece {
             Piece::Null => self.put(()),
             Piece::Bool(value) => self.put(value),
             Piece::Unsigned(number, is_long) if is_long && is_big(number) => {
@@ -242,7 +244,8 @@ impl<'a> Printer<'a> {
         } else {
             has_names(self.input)
         };
-        self.parts(if has_names { b"{}" } else { b"[]" }, sorts, |printer, _| {
+        let brackets = if has_names { b"{}" } else { b"[]" };
+        self.parts(brackets, sorts, |printer, _| {
             let mut ahead = printer.input;
             let name = if let Some(Piece::Text(name)) = Piece::take(&mut ahead) { name } else { "" };
             let value = value(name);
@@ -338,7 +341,8 @@ impl<'a> Printer<'a> {
             wide if wide.is_finite() => self.put(number),
             wide if self.style.is_marked => {
                 let infinite = if wide > 0.0 { "1E999" } else { "-1E999" };
-                self.out.extend(if wide.is_nan() { "0E1" } else { infinite }.bytes());
+                let marked = if wide.is_nan() { "0E1" } else { infinite };
+                self.out.extend(marked.bytes());
             }
             wide if wide.is_nan() => self.put("NaN"),
             wide => self.put(if wide > 0.0 { "Infinity" } else { "-Infinity" }),

@@ -178,7 +178,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Refuses further requests. Returns the notice for a client that understands it.
     fn begin_closing(&mut self, why: Closing) -> Option<Message> {
         self.closing = Some(why);
-        self.flow.is_paced.then(|| Message::text(if why == Closing::LoggedOut { LOGGED_OUT } else { CLOSING }))
+        if !self.flow.is_paced {
+            return None;
+        }
+        let notice = if why == Closing::LoggedOut { LOGGED_OUT } else { CLOSING };
+        Some(Message::text(notice))
     }
 
     /// Returns `true` if the socket stays open past the end of its life. A client of `gateway.v2` has been notified,
@@ -264,7 +268,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let now = Instant::now();
         let second = Duration::from_secs(1);
         self.paced_until = self.paced_until.max(now) + second / self.handshake.shared.settings.socket_rate_max;
-        (self.paced_until > now + second).then(|| self.paced_until - second)
+        if self.paced_until > now + second { Some(self.paced_until - second) } else { None }
     }
 
     /// Counts a heartbeat. Fails if the client has been silent, idle or not reading for too many of them.

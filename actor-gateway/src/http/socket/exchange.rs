@@ -187,7 +187,8 @@ impl Exchange {
         }));
         let control = Arc::new(Control::default());
         let counted = Some(calls.clone());
-        Ok((Self { id, control: control.clone(), flow, rest: None, stage: Stage::Calling(task), counted }, control))
+        let exchange = Self { id, control: control.clone(), flow, rest: None, stage: Stage::Calling(task), counted };
+        Ok((exchange, control))
     }
 
     fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Vec<u8>> {
@@ -214,7 +215,10 @@ impl Exchange {
             {
                 return Poll::Pending;
             }
-            self.rest = ready!(self.poll_events(cx)).map(|events| (events.clone(), self.flow.hold(events.len())));
+            if let Some(events) = ready!(self.poll_events(cx)) {
+                let held = self.flow.hold(events.len());
+                self.rest = Some((events, held));
+            }
         }
         let Some((rest, _)) = &mut self.rest else {
             self.stage = Stage::Over;
@@ -223,7 +227,8 @@ impl Exchange {
         if !self.flow.has_room(&self.control.waiter, NextPart::Held) {
             return Poll::Pending;
         }
-        let part = rest.split_to(if self.flow.is_paced { part_length(rest) } else { rest.len() });
+        let length = if self.flow.is_paced { part_length(rest) } else { rest.len() };
+        let part = rest.split_to(length);
         if rest.is_empty() {
             self.rest = None;
         }
@@ -262,10 +267,12 @@ impl Stream for Exchange {
             return Poll::Ready(None);
         }
         let text = ready!(self.poll_message(cx));
-        let ends = matches!(self.stage, Stage::Over).then_some(self.id);
-        if ends.is_some() {
+        let ends = if matches!(self.stage, Stage::Over) {
             self.counted = None;
-        }
+            Some(self.id)
+        } else {
+            None
+        };
         Poll::Ready(Some(Outgoing { text, ends }))
     }
 }
@@ -291,12 +298,9 @@ async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> BegunRes
     let held = flow.hold(rest.len());
     let is_whole = stream.is_none() && (!flow.is_paced || rest.len() <= PACED_PART_LENGTH);
     let body = if is_whole { std::mem::take(&mut rest) } else { Bytes::new() };
-    BegunResponse {
-        first: message::answer(id, (head.status.as_u16(), &head.headers), !is_whole, &body),
-        rest,
-        held,
-        stream,
-    }
+    let is_open = !is_whole;
+    let first = message::answer(id, (head.status.as_u16(), &head.headers), is_open, &body);
+    BegunResponse { first, rest, held, stream }
 }
 
 /// Returns the answer to a request that has failed.

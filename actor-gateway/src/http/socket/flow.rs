@@ -161,7 +161,7 @@ impl Flow {
     /// Returns how much the client has received, if further parts wait for it.
     pub(super) fn stalled_at(&self) -> Option<u64> {
         let window = lock(&self.window);
-        (self.is_paced && window.is_full()).then_some(window.received)
+        if self.is_paced && window.is_full() { Some(window.received) } else { None }
     }
 }
 

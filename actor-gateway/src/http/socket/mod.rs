@@ -74,7 +74,8 @@ pub(crate) fn accept(
     }
     let has_credentials =
         [header::COOKIE, header::AUTHORIZATION].iter().any(|name| request.headers().contains_key(name));
-    let listed = shared.leases.sockets.list(query::value(request.uri().query(), "name").as_deref(), has_credentials);
+    let name = query::value(request.uri().query(), "name");
+    let listed = shared.leases.sockets.list(name.as_deref(), has_credentials);
     let fate = listed.fate();
     let counted = shared.counters.count_socket();
     client.socket = Some(Arc::new(listed));
@@ -83,7 +84,8 @@ pub(crate) fn accept(
         if let Ok(stream) = upgrade.await {
             connection::serve(TokioIo::new(stream), handshake, is_paced, fate).await;
         }
-        drop((permit, counted));
+        drop(permit);
+        drop(counted);
     });
     Ok(response)
 }

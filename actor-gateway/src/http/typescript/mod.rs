@@ -140,7 +140,7 @@ fn member(method: &Listed, components: &mut Components) -> String {
     let endpoint: &Endpoint = &method.endpoint;
     let arguments = type_of(&components.request(endpoint));
     let value = type_of(&components.value(endpoint));
-    let error = endpoint.has_error.then(|| type_of(&components.error(endpoint)));
+    let error = if endpoint.has_error { Some(type_of(&components.error(endpoint))) } else { None };
     let own = error.as_ref().map(|error| format!(", {error}")).unwrap_or_default();
     let ty = match kind(method) {
         "follow" | "stream" => format!("Callable<{arguments}, AsyncGenerator<{value}, void>{own}>"),
