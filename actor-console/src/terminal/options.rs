@@ -100,7 +100,11 @@ fn builder(options: &BTreeMap<&str, &str>) -> Result<NodeBuilder, String> {
         builder = builder.from_vars(prefix.unwrap_or("ACTOR_CONSOLE"), values).map_err(|error| {
             // The error names variables. Show the option instead, unless the value has come from the environment.
             let given = OPTIONS.iter().filter(|(option, _)| prefix.is_none() || options.contains_key(option));
-            given.fold(error.to_string(), |text, (option, name)| text.replace(&variable(name), option))
+            let mut text = error.to_string();
+            for (option, name) in given {
+                text = text.replace(&variable(name), option);
+            }
+            text
         })?;
     }
     Ok(builder.transport(WebSocketTransport::new()))
