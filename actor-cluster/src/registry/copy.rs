@@ -23,6 +23,8 @@ const PACKET_LENGTH: usize = 900;
 pub(super) const WINDOW_LENGTH: usize = 48 * 1024;
 /// How many removals are remembered, for nodes that have missed them.
 const REMOVED_MAX: usize = 1024;
+/// The most bytes that a removal takes in a packet: two varints of 64 bits.
+const REMOVAL_LENGTH: usize = 20;
 
 /// The entries of all nodes, by key.
 #[derive(Default)]
@@ -114,7 +116,10 @@ impl Copy {
             let coming = self.coming.insert(Box::default());
             coming.begin(stretch.from.as_of);
         }
-        let mut coming = self.coming.take().filter(|coming| coming.progress == stretch.from)?;
+        let mut coming = self.coming.take()?;
+        if coming.progress != stretch.from {
+            return None;
+        }
         coming.apply_stretch(None, node, stretch);
         if !coming.progress.is_complete() {
             self.coming = Some(coming);
@@ -164,7 +169,7 @@ impl Copy {
             added.push((*number, entry.clone()));
         }
         let mut stretches = Vec::new();
-        for removed in pieces(removed, |_| 20) {
+        for removed in pieces(removed, |_| REMOVAL_LENGTH) {
             let reached = removed.last().map_or(at.as_of, |(version, _)| *version);
             let to = Progress { as_of: reached, ..at };
             stretches.push(Stretch { from: at, to, asks: false, removed, added: Vec::new() });
@@ -237,7 +242,9 @@ impl Copy {
     }
 
     fn remove(&mut self, index: Option<&mut Index>, node: NodeId, (version, number): (u64, u64)) {
-        if let (Some(entry), Some(index)) = (self.entries.remove(&number), index) {
+        if let Some(entry) = self.entries.remove(&number)
+            && let Some(index) = index
+        {
             remove_from_index(index, node, &entry);
         }
         self.removed.push_back((version, number));

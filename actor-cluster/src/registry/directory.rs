@@ -29,6 +29,8 @@ const COMPARISON_PERIOD: Duration = Duration::from_secs(1);
 const UNSENT_MAX: usize = 4096;
 /// How much earlier a node must have started to count as the older one.
 const AGE_DIFFERENCE_MS: u32 = 500;
+/// The bytes that are counted for a node's id and its version in a packet.
+const VERSION_LENGTH: usize = 26;
 
 /// All entries that one node knows.
 pub(crate) struct Directory {
@@ -295,7 +297,7 @@ impl Directory {
         let Some(names) = copy.advance(&mut self.index, node, stretch) else { return Vec::new() };
         // If the sender sends the rest by itself, it counts as requested, so that `want` does not ask again.
         let is_rest_coming = !asks && !copy.is_complete();
-        copy.asked = is_rest_coming.then_some(now);
+        copy.asked = if is_rest_coming { Some(now) } else { None };
         self.rehash(node, former);
         self.yield_names(names);
         if asks { self.want(now, node) } else { Vec::new() }
@@ -349,8 +351,10 @@ impl Directory {
 
     /// Counts a comparison. Returns `false` if there were enough in this period.
     fn admit_comparison(&mut self, now: Instant) -> bool {
-        let period = self.comparisons.filter(|(began, _)| now.saturating_duration_since(*began) < COMPARISON_PERIOD);
-        let (began, count) = period.unwrap_or((now, 0));
+        let (began, count) = match self.comparisons {
+            Some((began, count)) if now.saturating_duration_since(began) < COMPARISON_PERIOD => (began, count),
+            _ => (now, 0),
+        };
         self.comparisons = Some((began, count.saturating_add(1)));
         count < COMPARISONS_MAX
     }
@@ -360,7 +364,7 @@ impl Directory {
         let differs = |node: NodeId| self.hashes.get(digest::part(node)) != hashes.get(digest::part(node));
         let known = self.nodes.iter().filter(|(node, copy)| copy.version() > 0 && differs(**node));
         let known = known.map(|(node, copy)| (*node, copy.version())).collect();
-        pieces(known, |_| 26).into_iter().map(Packet::Versions).collect()
+        pieces(known, |_| VERSION_LENGTH).into_iter().map(Packet::Versions).collect()
     }
 
     /// Asks for the entries of a node if another member has a later version of them than this node.

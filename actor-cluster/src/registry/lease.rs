@@ -255,7 +255,10 @@ impl Lease {
         let asked = now();
         self.asked = Some(asked);
         let is_free = |since: Instant| asked.saturating_duration_since(since) >= SILENCE_MAX;
-        let replaces = self.latest.filter(|(_, since)| self.is_own || is_free(*since)).map(|(epoch, _)| epoch);
+        let replaces = match self.latest {
+            Some((epoch, since)) if self.is_own || is_free(since) => Some(epoch),
+            _ => None,
+        };
         let claim = self.store.claim(self.owner, vec![StoreClaim { id: self.id.clone(), replaces }]);
         let remaining = self.until.map(|until| until.saturating_duration_since(asked)).filter(|time| !time.is_zero());
         let answer = timeout(remaining.unwrap_or(ANSWER_TIME_MAX).min(ANSWER_TIME_MAX), claim).await;

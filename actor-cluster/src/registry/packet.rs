@@ -136,7 +136,13 @@ impl Stretch {
     /// Returns `None` if the stretch is invalid: its numbers do not rise, or lie outside its range.
     pub(crate) fn in_order(self) -> Option<Self> {
         fn rises<T>(list: &[(u64, T)], mut after: u64, to: u64) -> bool {
-            list.iter().all(|(number, _)| std::mem::replace(&mut after, *number) < *number) && after <= to
+            for (number, _) in list {
+                if *number <= after {
+                    return false;
+                }
+                after = *number;
+            }
+            after <= to
         }
         let Self { from, to, .. } = self;
         let is_in_order = from.reached <= from.as_of
@@ -144,6 +150,6 @@ impl Stretch {
             && to.as_of <= VERSION_MAX
             && rises(&self.removed, from.as_of, to.as_of)
             && rises(&self.added, from.reached, to.reached);
-        is_in_order.then_some(self)
+        if is_in_order { Some(self) } else { None }
     }
 }

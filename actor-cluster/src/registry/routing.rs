@@ -72,7 +72,8 @@ impl Routing {
         let ranking = choices.ranking.get_or_insert_with(|| {
             let group: Arc<str> = group.into();
             let mut ranking = Ranking::default();
-            for joins in turns.iter().copied().collect::<Vec<_>>().chunk_by(ActorId::eq) {
+            let actors: Vec<_> = turns.iter().copied().collect();
+            for joins in actors.chunk_by(ActorId::eq) {
                 let actor = joins[0];
                 ranking.insert(actor, joins.len(), self.assigned.get(&actor).copied().unwrap_or(0));
                 self.ranked_in.entry(actor).or_default().push(group.clone());
@@ -117,8 +118,9 @@ impl Routing {
         if is_reachable {
             set_count(&mut choices.reachable, actor, joins);
         }
+        let has_reachable = !choices.reachable.is_empty();
         // With the first or the last reachable actor, all the others lose or get their turns.
-        if choices.all.is_empty() || had_reachable == choices.reachable.is_empty() {
+        if choices.all.is_empty() || had_reachable != has_reachable {
             self.forget(group);
             return self.unrank(group, actor);
         }
@@ -136,7 +138,10 @@ impl Routing {
 
     /// Drops what is kept about a group.
     fn forget(&mut self, group: &str) {
-        let Some(choices) = self.groups.remove(group).filter(|choices| choices.ranking.is_some()) else { return };
+        let Some(choices) = self.groups.remove(group) else { return };
+        if choices.ranking.is_none() {
+            return;
+        }
         for actor in &*choices.all {
             self.unrank(group, *actor);
         }

@@ -217,16 +217,17 @@ impl Shared {
         now_and_load: (Instant, u64),
         is_member: impl Fn(NodeId) -> bool,
     ) -> Vec<Outgoing> {
+        let (received_at, _) = now_and_load;
         if matches!(packet, Packet::Ask { .. } | Packet::Vote { .. } | Packet::Return { .. }) {
             if !is_member(from) {
                 return Vec::new();
             }
-            let answer = self.lock().elections.receive(now_and_load.0, from, packet);
+            let answer = self.lock().elections.receive(received_at, from, packet);
             return answer.map(|answer| Outgoing::To(from, answer)).into_iter().collect();
         }
         let mut is_news = matches!(packet, Packet::Changes { .. } | Packet::Since(..));
         let mut state = self.lock();
-        let had_caught_up = state.grow(now_and_load.0);
+        let had_caught_up = state.grow(received_at);
         let answers = state.directory.receive(from, packet, now_and_load, is_member);
         if state.directory.has_caught_up() != had_caught_up {
             is_news = true;

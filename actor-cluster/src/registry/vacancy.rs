@@ -74,8 +74,11 @@ impl Vacancy {
 
     /// Ends the vacancy once this actor has had the name for long enough.
     fn seen(&mut self, actor: ActorId) {
-        let known = self.holder.filter(|(holder, _)| *holder == actor);
-        let (_, since) = *self.holder.insert(known.unwrap_or((actor, now())));
+        let since = match self.holder {
+            Some((holder, since)) if holder == actor => since,
+            _ => now(),
+        };
+        self.holder = Some((actor, since));
         if now().saturating_duration_since(since) >= PROBATION {
             self.end();
         }
@@ -88,7 +91,8 @@ impl Vacancy {
     }
 
     fn clear(&mut self) {
-        if std::mem::take(&mut self.is_reported) {
+        if self.is_reported {
+            self.is_reported = false;
             self.shared.with(|state| state.vacancies.remove(&self.name));
         }
     }

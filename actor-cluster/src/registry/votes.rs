@@ -142,7 +142,10 @@ impl Voter {
         let age = now.saturating_duration_since(self.started);
         let given = self.votes.get(name).copied();
         // If a later question has overtaken this one, the later time counts.
-        let at = given.filter(|given| given.candidate == candidate).map_or(at, |given| given.at.max(at));
+        let at = match given {
+            Some(given) if given.candidate == candidate => given.at.max(at),
+            _ => at,
+        };
         match given {
             Some(given) if given.candidate != candidate && given.until > now => Ballot::No,
             // A member that has just started may have forgotten a vote. See the top of this file.
@@ -158,16 +161,21 @@ impl Voter {
     /// With `is_vacant`, the candidate also reports that it was the holder until then, and that this member had
     /// abstained.
     fn returned(&mut self, now: Instant, name: &str, candidate: NodeId, at: u64, is_vacant: bool) {
-        let is_returned = self.votes.get(name).map(|given| given.candidate == candidate && given.at < at);
-        if is_returned.unwrap_or(is_vacant) {
+        let frees_vote = match self.votes.get(name) {
+            Some(given) => given.candidate == candidate && given.at < at,
+            None => is_vacant,
+        };
+        if frees_vote {
             self.give(now, name, Vote { candidate, at, until: now });
         }
     }
 
     /// Returns `true` if this member could vote for another candidate now.
     fn is_free(&self, now: Instant, name: &str) -> bool {
-        let is_free = self.votes.get(name).map(|given| given.until <= now);
-        is_free.unwrap_or_else(|| now.saturating_duration_since(self.started) >= PROMISE)
+        match self.votes.get(name) {
+            Some(given) => given.until <= now,
+            None => now.saturating_duration_since(self.started) >= PROMISE,
+        }
     }
 
     /// Returns `false` if there are too many votes.
