@@ -25,6 +25,7 @@ const GRACE: Duration = Duration::from_millis(100);
 pub(crate) struct Patience {
     time: Duration,
     grace: Duration,
+    /// Rises whenever any step of the test makes progress, which starts the time of all waiting steps again.
     progress: Arc<AtomicU64>,
 }
 
@@ -33,6 +34,7 @@ pub(crate) struct Patience {
 pub(crate) enum Stuck {
     /// It could go on, but had not woken its task.
     Unwoken,
+    /// It could not go on, even when it was polled without a wake.
     Waiting,
 }
 
@@ -82,6 +84,7 @@ impl Patience {
                 let before = idle;
                 idle = if progress == seen { idle + TICK } else { Duration::ZERO };
                 seen = progress;
+                // The time has just run out: poll once without a wake.
                 if before < self.time && idle >= self.time {
                     is_probed = true;
                     if poll(&mut Context::from_waker(&waker)).is_ready() {

@@ -166,6 +166,7 @@ async fn accept(listener: TcpListener, target: String, faults: Faults, speeds: S
     // Dropping this set, together with the task, ends all connections.
     let mut connections = JoinSet::new();
     while let Ok((client, _)) = listener.accept().await {
+        // Forget the connections that have ended.
         while connections.try_join_next().is_some() {}
         connections.spawn(forward(client, target.clone(), FaultHandle::new(&faults), speeds.clone()));
     }
@@ -214,6 +215,7 @@ async fn read(mut from: OwnedReadHalf, pieces: mpsc::Sender<(Instant, Bytes)>) -
     }
 }
 
+/// Writes the pieces that `read` has received, with the delay, the speed and the fault of their direction.
 async fn write(
     mut pieces: mpsc::Receiver<(Instant, Bytes)>,
     mut to: OwnedWriteHalf,
@@ -227,6 +229,7 @@ async fn write(
             if !delay.is_zero() {
                 sleep_until(arrived + delay).await;
             }
+            // How many bytes may pass now, or `None` if the piece is to be lost.
             let room = poll_fn(|cx| match handle.step(way, cx) {
                 Step::Pass => Poll::Ready(Some(bytes.len())),
                 Step::PassSome(some) => Poll::Ready(Some(bytes.len().min(some))),

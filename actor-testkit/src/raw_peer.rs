@@ -261,6 +261,7 @@ impl RawPeer {
         poll_fn(|cx| self.sender.poll_close(cx)).await
     }
 
+    /// Takes the first frame from the input, if it is complete. Its checksum is skipped, not checked.
     fn take_frame(&mut self) -> Option<RawFrame> {
         let length = u32::from_le_bytes(self.input.get(..4)?.try_into().ok()?) as usize;
         let prefix = if self.checksum { 8 } else { 4 };
@@ -278,6 +279,7 @@ impl RawPeer {
         }
     }
 
+    /// Waits for more input, and returns its length. 0 means that the node has closed the connection.
     async fn more(&mut self) -> Result<usize, TransportError> {
         poll_fn(|cx| self.receiver.poll_receive(cx, &mut self.input)).await
     }

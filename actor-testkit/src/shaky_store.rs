@@ -55,6 +55,7 @@ pub enum StoreLine {
     Silent,
 }
 
+/// The epoch that was last written for each entity, how often it was claimed, and the writes that came out of order.
 #[derive(Default)]
 struct Traffic {
     written: BTreeMap<EntityId, Epoch>,
@@ -141,6 +142,7 @@ impl ShakyStore {
         let number = self.requests.fetch_add(1, Ordering::Relaxed);
         // A multiplicative hash scatters the faults, and the same seed repeats them.
         let luck = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
+        // The delay is in milliseconds. A request without an answer still has its effect.
         let (delay, has_answer) = match luck % 200 {
             _ if self.is_steady => (1, true),
             0 => (5000, true),
@@ -269,6 +271,7 @@ impl Inventory for ShakyStore {
 }
 
 impl Traffic {
+    /// Records the epochs of the rows that were written, and a violation for each that is lower than the one before.
     fn note(&mut self, rows: Vec<(EntityId, Epoch)>, results: &[Saved]) {
         for ((id, epoch), _) in rows.into_iter().zip(results).filter(|(_, result)| **result == Saved::Written) {
             let last = self.written.insert(id.clone(), epoch);

@@ -27,6 +27,7 @@ const STAGES: [u64; 14] = [0, 1, 3, 9, 60, 130, 170, 200, 240, 300, 400, 10_000,
 /// numbers differ in length and credit is returned sooner or later.
 const BEFORE_THE_END: u64 = 20;
 
+/// A server with a worker, a client that calls it, and the controls for the faults of both nodes.
 struct Office {
     server: Node,
     client: Node,
@@ -34,6 +35,7 @@ struct Office {
     at_client: Faults,
     remote: ActorRef<Worker>,
     _local: ActorRef<Worker>,
+    /// The name of this caller and its actor in the ledger, which checks the order of calls for each pair.
     pair: String,
 }
 
@@ -121,6 +123,7 @@ async fn at_every_stage(
     fault: Fault,
     meanwhile: impl AsyncFn(&Office, u64),
 ) {
+    // A run without faults measures how many bytes pass in each direction, so that no fault lies beyond them.
     let whole = Office::open(ground, STAGES.len() * 2).await;
     assert_eq!(whole.calls(ground).await, 3);
     let ways = [Way::Out, Way::In].map(|way| (way, side(&whole).passed(way) - BEFORE_THE_END));

@@ -68,6 +68,7 @@ pub(super) struct TestListener {
     pub(super) listener: Box<dyn Listener>,
 }
 
+/// A client's transport, with the address of the listener that it dials.
 #[derive(Clone)]
 pub(super) struct Dialer {
     pub(super) transport: Arc<dyn Transport>,
@@ -86,6 +87,7 @@ impl TestListener {
         Self::of(ground, succeeds(&patience, "Transport::listen", &must, transport.listen(&address)).await)
     }
 
+    /// Wraps a listener that the test has made itself.
     pub(super) fn of(ground: &Ground, listener: Box<dyn Listener>) -> Self {
         let transport = ground.transport("client");
         let patience = ground.patience().clone();
@@ -158,6 +160,7 @@ impl ConnectionEnd {
     }
 }
 
+/// The sending half of a connection. It fails the test if the transport breaks a rule of `Sender`.
 pub(super) struct Outgoing {
     sender: Box<dyn Sender>,
     patience: Patience,
@@ -223,6 +226,7 @@ fn length(batch: &VecDeque<Bytes>) -> usize {
     batch.iter().map(Bytes::len).sum()
 }
 
+/// The receiving half of a connection. It fails the test if the transport breaks a rule of `Receiver`.
 pub(super) struct Incoming {
     receiver: Box<dyn Receiver>,
     /// What has arrived, and was not expected yet.
@@ -269,6 +273,7 @@ impl Incoming {
         self.arrived.split_to(length).freeze()
     }
 
+    /// Waits for at least one more byte. `length` is how many are expected in all, for the text of a failure.
     async fn receive_more(&mut self, length: usize) {
         let patience = self.patience.clone();
         let arrived = self.arrived.len();

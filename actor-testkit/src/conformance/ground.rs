@@ -81,6 +81,7 @@ impl Ground {
         (self.node("server").await, self.node("client").await)
     }
 
+    /// Returns the configuration of a node with this name, which a test can change before it starts the node.
     pub(super) fn plan<'a>(&'a self, name: &'a str) -> NodePlan<'a> {
         // Otherwise nodes that hold references would reconnect by themselves after a test ends their connection.
         let mut limits = Limits::default();

@@ -92,6 +92,7 @@ pub async fn thousands_of_small_pieces_arrive_as_one_stream(ground: &Ground) {
     tokio::join!(one.outgoing.send(pieces), other.incoming.expect_only(&all));
 }
 
+/// Takes up to `length` bytes from the front. Returns `None` once nothing is left.
 fn cut(rest: &mut Bytes, length: usize) -> Option<Bytes> {
     let piece = rest.split_to(length.min(rest.len()));
     if piece.is_empty() { None } else { Some(piece) }
@@ -175,7 +176,7 @@ pub async fn an_end_is_seen_behind_all_that_was_sent(ground: &Ground) {
     }
 }
 
-/// Returns the end that speaks first.
+/// Returns both ends, beginning with the one that is to send.
 fn ordered((dialed, accepted): (ConnectionEnd, ConnectionEnd), speaker_dialed: bool) -> (ConnectionEnd, ConnectionEnd) {
     if speaker_dialed { (dialed, accepted) } else { (accepted, dialed) }
 }

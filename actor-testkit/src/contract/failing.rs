@@ -115,6 +115,7 @@ pub async fn an_argument_that_panics_when_it_is_read_is_answered<T: SystemUnderT
     bad_argument(subject, Fragile::PanicsWhenRead, "panic").await;
 }
 
+/// Checks that a call with this argument fails with `BadArguments`, whose reason contains `expected`.
 async fn bad_argument<T: SystemUnderTest>(subject: T, argument: Fragile, expected: &str) {
     let (near, far) = subject.pair().await;
     let (actor, _control) = probe::<T>(&near);
@@ -195,6 +196,7 @@ pub async fn calls_that_wait_for_a_stopped_actor_are_answered<T: SystemUnderTest
     control.ended().await;
 }
 
+/// Checks that the error reports a panic of the method with the name `of`.
 fn is_panic(error: &SystemError, of: &str) {
     let SystemError::Panicked { method, .. } = error else { panic!("{error:?}") };
     assert!(method.ends_with(of), "{method}");

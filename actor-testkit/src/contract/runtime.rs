@@ -146,6 +146,7 @@ async fn on_plain_thread<R: Send + 'static>(run: impl FnOnce() -> R + Send + 'st
     panic!("a thread without a runtime waits in vain")
 }
 
+/// Runs a future on this thread, without any runtime.
 fn block_on<R>(future: impl Future<Output = R>) -> R {
     struct Unpark(Thread);
     impl Wake for Unpark {

@@ -90,6 +90,7 @@ impl Faults {
         self.lock().courses[way as usize].passed
     }
 
+    /// Changes the faults, and then wakes all waiting tasks so that they see the change.
     fn change(&self, change: impl FnOnce(&mut FaultState)) {
         let wakers = {
             let mut state = self.lock();
@@ -157,6 +158,7 @@ struct OpenConnection {
     is_broken: bool,
 }
 
+/// The bytes that have passed in one direction of a connection, and the task that waits for a change of faults.
 #[derive(Default)]
 struct Passed {
     bytes: u64,
@@ -228,6 +230,7 @@ impl FaultHandle {
         }
     }
 
+    /// Counts bytes that have passed, which brings the connection closer to its fault.
     pub(crate) fn passed(&self, way: Way, bytes: usize) {
         let mut state = self.faults.lock();
         state.courses[way as usize].passed += bytes as u64;

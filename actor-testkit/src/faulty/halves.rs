@@ -31,6 +31,7 @@ impl FaultyReceiver {
         error
     }
 
+    /// Receives as much as the faults allow, from this bulk stream or, for `None`, from the main stream.
     fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -115,6 +116,7 @@ impl FaultySender {
         error
     }
 
+    /// Sends as much as the faults allow, on this bulk stream or, for `None`, on the main stream.
     fn poll(
         &mut self,
         cx: &mut Context<'_>,
@@ -134,6 +136,7 @@ impl FaultySender {
             if let Step::Do(Fault::Reset) = step {
                 return Poll::Ready(Err(reset()));
             }
+            // An earlier piece goes first. If `held` is empty and still has a length, only its flush is missing.
             if !held.is_empty() || *held_length > 0 {
                 ready!(send(&mut **sender, cx, held))?;
                 self.handle.passed(Way::Out, std::mem::take(held_length));
@@ -147,6 +150,7 @@ impl FaultySender {
                 Step::Do(Fault::Stall) => {
                     return if batch.is_empty() { Poll::Ready(Ok(())) } else { Poll::Pending };
                 }
+                // The direction loses its data or has ended, and the sender must not notice.
                 Step::Do(_) => {
                     batch.clear();
                     return Poll::Ready(Ok(()));

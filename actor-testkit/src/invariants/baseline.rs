@@ -109,6 +109,7 @@ impl fmt::Display for NotAtRest {
 
 impl std::error::Error for NotAtRest {}
 
+/// Counts the open sockets of this process. Returns 0 on a system without `/proc`.
 fn sockets() -> usize {
     let Ok(entries) = std::fs::read_dir("/proc/self/fd") else { return 0 };
     entries

@@ -153,6 +153,7 @@ impl Ledger {
         let state = self.lock();
         let mut violations = Vec::new();
         let mut executed = vec![0_usize; state.calls.len()];
+        // The highest number that each pair has executed so far. A lower one after it was overtaken.
         let mut last_of: HashMap<&str, u64> = HashMap::new();
         for &call in &state.executed {
             let Some(index) = index(call).filter(|index| *index < executed.len()) else {
@@ -206,6 +207,7 @@ impl Entry {
         self.set(CallEnd::Told(told, Instant::now()));
     }
 
+    /// Records how the call has ended. Only the first end counts, so the drop after `end` changes nothing.
     fn set(&self, end: CallEnd) {
         let mut state = self.ledger.lock();
         if let Some(record) = index(self.call).and_then(|index| state.calls.get_mut(index))
@@ -223,6 +225,7 @@ impl Drop for Entry {
 }
 
 impl CallRecord {
+    /// Compares what the caller was told, and when, with whether the call was executed.
     fn violation(&self, call: u64, executed: bool, late_max: Duration) -> Option<Violation> {
         let CallEnd::Told(told, at) = self.end else {
             return if self.end == CallEnd::Open { Some(Violation::Unended { call }) } else { None };
@@ -251,6 +254,7 @@ impl CallEnd {
     }
 }
 
+/// Returns the index of a call in the list of calls. Their numbers begin at 1.
 fn index(call: u64) -> Option<usize> {
     usize::try_from(call).ok()?.checked_sub(1)
 }

@@ -32,6 +32,7 @@ impl<Q> LoopbackReply<Q> {
         (Self { method: method.into(), waiting: Some(waiting), requirement: PhantomData }, answer)
     }
 
+    /// Encodes a value and sends it as the answer that `make` builds. If encoding fails, the caller gets `BadReply`.
     fn encoded<T>(&mut self, value: &T, make: impl FnOnce(Bytes) -> Answer)
     where
         Q: Codec<T>,

@@ -22,12 +22,14 @@ pub(super) struct Cables {
     pub(super) connecting: Vec<Waker>,
 }
 
+/// One direction of a connection, from the place `from` to the place `to`.
 #[derive(Default)]
 pub(super) struct Cable {
     pub(super) from: String,
     pub(super) to: String,
     /// Pieces in flight, each with its time of arrival. They arrive in the order in which they were sent.
     under_way: VecDeque<(Instant, Bytes)>,
+    /// The bytes in all of `under_way`.
     length: usize,
     /// Number of bytes that have arrived.
     arrived: u64,
@@ -58,6 +60,8 @@ impl Cables {
         self.cables.get_mut(&number)
     }
 
+    /// Removes a cable. A caller that needs it beside the rest of the network state borrows it so, and calls `put`
+    /// later.
     pub(super) fn take(&mut self, number: u64) -> Option<Cable> {
         self.cables.remove(&number)
     }
@@ -104,6 +108,7 @@ impl Cable {
         self.length < CAPACITY
     }
 
+    /// Queues a piece that arrives at `at`, or with the piece before it if that is later. So jitter keeps the order.
     pub(super) fn send(&mut self, at: Instant, bytes: Bytes) {
         let at = self.under_way.back().map_or(at, |(last, _)| at.max(*last));
         self.length += bytes.len();

@@ -61,14 +61,15 @@ pub struct Network {
 struct NetworkState {
     seed: u64,
     random: Random,
+    /// How many nodes have been given a name. The next one is `node` with this number.
     named: usize,
     cables: Cables,
     listeners: BTreeMap<String, UnboundedSender<Box<dyn Connection>>>,
     /// The lines with settings of their own, by sender and receiver.
     lines: BTreeMap<(String, String), Line>,
-    /// The number of times that a node was started at each place.
+    /// The number of times that a node has started or crashed at each place.
     started: BTreeMap<String, u64>,
-    /// Places of the nodes whose addresses no other node is told, and that are told none.
+    /// Places of the nodes that have become guests. They learn no addresses, and no other node learns theirs.
     clients: BTreeSet<String>,
     /// Places of paused nodes.
     paused: BTreeSet<String>,
@@ -142,6 +143,7 @@ fn place(node: &Node) -> String {
 }
 
 impl NetworkState {
+    /// Returns `true` if data from one place is held back on its way to the other, by a partition or a paused node.
     fn is_cut(&self, from: &str, to: &str) -> bool {
         let is_paused = |place: &str| !self.paused.is_empty() && self.paused.contains(place);
         is_paused(from) || is_paused(to) || self.cut.get(from).is_some_and(|places| places.contains(to))
@@ -152,6 +154,7 @@ impl NetworkState {
         self.started.get(place) == Some(&started)
     }
 
+    /// Returns the settings between two places. Most networks have none, and then no key is allocated.
     fn line(&mut self, from: &str, to: &str) -> Option<&mut Line> {
         if self.lines.is_empty() { None } else { self.lines.get_mut(&(from.to_owned(), to.to_owned())) }
     }
@@ -200,6 +203,7 @@ impl NetworkState {
         wakers
     }
 
+    /// Adds a piece that has arrived to the trace.
     fn delivered(&mut self, cable: &Cable, bytes: &[u8]) {
         let now = tokio::time::Instant::now();
         let began = *self.trace.began.get_or_insert(now);

@@ -36,6 +36,7 @@ impl Network {
         let contacts = (first..first + N).map(|number| format!("sim://node{number}"));
         let mut nodes = Vec::with_capacity(N);
         for _ in 0..N {
+            // The first node has only itself as a contact. Each later one has all nodes before it.
             let started = contacts.clone().take(nodes.len().max(1));
             let node = self.node_with(|node| build(node.join(started))).await;
             nodes.push(node);
@@ -121,7 +122,7 @@ impl Network {
     }
 }
 
-/// Tells a node of another one. If one of the two is a guest, it learns no address.
+/// Introduces the node `of` to the node `told`. If one of the two is a guest, it learns no address.
 fn introduce(told: &Node, of: &Node, is_either_guest: bool) {
     // A node refuses a guest with the id of a node that it knows.
     let takes_guests = !told.addresses_for_guests().is_empty();
@@ -139,6 +140,7 @@ fn introduce(told: &Node, of: &Node, is_either_guest: bool) {
     told.introduce(of.id(), addresses);
 }
 
+/// Returns the addresses of a node that are not for guests. Those for guests come first in its list.
 fn ordinary_addresses(node: &Node) -> &[Address] {
     &node.addresses()[node.addresses_for_guests().len()..]
 }

@@ -43,6 +43,7 @@ pub(super) enum Seen {
 }
 
 impl Scanner {
+    /// Parses the next bytes, and appends the calls and replies that they complete to `seen`.
     pub(super) fn feed(&mut self, bytes: &[u8], seen: &mut Vec<Seen>) {
         // A frame may arrive in pieces. Its incomplete start stays in `pending` until the next call.
         let mut input = std::mem::take(&mut self.pending);

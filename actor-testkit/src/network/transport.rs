@@ -120,6 +120,7 @@ impl Receiver for Incoming {
                 let mut state = self.network.lock();
                 let Some(mut cable) = state.cables.take(self.cable) else { return Poll::Ready(Ok(0)) };
                 let polled = poll_cable(&mut state, &mut cable, into);
+                // Data that is held back needs no timer: the end of the partition or hold wakes the receiver.
                 let is_held = state.is_cut(&cable.from, &cable.to) || cable.room() == 0;
                 let arrival = if is_held { None } else { cable.next_arrival() };
                 let mut wakers: Vec<Waker> = Vec::new();
@@ -199,6 +200,7 @@ struct Outgoing {
 }
 
 impl Outgoing {
+    /// Closes this direction. The receiver sees the end after the data that is still in flight.
     fn end(&self) {
         let waker = self.network.lock().cables.get(self.cable).and_then(|cable| {
             cable.ended = true;

@@ -34,12 +34,14 @@ pub(super) struct Watchers {
 
 #[derive(Default)]
 pub(super) struct Recording {
+    /// How many probes share this recording. It is removed with the last one.
     pub(super) probes: usize,
     pub(super) calls: Vec<Received>,
     pub(super) wakers: Vec<Waker>,
 }
 
 impl Watchers {
+    /// Adds a hold for the next message of this kind, and returns its number.
     pub(super) fn hold(&mut self, from: String, to: String, kind: WatchedKind) -> u64 {
         self.next += 1;
         self.holds.push(Hold { number: self.next, from, to, kind, is_held: false, waker: None });

@@ -20,6 +20,7 @@ pub(super) async fn calls(world: World, number: u64, mut random: Random) {
     }
 }
 
+/// Does one random thing to a clerk: a call, a cast, a call that is dropped early, a relayed call, or a watch.
 async fn act(world: &World, home: usize, random: &mut Random) {
     let target = world.any_clerk(random);
     let other = world.any_clerk(random);

@@ -109,6 +109,7 @@ impl Scenario {
 /// nodes.
 const LINES_PER_SECOND_MAX: u64 = 10;
 
+/// Runs callers and faults together, heals the network, and shuts down. Returns the report and the violations.
 async fn run(world: World, mut random: Random) -> (Option<ScenarioReport>, Vec<String>) {
     let began = Instant::now();
     world.begin(&mut random).await;

@@ -19,6 +19,7 @@ pub(super) async fn make(world: &World, mut random: Random) -> usize {
     troubles
 }
 
+/// Causes or ends one random fault, and records it for the scenario's report.
 async fn once(world: &World, random: &mut Random) {
     let network = world.network();
     let kind = random.below(16);

@@ -66,6 +66,7 @@ impl World {
         self.lock().troubles.clone()
     }
 
+    /// Draws the limits and the latency at random, and starts two to four nodes.
     pub(super) async fn begin(&self, random: &mut Random) {
         let mut limits = Limits::default();
         limits.chunk_length_max = [1024, 4096, 16_384][random.below(3) as usize];
@@ -117,6 +118,7 @@ impl World {
         state.nodes.get(place % count.max(1)).cloned().flatten()
     }
 
+    /// Picks two different nodes that are up.
     pub(super) fn two_nodes(&self, random: &mut Random) -> Option<(Node, Node)> {
         let nodes = self.nodes();
         let one = random.below(nodes.len() as u64);
@@ -180,6 +182,7 @@ impl World {
         }
     }
 
+    /// Records a fault with its time, for the report of a broken scenario.
     pub(super) fn say(&self, trouble: String) {
         let mut state = self.lock();
         let at = state.began.map_or(Duration::ZERO, |began| began.elapsed());
@@ -261,7 +264,7 @@ impl World {
         let was_healthy = false;
         let mut violations = self.mail.check(&clerks, was_healthy);
         for (from, to) in nodes.iter().flat_map(|from| nodes.iter().map(move |to| (from, to))) {
-            // A break that was planned earlier may still lie ahead.
+            // A break that was planned earlier may still lie ahead. Move it out of reach.
             self.network.break_after(from, to, u64::MAX / 2);
         }
         while !nodes.is_empty() {

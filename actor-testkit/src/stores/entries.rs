@@ -16,6 +16,7 @@ fn change(id: &EntityId, epoch: Epoch, text: &str, edits: Vec<Edit>) -> (Change,
     (Change { id: id.clone(), epoch, record: record(text, None) }, edits)
 }
 
+/// Reads all pages of entries, and checks that each begins behind the one before.
 async fn read_all(entries: &dyn EntryStore, id: &EntityId, epoch: Epoch) -> EntryPage {
     let mut all = EntryPage::new();
     loop {
@@ -42,6 +43,7 @@ pub async fn entries_are_written_with_their_change_or_not_at_all(store: Arc<dyn 
     assert_eq!(read_all(entries, &unknown, create(&*store, &unknown, None).await).await, EntryPage::new());
 
     let edits = vec![Edit::Clear, put(vec![1; Edit::KEY_LENGTH_MAX + 1], "")];
+    // A store may refuse a key that is too long. Then neither the change nor its edits may be written.
     let is_refused = entries.save_with(vec![change(&owned, epoch, "refused", edits)]).await.is_err();
     let (epoch, found) = won(claim(&*store, B, &owned, Some(epoch)).await);
     assert_eq!(found, Some(record(if is_refused { "new" } else { "refused" }, None)));

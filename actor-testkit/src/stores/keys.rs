@@ -12,6 +12,7 @@ async fn lists_keys(store: &dyn StateStore) -> bool {
     !listed.is_err_and(|error| error.to_string().contains("it lacks `StateStore::keys`"))
 }
 
+/// Lists all keys of a range page by page, and checks each page against the range and the length.
 async fn list(store: &dyn StateStore, mut range: KeyRange, page_length: usize) -> Vec<String> {
     let mut keys = Vec::new();
     loop {

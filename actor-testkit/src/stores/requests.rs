@@ -23,6 +23,7 @@ pub(super) async fn release(store: &dyn StateStore, id: &EntityId, epoch: Epoch)
     store.release(vec![(id.clone(), epoch)]).await.unwrap();
 }
 
+/// Returns the epoch and the record of a claim that has to succeed.
 pub(super) fn won(claimed: Claimed) -> (Epoch, Option<Record>) {
     match claimed {
         Claimed::Won { epoch, record } => (epoch, record),
