@@ -308,13 +308,12 @@ impl<A: ?Sized + Callable> WaitingCast<'_, A> {
         }
         let Some(deadline) = self.deadline else { return Poll::Pending };
         ready!(self.expiry.poll(self.target.system(), deadline, cx));
-        Poll::Ready(if self.ticket.withdraw(&local.0) {
-            Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted })
-        } else {
-            // The message was admitted just as its deadline passed.
-            self.admitted = true;
-            Ok(())
-        })
+        if self.ticket.withdraw(&local.0) {
+            return Poll::Ready(Err(SystemError::Deadline { after: self.timeout, outcome: Outcome::NotExecuted }));
+        }
+        // The message was admitted just as its deadline passed.
+        self.admitted = true;
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -371,7 +370,10 @@ impl<S: ActorSystem> RemoteMessage<S> {
     /// it fails there, it becomes a dead letter.
     fn send(self, system: &S, id: &S::ActorId, notes: Option<&OnceLock<Arc<RemoteNotes>>>) -> Result<(), S::Error> {
         let method = self.method;
-        let handle: S = internals::only_way_to(system, id).map_or_else(|| system.unguarded(), Clone::clone);
+        let handle: S = match internals::only_way_to(system, id) {
+            Some(only_way) => only_way.clone(),
+            None => system.unguarded(),
+        };
         let mut sending = self.cast(handle, id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
             if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)

@@ -264,7 +264,9 @@ pub struct AnyError {
 fn decode_error<A: ?Sized + Callable + 'static, M: Method<A>>(mut body: Bytes, context: &DecodeContext) -> AnyError {
     fn erase<E: Send + 'static>(error: Option<E>) -> AnyError {
         let class = ErrorType::own::<E>();
-        spans::note_thrown(error.is_some().then_some(class));
+        if error.is_some() {
+            spans::note_thrown(Some(class));
+        }
         AnyError { ty: TypeId::of::<E>(), class, value: error.map(|error| Box::new(error) as _) }
     }
     erase(catch_panic(|| M::Reply::decode_error(&mut body, context)).ok().and_then(Result::ok))

@@ -144,7 +144,9 @@ impl<A: ?Sized + Callable> Members<A> {
         self.actors.retain(|_, GroupMember { actor, count, ended, .. }| {
             let actor = actor.upgrade();
             let lives = actor.as_ref().is_some_and(|actor| !has_ended(actor, ended));
-            alive.extend(actor.map(|actor| (lives, actor, *count)));
+            if let Some(actor) = actor {
+                alive.push((lives, actor, *count));
+            }
             lives
         });
         self.search_at = SEARCH_MIN.max(2 * self.actors.len());
@@ -203,7 +205,9 @@ where
         let mut next = Box::pin(say(actor));
         let (place, waker) = saying.reserve();
         let polled = next.as_mut().poll(&mut TaskContext::from_waker(&waker));
-        told += handed(&polled);
+        if matches!(polled, Poll::Ready(Ok(()))) {
+            told += 1;
+        }
         saying.settle(place, polled.is_pending().then_some(next));
     }
     poll_fn(|cx| {
@@ -211,7 +215,9 @@ where
         for _ in 0..saying.listen(cx.waker()) {
             let Some((mut next, place, waker)) = saying.next_woken() else { break };
             let polled = next.as_mut().poll(&mut TaskContext::from_waker(&waker));
-            told += handed(&polled);
+            if matches!(polled, Poll::Ready(Ok(()))) {
+                told += 1;
+            }
             saying.settle(place, polled.is_pending().then_some(next));
         }
         if saying.len() == 0 {
@@ -223,9 +229,4 @@ where
         Poll::Pending
     })
     .await
-}
-
-/// Returns 1 if the actor has accepted the message, and 0 otherwise.
-fn handed<E>(polled: &Poll<Result<(), E>>) -> usize {
-    usize::from(matches!(polled, Poll::Ready(Ok(()))))
 }

@@ -34,7 +34,8 @@ impl Header {
     #[inline]
     #[must_use]
     pub fn begun(at: Instant, timeout: Duration) -> Self {
-        Self { timeout, deadline: (timeout < FOR_EVER).then(|| later(at, timeout)), parent: None, rare: None }
+        let deadline = if timeout < FOR_EVER { Some(later(at, timeout)) } else { None };
+        Self { timeout, deadline, parent: None, rare: None }
     }
 
     /// Returns the deadline, or a time in a century if there is none.

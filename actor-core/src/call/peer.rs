@@ -101,12 +101,12 @@ impl Peer {
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
         let address = self.address().trim_start_matches("http://");
-        address
-            .parse()
-            .or_else(|_| address.parse().map(|socket: SocketAddr| socket.ip()))
-            .ok()
-            .map(|ip| ip.to_canonical())
-            .filter(|ip| !ip.is_unspecified())
+        let ip = match address.parse::<IpAddr>() {
+            Ok(ip) => ip,
+            Err(_) => address.parse::<SocketAddr>().ok()?.ip(),
+        };
+        let ip = ip.to_canonical();
+        if ip.is_unspecified() { None } else { Some(ip) }
     }
 
     /// Returns the id of the user as which the node has connected to a Unix socket of this node.

@@ -57,7 +57,8 @@ impl RemoteCall {
     #[must_use]
     pub fn into_header(self) -> Header {
         let Self { timeout, deadline, parent, trace, once, rare, .. } = self;
-        let mut header = Header { timeout, deadline: (timeout < FOR_EVER).then_some(deadline), parent, rare };
+        let deadline = if timeout < FOR_EVER { Some(deadline) } else { None };
+        let mut header = Header { timeout, deadline, parent, rare };
         if header.rare.is_some() || trace.is_some() || once.is_some() {
             header.with_rare(|rare| {
                 rare.trace = trace;

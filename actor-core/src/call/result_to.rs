@@ -39,7 +39,8 @@ impl<S: ActorSystem> Receiver<S> {
     /// Delivers the result.
     #[inline]
     pub(crate) fn send(self, result: &mut dyn AnyResult<S>) {
-        note_result(result.thrown(), !matches!(self, Self::OneWay));
+        let has_caller = !matches!(self, Self::OneWay);
+        note_result(result.thrown(), has_caller);
         match self {
             Self::OneWay => {}
             Self::Caller(cell) => cell.fill(Ok(result.boxed())),

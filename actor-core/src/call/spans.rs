@@ -81,7 +81,8 @@ fn has_subscriber() -> bool {
 
 #[inline(never)]
 fn current_span() -> Option<Span> {
-    Some(Span::current()).filter(|span| !span.is_disabled())
+    let span = Span::current();
+    if span.is_disabled() { None } else { Some(span) }
 }
 
 /// Returns the span of a method that runs, or `None` if no subscriber can want it. `trace` is called only if one does.

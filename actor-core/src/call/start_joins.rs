@@ -69,6 +69,6 @@ impl<S: ActorSystem> ActorCell<S> {
 
     fn starting_life(&self) -> Option<u64> {
         let link_state = self.listeners.get()?.link_state();
-        link_state.is_starting.then_some(link_state.life)
+        if link_state.is_starting { Some(link_state.life) } else { None }
     }
 }

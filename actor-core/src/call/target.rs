@@ -213,7 +213,9 @@ impl<P: ?Sized + Callable> Target<P> {
             },
             TargetPlace::Remote(remote) => {
                 let home = remote.home.as_ref();
-                (remote.hold.clone(), home.and_then(|(local, here)| Some((local.erase().downcast()?, here.clone()))))
+                let hold = remote.hold.clone();
+                let home = home.and_then(|(local, presence)| Some((local.erase().downcast()?, presence.clone())));
+                (hold, home)
             }
         };
         self.remote_as(hold, home)

@@ -45,7 +45,11 @@ pub(crate) fn checked_trace_state(text: &str) -> String {
 /// Returns the `tracestate` of the current span, if that span is in this trace.
 pub(crate) fn trace_state_in(propagator: &dyn TracePropagator, trace: TraceParent) -> Option<String> {
     let state = checked_trace_state(&propagator.current_state()?);
-    (!state.is_empty() && propagator.current()?.trace_id() == trace.trace_id()).then_some(state)
+    if state.is_empty() {
+        return None;
+    }
+    let is_in_trace = propagator.current()?.trace_id() == trace.trace_id();
+    if is_in_trace { Some(state) } else { None }
 }
 
 /// Connects the spans of calls with a tracing library that exports them, such as OpenTelemetry.

@@ -255,7 +255,8 @@ impl<S: ActorSystem> ActorCell<S> {
                     Next::Job(returned, job) => {
                         state = returned;
                         // A method that waits has to put the others back, and the next one is likely to wait, too.
-                        let is_plain = state.first.insert(job).is_plain();
+                        let job = state.first.insert(job);
+                        let is_plain = job.is_plain();
                         if is_plain && !turn.has_waited {
                             self.mailbox.take_more(taken);
                         }
@@ -283,7 +284,8 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Lets other work run before the next job.
     #[inline(never)]
     fn pause(&self, state: Box<CellState<S>>, turn: TurnProgress<'_>) -> TurnEnd<S> {
-        self.mailbox.begins(false);
+        let is_short = false;
+        self.mailbox.begins(is_short);
         if matches!(turn.runner, Runner::Task(_)) && self.dispatcher().is_none() {
             return turn.leaves_jobs(state);
         }
@@ -341,7 +343,8 @@ impl<S: ActorSystem> ActorCell<S> {
         let _method = self.prepare_thread(first.method(), estimate);
         match first {
             Envelope::Message(message) => {
-                self.run_message(state, message, self.mode_of(Some(message.method), estimate), runner)
+                let mode = self.mode_of(Some(message.method), estimate);
+                self.run_message(state, message, mode, runner)
             }
             Envelope::Job(queued) => self.run_queued(state, queued, estimate, runner, time),
         }
@@ -417,7 +420,8 @@ impl<S: ActorSystem> ActorCell<S> {
         mode: RunMode,
         runner: Runner<'_>,
     ) -> Ran<S> {
-        let MessageJob(job) = &mut MessageJob(ManuallyDrop::new(RunningJob::new(Some(method), MethodKind::Async)));
+        let mut message_job = MessageJob(ManuallyDrop::new(RunningJob::new(Some(method), MethodKind::Async)));
+        let job = &mut message_job.0;
         job.begin(self, method, mode.measured());
         self.begin_async(state, job, &mut NextMessage(self.actor_type), runner)
     }

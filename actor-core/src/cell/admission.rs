@@ -250,8 +250,12 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Takes the state of an idle actor that has not run this method yet, if it was short in other actors. Not on a
     /// runtime with one thread: a simulated network must not depend on anything outside it.
     fn take_for_first(&self, method: &'static MethodInfo) -> Option<(Box<CellState<S>>, RunMode)> {
-        let is_first = self.may_run_inline() && self.estimate(method).is_of_others && workers() > 1;
-        if is_first { Some((self.mailbox.take_unless_needed()?, RunMode::InlineAndMeasure)) } else { None }
+        let may_try = self.may_run_inline() && self.estimate(method).is_of_others && workers() > 1;
+        if !may_try {
+            return None;
+        }
+        let state = self.mailbox.take_unless_needed()?;
+        Some((state, RunMode::InlineAndMeasure))
     }
 
     /// Takes the state for a caller within the dispatcher. The run time does not matter there: callers would have to wait

@@ -63,7 +63,10 @@ impl<S: ActorSystem> AnyLocal<S> {
     pub fn look(&self, waiting_max: usize) -> ActorState<S::ActorId> {
         // The mailbox does not list a pending method while its caller polls it, so move that to the actor's task.
         self.0.take_over_from_caller();
-        let look = |cell: &ActorCell<S>, max| cell.mailbox.look(max, &|| cell.is_busy().then(|| cell.methods()));
+        let look = |cell: &ActorCell<S>, max| {
+            let methods_if_busy = || if cell.is_busy() { Some(cell.methods()) } else { None };
+            cell.mailbox.look(max, &methods_if_busy)
+        };
         let mut state = look(&self.0, waiting_max);
         for part in &self.busy_parts() {
             state.running.append(&mut look(part, 0).running);

@@ -181,7 +181,10 @@ impl<S: ActorSystem> ActorCell<S> {
         let receiver = self.let_caller_wait(job, source);
         match polled {
             Err(text) => set.note_end(job.end(self, Err(Interruption::Panicked(text)))),
-            Ok(method) => set.add(Some(PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method)))),
+            Ok(method) => {
+                let pending = PendingJob::new(self.arc(), mem::take(job), receiver.send_later(method));
+                set.add(Some(pending));
+            }
         }
     }
 

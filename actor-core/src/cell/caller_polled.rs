@@ -88,7 +88,8 @@ impl<S: ActorSystem> ActorCell<S> {
         method: BegunMethod<S>,
         caller: &Waker,
     ) -> u64 {
-        self.mailbox.begins(false);
+        let is_short = false;
+        self.mailbox.begins(is_short);
         job.waits_with_caller(self);
         let cell = self.arc();
         let caller = caller.clone();

@@ -244,7 +244,9 @@ impl<S: ActorSystem> ActorCell<S> {
         entries(self.actor_type.own_methods).find(has_hash).or_else(|| {
             let mut found = protocol_entries((self.actor_type.protocols)()).filter(has_hash);
             // If two instances of a generic protocol have one name, the caller may mean either.
-            found.next().filter(|first| first.instance.is_none() || found.next().is_none())
+            let first = found.next()?;
+            let is_ambiguous = first.instance.is_some() && found.next().is_some();
+            if is_ambiguous { None } else { Some(first) }
         })
     }
 

@@ -226,7 +226,8 @@ impl RunningJob {
     fn run_in(&mut self, span: Option<Box<Span>>) {
         if let Some(span) = span {
             let spans = &mut self.record.get_or_insert_default().spans;
-            *spans = JobSpans::new(Some(*span), spans.take().and_then(|spans| spans.own));
+            let own = spans.take().and_then(|spans| spans.own);
+            *spans = JobSpans::new(Some(*span), own);
         }
     }
 
@@ -450,7 +451,8 @@ impl RunningJob {
         record.time = JobTime::Since(since);
         if !record.has_waited {
             record.has_waited = true;
-            self.set_waiting(system, true);
+            let is_waiting = true;
+            self.set_waiting(system, is_waiting);
         }
         since
     }
@@ -470,7 +472,8 @@ impl RunningJob {
             cell.mailbox.end_long(number);
         }
         if record.has_waited {
-            self.set_waiting(&cell.system, false);
+            let is_waiting = false;
+            self.set_waiting(&cell.system, is_waiting);
         }
         let (Some(method), Some(measured)) = (self.frame.method, record.measured) else { return };
         let elapsed = match record.time {

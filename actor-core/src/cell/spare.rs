@@ -74,7 +74,9 @@ fn keep(memory: Box<dyn Any + Send>) {
 /// Returns an empty state whose actor has this type, if there is one.
 pub(super) fn take_state<S: ActorSystem>(actor: TypeId) -> Option<Box<CellState<S>>> {
     // Memory of another type is freed here, so that it is not kept forever.
-    take_any()?.downcast::<CellState<S>>().ok().filter(|state| (&*state.actor as &dyn Any).type_id() == actor)
+    let state = take_any()?.downcast::<CellState<S>>().ok()?;
+    let has_type = (&*state.actor as &dyn Any).type_id() == actor;
+    if has_type { Some(state) } else { None }
 }
 
 fn take_any() -> Option<Box<dyn Any + Send>> {

@@ -54,7 +54,8 @@ pub(super) struct ActorTask<S: ActorSystem> {
 impl<S: ActorSystem> ActorTask<S> {
     pub(super) fn new(cell: Arc<ActorCell<S>>, rest: Rest<S>) -> Self {
         // Callers need not wait a moment for the state.
-        cell.mailbox.begins(false);
+        let is_short = false;
+        cell.mailbox.begins(is_short);
         Self { cell, rest: Some(rest), short_polls_needed: 0 }
     }
 

@@ -320,8 +320,9 @@ impl<J> Backlog<J> {
 
     /// Returns the number of urgent jobs that wait.
     pub(super) fn urgent(&self) -> usize {
-        let (Ok(place) | Err(place)) = find(&self.queue, FIRST_TICKET);
-        place
+        match find(&self.queue, FIRST_TICKET) {
+            Ok(place) | Err(place) => place,
+        }
     }
 
     pub(super) fn has_nested(&self) -> bool {
@@ -334,7 +335,8 @@ impl<J> Backlog<J> {
         if self.admitted.is_empty() {
             return None;
         }
-        self.admitted.remove(&self.queue.get(room - 1)?.ticket)
+        let last_with_room = self.queue.get(room - 1)?;
+        self.admitted.remove(&last_with_room.ticket)
     }
 }
 

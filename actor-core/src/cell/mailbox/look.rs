@@ -40,8 +40,12 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
     }
 
     fn blocked(&self) -> Option<Duration> {
-        let began = Some(self.began.load(Relaxed)).filter(|began| *began != 0);
-        began.map(coarse_clock::since).filter(|time| *time >= BLOCKED_MIN)
+        let began = self.began.load(Relaxed);
+        if began == 0 {
+            return None;
+        }
+        let time = coarse_clock::since(began);
+        if time >= BLOCKED_MIN { Some(time) } else { None }
     }
 
     /// Adds a running method that waits for something. Returns its number.
@@ -116,7 +120,9 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         let callers = |parent: Option<CallScope>| parent.map(|parent| parent.describe()).unwrap_or_default();
         let mut running = Vec::new();
         for LongRun { method, since, parent } in runs {
-            running.extend(method.map(|method| RunningCall { method, since, callers: callers(parent) }));
+            if let Some(method) = method {
+                running.push(RunningCall { method, since, callers: callers(parent) });
+            }
         }
         let mut waiting = Vec::new();
         for (method, parent) in jobs {
