@@ -65,6 +65,7 @@ struct WaitingCast<'a, A: ?Sized + Callable> {
     deadline: Option<Instant>,
     timeout: Duration,
     expiry: Expiry,
+    /// `true` once the message has room. Until then, dropping the cast removes it from the mailbox.
     admitted: bool,
 }
 
@@ -147,11 +148,13 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Cast<'_, M, A> {
 /// What is left to do after the first poll of a cast. `None` if the message was accepted.
 type Unfinished<'a, A> = Option<Box<CastStage<'a, A>>>;
 
+/// Returns the stage of a cast whose result is known.
 #[cold]
 fn over<'a, A: ?Sized + Callable>(result: Result<(), FailureOf<A>>) -> Unfinished<'a, A> {
     Some(Box::new(CastStage::Over(result)))
 }
 
+/// Polls a cast whose first poll has left something to do.
 #[inline(never)]
 fn poll_waiting<A: ?Sized + Callable>(
     stage: &mut Unfinished<'_, A>,
@@ -272,6 +275,7 @@ fn open_message<S: ActorSystem>(
     Ok(CallParts::of_message(options.open_one_way(system)?))
 }
 
+/// Queues the job of a message without waiting. Warns at the actor's first refusal for lack of room.
 #[inline(never)]
 fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<(), S::Error> {
     let Err(Refused { error, .. }) = cell.enqueue(message, EnqueueMode { inline: false, full: when_full() }) else {

@@ -44,6 +44,7 @@ impl Expiry {
 
     /// Waits until `deadline`.
     pub(crate) fn poll(&mut self, system: &impl ActorSystem, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
+        // Each arm returns, or leaves a timer in `self`, which is polled below.
         match self {
             // A method in a round is polled without a waker. It gets one if it waits, but not if it only yields.
             Self::Unset if cx.waker().will_wake(Waker::noop()) => {

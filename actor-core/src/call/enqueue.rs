@@ -36,7 +36,7 @@ pub(crate) enum WhenFull {
 pub(crate) enum Tried {
     /// It ran.
     Ran,
-    /// It ran and panicked; the actor has ended.
+    /// It ran and panicked. The actor ends, unless it resumes after panics.
     Panicked(SystemError),
     /// The call is not possible at all.
     Refused(SystemError),

@@ -196,10 +196,12 @@ impl<A: MethodList + ?Sized> AnyTarget<A::System> for ActorRef<A> {
     }
 }
 
+/// Returns the functions that pass on calls of `method`. `None` if it is unknown or under `#[local]`.
 fn codec_of<A: MethodList + ?Sized>(method: &MethodInfo) -> Option<(Pass<A>, DecodeError)> {
     A::FORWARDS.iter().find(|forward| forward.called().hash() == method.hash())?.codec
 }
 
+/// Decodes the arguments at once, and returns the future that makes the call.
 fn pass<A: ?Sized + Callable + 'static, M: Method<A>>(
     actor: &ActorRef<A>,
     decoder: DecoderOf<A>,
@@ -215,6 +217,7 @@ fn pass<A: ?Sized + Callable + 'static, M: Method<A>>(
     }
 }
 
+/// Makes the typed call with the options of the incoming one, and passes its result to `handler`.
 async fn run<A: ?Sized + Callable + 'static, M: Method<A>>(
     actor: ActorRef<A>,
     args: M::Args,

@@ -132,6 +132,7 @@ impl<A: ?Sized + Callable> Group<A> {
         broadcast(self.each().into_iter().map(|(actor, _)| actor), say).await
     }
 
+    /// Returns each living member once, with the number of its joins.
     fn each(&self) -> Vec<(ActorRef<A>, usize)> {
         lock(&self.0).forget_ended()
     }

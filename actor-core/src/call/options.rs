@@ -132,6 +132,7 @@ impl CallOptions {
         self.open_within(&actor.system, timeout)
     }
 
+    /// Returns the caller's timeout, or else the system's default, within the system's limit.
     #[inline]
     fn timeout_on(&self, settings: &Settings) -> Duration {
         settings.shorten(self.timeout.unwrap_or(settings.call_timeout))
@@ -148,6 +149,8 @@ impl CallOptions {
         timeout.min(FOR_EVER)
     }
 
+    /// Makes the header of a call that may take `timeout`, but no longer than the running method has left. Fails if no
+    /// time is left, or if the chain of calls is too long.
     #[inline(always)]
     fn open_within(&self, system: &impl ActorSystem, mut timeout: Duration) -> Result<Header, SystemError> {
         let settings = system.settings();
@@ -333,6 +336,7 @@ impl CallOptions {
         Some(Cow::Owned(added))
     }
 
+    /// Returns the trace context that the call carries. The caller's own choice goes before the `inherited` one.
     fn trace(&self, inherited: Option<TraceParent>, system: &impl ActorSystem) -> Option<TraceParent> {
         let own = self.extras.as_ref().and_then(|extras| extras.rare.trace);
         // An exported span is the parent itself. Otherwise, the call stands for the span that it would have.

@@ -24,7 +24,7 @@ pub(crate) enum PanicPolicy {
 }
 
 impl PanicPolicy {
-    /// A node shows the text in its own statistics first, and then removes it.
+    /// Returns the policy of a system. A node always gets the text: it shows it in its own statistics, and then removes it.
     #[inline(always)]
     pub(crate) fn of(system: &impl ActorSystem) -> Self {
         let keeps_text = system.internals().is_some() || system.settings().send_panic_text;
@@ -61,6 +61,7 @@ impl<S: ActorSystem> PeerAnswer<S> {
         Self(Mutex::new(handler.map(Answering::Now)), panics)
     }
 
+    /// Sends the result, or keeps it while the answer is held back.
     pub(crate) fn answer(&self, result: &mut dyn AnyResult<S>) {
         let mut answering = lock(&self.0);
         match answering.take() {

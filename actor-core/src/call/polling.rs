@@ -26,6 +26,7 @@ impl<'a, S: ActorSystem> PollingCall<'a, S> {
         Self { actor, number: Some(number), queued: None }
     }
 
+    /// Hands the method over to the actor's task, and waits for its reply like a queued call from then on.
     #[cold]
     fn leave(&mut self, number: u64) {
         self.queued = self.actor.leave_method(number).map(|reply| Box::new(QueuedCall::new(self.actor, reply, None)));

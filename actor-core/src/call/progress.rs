@@ -78,6 +78,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
     }
 
+    /// Begins the call: sends it to another node, runs a short `fn` at once, or goes on with `queue`.
     fn start(&mut self, mode: StartMode, cx: &mut Context<'_>) -> Ended<S> {
         if self.reply.is_some() {
             return self.poll_waiting(cx);
@@ -95,6 +96,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         self.queue(actor, cx)
     }
 
+    /// Begins the call for a task that has used up its budget. A result that is there at once is kept for the next poll.
     #[cold]
     fn start_and_yield(&mut self, cx: &mut Context<'_>) -> Ended<S> {
         let ended = ready!(self.start(StartMode::MayRunNow, cx));
@@ -104,6 +106,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         Poll::Pending
     }
 
+    /// Makes the header of a local call, and tries to begin its method on this task. Otherwise goes on with `enqueue`.
     #[inline]
     fn queue(&mut self, actor: &'a ActorCell<S>, cx: &mut Context<'_>) -> Ended<S> {
         actor.note_call(self.info);
@@ -126,6 +129,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         self.enqueue(actor, header, cx)
     }
 
+    /// Puts the call into the actor's mailbox, and looks for its reply once.
     #[inline(never)]
     fn enqueue(&mut self, actor: &'a ActorCell<S>, header: Header, cx: &mut Context<'_>) -> Ended<S> {
         // A call behind others will not have ended by the time it is queued, so its reply gets the waker at once.
@@ -154,6 +158,7 @@ impl<'a, S: ActorSystem> Progress<'a, '_, S> {
         }
     }
 
+    /// Encodes the call, and passes it to the system.
     #[inline(never)]
     fn remote(&mut self, cx: &mut Context<'_>) -> Ended<S> {
         let Callee { system, id, .. } = self.callee;
@@ -265,6 +270,7 @@ pub(super) fn counted<S: ActorSystem>(callee: Callee<'_, S>, method: &'static Me
     error
 }
 
+/// Counts a failed call in the statistics: on the callee's side if the actor is local, and else on the caller's.
 fn count<S: ActorSystem>(
     callee: Callee<'_, S>,
     method: &'static MethodInfo,

@@ -38,6 +38,7 @@ pub(crate) struct QueuedCall<'a, S: ActorSystem> {
     /// `None` once the method runs.
     ticket: Option<Ticket<S>>,
     expiry: Expiry,
+    /// In a web page, notices a panic, after which no reply would come.
     page: PanicWatch,
     /// Set if a child actor waits for this call.
     wait: Option<Arc<Wait>>,

@@ -137,7 +137,7 @@ impl<V, E, F> ReplyCell<V, E, F> {
         }
     }
 
-    /// Returns `true` if the job has not begun.
+    /// Returns `true` if the job has not begun, and its caller still waits.
     pub(crate) fn is_queued(&self) -> bool {
         lock(&self.state).stage == ReplyStage::Queued
     }

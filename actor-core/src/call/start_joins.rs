@@ -51,6 +51,7 @@ impl StartJoins {
         }
     }
 
+    /// If `life` is a new state, makes the joins of the previous one inherited.
     fn turn_to(&mut self, life: u64) {
         if self.life != life {
             self.life = life;

@@ -15,6 +15,7 @@ use crate::{
 };
 
 impl<A: ?Sized + Callable> Target<A> {
+    /// Creates the target for an actor of this system. An entity may move, so its target can also go through the system.
     pub(crate) fn local(local: Local<A>) -> Self {
         let Some(presence) = local.0.owner().and_then(|owner| owner.presence()).cloned() else {
             return Self(TargetPlace::Local(local));
@@ -30,6 +31,7 @@ impl<A: ?Sized + Callable> Target<A> {
         Self(TargetPlace::Local(local))
     }
 
+    /// Creates the target for an actor of another node, and asks the system to keep that actor alive.
     pub(crate) fn remote(id: IdOf<A>, system: A::System) -> Self {
         let hold = system.hold(&id);
         Self::elsewhere(id, system, hold, None, None)
@@ -102,6 +104,7 @@ impl<A: ?Sized + Callable> Target<A> {
         }
     }
 
+    /// Returns the actor if it runs in this process now. For an entity, that can change between two calls.
     #[inline]
     pub(crate) fn as_local(&self) -> Option<&Local<A>> {
         match &self.0 {
@@ -204,7 +207,8 @@ impl<A: DistributedActor> Target<A> {
 impl<P: ?Sized + Callable> Target<P> {
     /// Returns the same actor as the target of a protocol that `P` extends. Sends nothing.
     ///
-    /// The cell knows no view for an impl that cannot be found by other nodes either. Calls then fail as theirs do.
+    /// If the cell knows no impl of `Q`, the result is a remote target that keeps the actor alive. Its calls fail as those
+    /// of other nodes do, which cannot find that impl either.
     pub(crate) fn upcast<Q: ?Sized + Callable<System = P::System> + 'static>(&self) -> Target<Q> {
         let (hold, home) = match &self.0 {
             TargetPlace::Local(local) => match local.erase().downcast() {
@@ -221,6 +225,7 @@ impl<P: ?Sized + Callable> Target<P> {
         self.remote_as(hold, home)
     }
 
+    /// Returns a target of type `Q` with this one's id, system and credential, whose calls may go through the system.
     fn remote_as<Q: ?Sized + Callable<System = P::System>>(
         &self,
         hold: Option<Hold>,

@@ -64,7 +64,7 @@ pub(crate) enum Access<S: ActorSystem> {
 }
 
 thread_local! {
-    /// The state that a future has let go of. It is taken at once, so this needs no destructor.
+    /// The state that a `Held` has left here when it was dropped. It is taken at once, so this needs no destructor.
     static RETURNED: Cell<ManuallyDrop<Option<Box<dyn Any>>>> = const { Cell::new(ManuallyDrop::new(None)) };
 }
 
@@ -109,6 +109,7 @@ pub(crate) struct Returning {
 }
 
 impl Returning {
+    /// Begins to wait. Call this before polling or dropping a future that owns the state.
     #[inline(always)]
     pub(crate) fn expect() -> Self {
         Self { outer: RETURNED.take() }
@@ -129,6 +130,7 @@ pub(crate) struct Borrowed<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Borrowed<S> {
+    /// Returns the user's value, and the context of this call, or else the actor's own.
     #[inline]
     pub(crate) fn open<A: Callable<System = S> + 'static>(&self) -> (&A, &Context<A>) {
         let Some((actor, context)) = (&*self.lent as &dyn Any).downcast_ref::<(A, Context<A>)>() else { no_state() };

@@ -254,7 +254,8 @@ impl<S: ActorSystem> ActorCell<S> {
                 match self.mailbox.next(state, pauses) {
                     Next::Job(returned, job) => {
                         state = returned;
-                        // A method that waits has to put the others back, and the next one is likely to wait, too.
+                        // Take no batch after a method that has waited. The next one is likely to wait, too, and would
+                        // have to put the batch back.
                         let job = state.first.insert(job);
                         let is_plain = job.is_plain();
                         if is_plain && !turn.has_waited {
@@ -286,6 +287,7 @@ impl<S: ActorSystem> ActorCell<S> {
     fn pause(&self, state: Box<CellState<S>>, turn: TurnProgress<'_>) -> TurnEnd<S> {
         let is_short = false;
         self.mailbox.begins(is_short);
+        // The actor's own task yields by itself, and keeps the jobs. Otherwise the actor is scheduled again.
         if matches!(turn.runner, Runner::Task(_)) && self.dispatcher().is_none() {
             return turn.leaves_jobs(state);
         }
@@ -368,6 +370,7 @@ impl<S: ActorSystem> ActorCell<S> {
         if estimate.mode == RunMode::Schedule { Some(begin_long_method()) } else { None }
     }
 
+    /// Runs or begins a message without options. Its arguments are in the actor's own queue of messages.
     #[inline(always)]
     fn run_message(
         &self,
@@ -391,6 +394,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.run_sync_message(state, method, None)
     }
 
+    /// Runs the `fn` of a message that needs a `RunningJob`, as when it is measured or traced.
     #[inline(never)]
     fn run_message_as_job(&self, state: Box<CellState<S>>, method: &'static MethodInfo, mode: RunMode) -> Ran<S> {
         let mut job = RunningJob::new(Some(method), MethodKind::Sync);
@@ -398,6 +402,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.run_sync_message(state, method, Some(&mut job))
     }
 
+    /// Runs the `fn` of a message. A message has no caller, so a panic becomes a dead letter.
     #[inline(always)]
     fn run_sync_message(
         &self,
@@ -412,6 +417,7 @@ impl<S: ActorSystem> ActorCell<S> {
         Ok((state, self.end_of_panicked_fn()))
     }
 
+    /// Begins the `async fn` of a message.
     #[inline(never)]
     fn begin_message(
         &self,
@@ -426,6 +432,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.begin_async(state, job, &mut NextMessage(self.actor_type), runner)
     }
 
+    /// Runs or begins a boxed job, in the way that its kind needs. Drops it if it has expired or was cancelled.
     fn run_queued(
         self: &Arc<Self>,
         mut state: Box<CellState<S>>,
@@ -468,7 +475,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Ends the actor after a job that has ended this way.
+    /// Ends the actor after a job that has panicked or was stopped.
     #[cold]
     fn end(&self, state: Box<CellState<S>>, end: &JobEnd, turn: TurnProgress<'_>) -> TurnEnd<S> {
         let how = if matches!(end, JobEnd::Panicked) { Terminated::Panicked } else { Terminated::Stopped };
@@ -525,8 +532,8 @@ impl<S: ActorSystem> ActorCell<S> {
         method.and_then(|method| self.entry(method)?.ready).is_some()
     }
 
-    /// Returns `true` if the condition of the job's method holds. A condition that panics holds: the method then runs, and
-    /// finds out itself.
+    /// Returns `true` if the condition of the job's method holds. A condition that panics counts as true, so that its call
+    /// runs instead of waiting forever.
     fn is_ready(&self, state: &mut CellState<S>, job: &Envelope<S>) -> bool {
         let own = job.method().filter(|method| !method.is_of_protocol());
         let ready = own.and_then(|method| (self.actor_type.own_methods)(method.position())?.ready);

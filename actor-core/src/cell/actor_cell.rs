@@ -136,6 +136,7 @@ impl<S: ActorSystem> CellCore<S> {
         self.system.settings().is_draining() || self.is_marked_as_leaving()
     }
 
+    /// Returns `true` if a shutdown has marked this actor itself, as opposed to its whole system.
     fn is_marked_as_leaving(&self) -> bool {
         self.listeners.get().is_some_and(|listeners| listeners.is_leaving.load(Relaxed))
     }
@@ -208,7 +209,8 @@ impl<S: ActorSystem> ActorCell<S> {
         self.me.upgrade().expect("a running actor")
     }
 
-    /// Returns what was chosen for `method` if its caller gives up: see [`Settings::completes`](crate::Settings::completes).
+    /// Returns whether `method` runs to its end although its caller gives up. `None` if neither the method, the actor nor
+    /// [`Settings::completes`](crate::Settings::completes) has chosen.
     #[inline]
     pub(crate) fn completes_method(&self, method: &MethodInfo) -> Option<bool> {
         // An entity's `&mut self` method always completes. If it were cut short, half of its change would be saved.
@@ -387,6 +389,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.announce(end, links);
     }
 
+    /// Gives the id back, unless it belongs to the actor that this cell is a part of.
     #[inline]
     fn resign_id(&self) {
         if !self.is_part() {
@@ -437,6 +440,7 @@ impl<S: ActorSystem> ActorCell<S> {
         Box::pin(ActorTask::new(self.arc(), Rest::Jobs(state)).run())
     }
 
+    /// Forgets the requests to stop or kill the previous state.
     fn revive(&self) {
         self.mailbox.revive();
         if let Some(listeners) = self.listeners.get() {
@@ -480,6 +484,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let is_work = self.actor_type.needs_drop || has_remains || self.has_on_stop();
         let is_plain = !has_remains && !self.has_on_stop() && self.listeners.get().is_none();
         let may_defer = dropping == DropState::SoonIfWork;
+        // Outside a round, the `Drop` of a plain state is left to one, so that it does not run in the releasing code.
         if is_work && is_plain && may_defer && self.dispatcher().is_none() && !is_here(&self.system) {
             // A node waits for its ready work anyway, so only other systems need the count. The round drops the state,
             // because it has no cell.

@@ -104,6 +104,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// The slow path of `try_run`: for an actor with options, the first run of a method, or an actor that is not idle.
     #[inline(never)]
     fn try_run_otherwise(
         &self,
@@ -121,6 +122,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Runs a `fn` with the state that its caller has taken, and gives the state back.
     #[inline(always)]
     fn run_taken(
         &self,
@@ -206,6 +208,7 @@ impl<S: ActorSystem> ActorCell<S> {
         Some(attempt.begun)
     }
 
+    /// Begins a method beside the pending ones of a reentrant actor, if their set can be borrowed now.
     #[inline(never)]
     fn try_begin_shared(&self, method: &'static MethodInfo, attempt: &mut Attempt<'_, S>) -> Option<Begun> {
         let mode = self.mode_beside(method)?;
@@ -329,6 +332,7 @@ impl<S: ActorSystem> ActorCell<S> {
             _ => None,
         };
         let mut pushed = self.mailbox.push(job.into(), self.excess(full), judged, descends);
+        // Within the actor's dispatcher, even a long method runs at once: see `take_within`.
         if inline
             && let Pushed::Start(_, _, mode) = &mut pushed
             && self.is_within()
@@ -405,6 +409,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Acts on the mailbox's answer to a push: starts the job, makes sure that a queued one will run, or refuses it.
     #[inline]
     fn pushed(&self, pushed: Pushed<Box<CellState<S>>, Envelope<S>>) -> Enqueued<S> {
         match pushed {
@@ -429,6 +434,7 @@ impl<S: ActorSystem> ActorCell<S> {
                 let error = deadlock(job.parent(), job.method(), self);
                 Err(job.refused(error))
             }
+            // A running method waits for this job, so the actor needs it to finish the work that it has accepted.
             Pushed::Closed(job) if self.is_call_of_part(&job) => {
                 self.mailbox.push_despite_close(job).map_err(|job| job.refused(self.stopped()))?;
                 if let Some(owner) = self.owner() {
@@ -466,6 +472,7 @@ fn descends<S: ActorSystem>(job: &Envelope<S>, runs: &dyn Fn(u64) -> bool) -> bo
     job.parent().is_some_and(|parent| parent.descends_from(runs))
 }
 
+/// Returns the error for a call that would wait for its own caller, with the chain of calls that forms the cycle.
 #[cold]
 fn deadlock(parent: Option<&CallScope>, method: Option<&'static MethodInfo>, actor: &dyn Named) -> SystemError {
     let mut chain = parent.map(CallScope::describe).unwrap_or_default();

@@ -72,6 +72,7 @@ impl<S: ActorSystem> ActorCell<S> {
         ran.map_err(|text| self.sync_panicked(state, method, job, text))
     }
 
+    /// Records the panic of a `fn`, closes its job, and returns the error for its caller.
     #[cold]
     fn sync_panicked(
         &self,
@@ -150,6 +151,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Ends the job of an `async fn` that had the actor to itself, once the state has come back from its future.
     #[inline]
     fn end_alone(
         &self,
@@ -244,6 +246,7 @@ impl<S: ActorSystem> Future for Alone<S> {
     }
 }
 
+/// Dropping a pending method releases the state that its future owns, which then has to be ended.
 impl<S: ActorSystem> Drop for Alone<S> {
     fn drop(&mut self) {
         if !self.0.is_pending() {

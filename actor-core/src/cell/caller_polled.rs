@@ -143,6 +143,7 @@ impl<S: ActorSystem> ActorCell<S> {
         let took = ended.saturating_duration_since(began);
         let is_long = self.measured_after_await(info, took);
 
+        // The method still waits: put it back into the slot. Its future keeps the state, so `returning` has none.
         if let Ok(Poll::Pending) = polled {
             drop(returning.take::<S>());
             caller.clone_from(waker);
@@ -154,6 +155,7 @@ impl<S: ActorSystem> ActorCell<S> {
             let needs_task = is_long || has_yielded || has_missed_tick || self.mailbox.needs_attention();
             return if needs_task { Polled::NotHere } else { Polled::Pending };
         }
+        // The method has returned or panicked. Once its future is done with, the state is in `returning`.
         let Some(PolledMethod { mut job, method, .. }) = taken else { no_state() };
         if polled.is_ok() {
             spare::keep_future(method.key, method.future);

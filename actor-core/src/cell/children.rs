@@ -52,6 +52,7 @@ impl AsChild {
         push_and_tidy(&mut lock(&self.waits), Arc::downgrade(wait), |known| known.strong_count() > 0);
     }
 
+    /// Returns `true` if the child has waited long for another actor, which may in turn wait for the parent's end.
     fn is_blocked(&self) -> bool {
         let waits = lock(&self.waits).clone();
         waits.iter().filter_map(Weak::upgrade).any(|wait| wait.blocks())
@@ -114,6 +115,7 @@ impl<S: ActorSystem> Child<S> {
         self.actor.upgrade().is_none_or(|AnyLocal(cell)| !cell.input_calls().has_any.load(Relaxed) && !cell.is_busy())
     }
 
+    /// Finds the stage from the child's mailbox, and from the references that are not those of its own methods.
     fn stage(&self) -> ChildStage {
         let Some(AnyLocal(cell)) = self.actor.upgrade() else { return ChildStage::Ending };
         if cell.mailbox.has_ended() {

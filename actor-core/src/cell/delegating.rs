@@ -108,6 +108,7 @@ impl DelegatedCall {
         Self { method, scope: None, answer, once, cancel, owes_reply: false }
     }
 
+    /// Awaits the delegated reply, and passes it to `done`. Fails the call if the reply fails, panics or is cancelled.
     async fn finish<T>(mut self, mut reply: BoxFuture<'static, Result<T, SystemError>>, done: impl FnOnce(T)) {
         // `reply` is polled as a part of the call, which passes its deadline, trace and metadata on.
         let frame = MethodFrame::from(self.scope.clone());
@@ -138,6 +139,7 @@ impl DelegatedCall {
         }
     }
 
+    /// Reports the failure if a reply is still owed: to the caller, or as a dead letter for a one-way message.
     fn fail(&mut self, error: SystemError) {
         if !std::mem::take(&mut self.owes_reply) {
             return;

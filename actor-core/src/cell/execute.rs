@@ -73,6 +73,7 @@ impl<A: Callable> fmt::Debug for Entry<A> {
     }
 }
 
+/// Encodes the arguments that were taken out of a queued job, to send it after an actor that has moved.
 fn record<A: DistributedActor, M: Method<A>>(
     args: &mut dyn Any,
     encoder: &mut <A::System as ActorSystem>::Encoder,
@@ -81,12 +82,14 @@ fn record<A: DistributedActor, M: Method<A>>(
     record_arguments::<M, A>(args, encoder)
 }
 
+/// Evaluates the `when` condition of `M`.
 fn is_ready<A: DistributedActor, M: Method<A>>(actor: &mut dyn AnyActor<A::System>) -> bool {
     let (actor, context) = TypedActor::<A>::open(actor);
-    // Such a call has `#[on_start]` run, and is checked again after that.
+    // If `#[on_start]` was put off, let the call through: that runs the hook, and the call is checked again afterwards.
     context.is_unstarted || M::READY.is_none_or(|ready| ready(actor))
 }
 
+/// Rebuilds a job for a protocol's trait object as one for the actor's own type, on which it can interleave.
 fn shared_job<A: DistributedActor, M: Method<A>>(
     args: &mut dyn Any,
     receiver: &mut dyn Any,
@@ -136,6 +139,7 @@ pub(super) fn begin_alone<A: DistributedActor, M: Method<A>>(
     spare::poll_first(const { M::INFO.hash() }, make, cx, receive)
 }
 
+/// The part of serving a call that is compiled for each method: it makes the typed call, and leaves the rest to `serve`.
 fn execute<A: DistributedActor, M: Method<A>>(
     cell: &ActorCell<A::System>,
     decoder: DecoderOf<A>,
@@ -167,6 +171,7 @@ fn serve<S: ActorSystem>(
     let may_run_now = inline && once.is_none();
     let panics = PanicPolicy::of(&cell.system);
     let mut caller = RemoteCaller::<S> { handler: Some(handler), permit, cancel: None, panics };
+    // Try the cheapest way first: run a `fn` here, or else begin an `async fn` here, or else queue the call.
     if !method.can_wait && may_run_now {
         match cell.try_run(info, header.is_bare(), &mut || Ok(header.take()), &mut |actor| call.run(actor, &mut caller))
         {

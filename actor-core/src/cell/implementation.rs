@@ -45,6 +45,7 @@ impl<A: DistributedActor> Implementation<A> {
         Some(&P::METHODS.get(position)?.any)
     }
 
+    /// Returns the functions through which a reference to the protocol `P` reaches an `A`.
     fn view<P: ?Sized + Protocol<A>>() -> ProtocolView<P> {
         ProtocolView {
             open: |actor| {
@@ -261,12 +262,14 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 }
 
+/// Returns the view of the protocol `P`, if one of these implementations is for it.
 pub(crate) fn view_in<P: ?Sized + Callable + 'static>(protocols: &[AnyStatic]) -> Option<ViewOf<P>> {
     let mut view = None;
     fill_view::<P::System>(protocols, &mut view);
     view
 }
 
+/// Offers `view` to each implementation. Only the one for the wanted protocol can downcast it, and fills it.
 fn fill_view<S: ActorSystem>(protocols: &[AnyStatic], view: &mut dyn Any) {
     for known in protocols.iter().filter_map(|known| known.downcast_ref::<AnyImplementation<S>>()) {
         (known.view)(view);

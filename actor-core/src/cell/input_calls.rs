@@ -69,6 +69,7 @@ impl InputCalls {
         }
     }
 
+    /// Ends one pause, and wakes the inputs if it was the last.
     fn end_pause(&self) {
         let mut pauses = lock(&self.pauses);
         pauses.active -= 1;

@@ -123,6 +123,7 @@ impl<S: ActorSystem> PendingSet<S> {
         }
     }
 
+    /// Returns `true` if the actor has to end, or no method is pending any more.
     fn is_over(&self) -> bool {
         self.end.is_some() || self.jobs.len() == 0
     }

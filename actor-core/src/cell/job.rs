@@ -269,6 +269,7 @@ impl<S: ActorSystem> Job<S> {
         create(view, args, receiver, call)
     }
 
+    /// Creates the job of a method that returns its own reply.
     #[inline(never)]
     fn invocation<M: Method<A>, A: ?Sized + Callable<System = S>>(
         view: ViewOf<A>,
@@ -280,6 +281,7 @@ impl<S: ActorSystem> Job<S> {
         A::Context::job(view, head, Invocation::<M, _, _> { args: Some(args), receiver, method: PhantomData })
     }
 
+    /// Creates the job of a method that returns a `Delegated` reply.
     #[inline(never)]
     fn delegating<M: Method<A>, A: ?Sized + Callable<System = S>>(
         view: ViewOf<A>,
@@ -413,6 +415,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Invocation<M, M::Args, A::S
     }
 }
 
+/// Returns a future that runs an `async fn` with the actor to itself, and sends its result.
 #[inline(always)]
 fn begin_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
     invocation: &mut Invocation<M, M::Args, A::System>,
@@ -427,6 +430,7 @@ fn begin_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
     })
 }
 
+/// Returns a future that runs a method beside others, and sends its result.
 #[inline(always)]
 fn share_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
     invocation: &mut Invocation<M, M::Args, A::System>,
@@ -442,6 +446,7 @@ fn share_invocation<'a, M: Method<A>, A: ?Sized + Callable>(
     })
 }
 
+/// The work of `Local::job`. The closure is taken out when it runs.
 struct SyncClosure<F>(Option<F>);
 
 impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for SyncClosure<F> {
@@ -452,6 +457,7 @@ impl<A: ?Sized + Callable, F: FnOnce(&mut A, &A::Context) + Send> Work<A> for Sy
     }
 }
 
+/// The work of `Job::begin`. The closure is taken out when it begins.
 struct AsyncClosure<F>(Option<F>);
 
 impl<S: ActorSystem, F> AnyWork<S> for AsyncClosure<F>

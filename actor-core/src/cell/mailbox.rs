@@ -40,8 +40,8 @@ use actor_wire::store_waker;
 /// limit. The first one takes about 0.5 us, and all of them together about 40 us.
 ///
 /// Two cores that call one actor then take turns of several calls each. A queue costs more than this wait, and so does
-/// fetching the same cache line for each call. With six attempts, one call in forty was queued, and all others behind
-/// it. With waits of 8 to 16 pauses, calls took 1.4 times as long on cores that share no cache.
+/// fetching the same cache line for each call. Fewer attempts queue some calls, and all others behind them. Shorter
+/// pauses slow down cores that share no cache.
 #[cfg(not(loom))]
 const ATTEMPTS: u32 = 20;
 #[cfg(not(loom))]
@@ -351,6 +351,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         removed
     }
 
+    /// Removes the first job and releases the lock. Then wakes the sender that has room now, and the activity if the new
+    /// first job may interleave.
     fn pop_first(&self, mut inner: MutexGuard<'_, MailboxState<J>>) -> Option<J> {
         let (job, admitted) = inner.pop(self.room())?;
         self.update(&mut inner);
@@ -392,6 +394,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
                     let activity = if index == 0 { inner.more_to_share() } else { None };
                     (waiting.job, admitted, activity)
                 }
+                // Not in the queue. It may be a nested call of a method that interleaves.
                 Err(_) => {
                     let nested = &mut backlog.sharing.as_mut()?.nested;
                     let index = find(nested, ticket).ok()?;
@@ -497,6 +500,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         if pause && inner.backlog.as_ref().is_some_and(|backlog| backlog.has_nested() || !backlog.queue.is_empty()) {
             return Next::Pause(state);
         }
+        // Calls that descend from methods which have interleaved go ahead of the queue.
         if let Some(waiting) = inner.next_nested() {
             return Next::Job(state, waiting.job);
         }

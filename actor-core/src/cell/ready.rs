@@ -14,6 +14,7 @@ use crate::{
 };
 
 impl<S: ActorSystem> Ready for CellState<S> {
+    /// Runs the actor's turn. A state without a cell has lost its last reference, and is only dropped.
     fn run(mut self: Box<Self>) -> u32 {
         let Some(cell) = self.cell.take() else {
             CellState::end(Some(self));
@@ -23,6 +24,7 @@ impl<S: ActorSystem> Ready for CellState<S> {
         if let Some(rest) = rest {
             ActorTask::new(cell, rest).go_on_later(has_yielded);
         } else if let Some(mut cell) = Arc::into_inner(cell) {
+            // This turn held the last reference.
             cell.end_unreferenced(DropState::Now);
         }
         nanos

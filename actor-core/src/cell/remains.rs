@@ -36,6 +36,7 @@ pub(crate) enum Remains {
     Workers(BoxFuture<'static, ()>),
 }
 
+/// The tasks and children of a context that was dropped.
 struct OfContext<S: ActorSystem> {
     /// Set when the last task has been dropped. Inputs, timers and monitors are tasks, too.
     tasks: Option<Arc<Latch>>,
@@ -108,7 +109,8 @@ impl<S: ActorSystem> OfContext<S> {
     }
 }
 
-/// A task is dropped at its next await. One that blocks or computes may never get there.
+/// Waits until the cancelled tasks are dropped, at most for `hook_time_max`. A task is dropped at its next await, and
+/// one that blocks or computes may never get there.
 async fn await_tasks<S: ActorSystem>(actor: &CellCore<S>, dropped: Arc<Latch>) {
     let limit = actor.system.settings().hook_time_max;
     if within_limit(&actor.system, limit, dropped.wait()).await.is_none() {

@@ -193,6 +193,7 @@ impl RunningJob {
         }
     }
 
+    /// Opens the method's span, and notes whether its time is measured.
     #[inline(never)]
     fn begin_record<S: ActorSystem>(
         &mut self,
@@ -254,6 +255,7 @@ impl RunningJob {
         }
     }
 
+    /// Runs the first poll of a job that has a record: in its spans, and timed if it is measured.
     #[inline(never)]
     fn run_recorded<S: ActorSystem>(
         &mut self,
@@ -379,7 +381,7 @@ impl RunningJob {
         dropped.map(drop)
     }
 
-    /// Runs `run` as a part of the call.
+    /// Runs `run` in the job's frame and spans, and catches its panic.
     #[inline]
     fn surround(
         &self,
@@ -464,7 +466,7 @@ impl RunningJob {
         }
     }
 
-    /// Records how long the call has taken.
+    /// Takes the job off the lists of waiting methods, and records how long it has taken.
     #[inline(never)]
     fn took<S: ActorSystem>(&mut self, cell: &ActorCell<S>) {
         let Some(record) = self.record.take() else { return };
@@ -561,6 +563,7 @@ impl<S: ActorSystem> PendingJob<S> {
         polled
     }
 
+    /// Polls and times the method, so that long work after an await counts in its estimate.
     #[cold]
     fn poll_measured(&mut self, measured: Measured, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         // Only a method that has not proved short is measured always.
@@ -634,6 +637,7 @@ pub(super) fn note_running(system: &impl ActorSystem, method: Option<&'static Me
     system.statistics()?.note_running(method?)
 }
 
+/// Warns that a `&mut self` method was cancelled half-way, once for each method.
 #[cold]
 fn warn_of_cut(system: &impl ActorSystem, method: &'static MethodInfo) {
     static WITHOUT_STATISTICS: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());

@@ -55,6 +55,7 @@ pub(super) fn keep_state<S: ActorSystem>(state: Box<CellState<S>>) {
     }
 }
 
+/// Adds memory to this thread's list. A full list is handed to other threads first, or freed if enough are waiting.
 fn keep(memory: Box<dyn Any + Send>) {
     // If the thread is ending, `OWN` may be destroyed already. The memory is then freed.
     let _ = OWN.try_with(|own| {
@@ -79,6 +80,7 @@ pub(super) fn take_state<S: ActorSystem>(actor: TypeId) -> Option<Box<CellState<
     if has_type { Some(state) } else { None }
 }
 
+/// Takes a piece of any type from this thread's list. Refills an empty list with a shared batch.
 fn take_any() -> Option<Box<dyn Any + Send>> {
     OWN.try_with(|own| {
         let mut own = own.borrow_mut();

@@ -66,7 +66,8 @@ pub(crate) trait AnyActor<S: ActorSystem>: Any + Send {
     fn shared(&self) -> &OnceLock<Arc<SharedContext<S>>>;
     /// Runs the next message, which calls a `fn`.
     fn run_message(&mut self) {}
-    /// Takes the arguments of all messages from the mailbox, when it has none left. Returns their number.
+    /// Takes the arguments of all queued messages from the mailbox. Called when the actor has used up those that it took
+    /// before. Returns their number.
     fn take_messages(&mut self, _queued: &mut PackedMessages) -> usize {
         0
     }
@@ -175,7 +176,7 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         true
     }
 
-    /// Returns what says whether an actor that can move runs on this system now.
+    /// Returns the presence of an entity, which tells whether it runs on this system now. `None` for other actors.
     fn presence(&self) -> Option<&Arc<Presence>> {
         None
     }

@@ -115,6 +115,7 @@ impl<S: ActorSystem> ActorTask<S> {
         })
     }
 
+    /// Prepares this thread for a poll of the task. The result holds back the wakes of callers, to wake them together.
     #[inline]
     fn begin_poll(&self) -> Option<HeldWakes> {
         // A dispatcher polls this within its own task, which has noted the thread already.
@@ -139,6 +140,7 @@ impl<S: ActorSystem> ActorTask<S> {
         if self.fits_round() { self.join_round() } else { self.spawn() }
     }
 
+    /// Keeps the method out of rounds after a long poll, until enough short ones have followed.
     fn note_poll_time(&mut self, time: Duration) {
         if time.as_nanos() > u128::from(TURN_MAX) {
             self.short_polls_needed = SHORT_POLLS_AFTER_LONG;
@@ -147,6 +149,7 @@ impl<S: ActorSystem> ActorTask<S> {
         }
     }
 
+    /// Returns `true` if what remains is a pending method that may be polled in a round.
     fn fits_round(&self) -> bool {
         self.short_polls_needed == 0 && matches!(self.rest, Some(Rest::Method(_))) && !self.cell.belongs_to_pool()
     }

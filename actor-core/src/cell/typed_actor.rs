@@ -55,6 +55,7 @@ impl<A: DistributedActor> TypedActor<A> {
         state
     }
 
+    /// Takes the arguments of the oldest message. Frees the memory of a burst that is over.
     #[inline(always)]
     fn next_message(&mut self) -> Option<A::Message> {
         if let message @ Some(_) = self.first.take() {
@@ -136,6 +137,7 @@ impl<A: DistributedActor> AnyActor<A::System> for TypedActor<A> {
     }
 }
 
+/// Returns the mailbox's queue of arguments with its type, and creates it for the first message.
 #[inline]
 fn messages_in<M: Send + 'static>(queued: &mut PackedMessages) -> &mut VecDeque<M> {
     let queued: &mut dyn Any = match queued {
@@ -147,7 +149,8 @@ fn messages_in<M: Send + 'static>(queued: &mut PackedMessages) -> &mut VecDeque<
 }
 
 impl<A: ?Sized + Callable> Local<A> {
-    /// Queues a one-way message that has no options. Returns it as a job if it needs more than its turn.
+    /// Queues a one-way message that has no options. If it cannot take this fast path, as when the mailbox is full, it is
+    /// returned as a job, which the caller has to enqueue.
     #[inline(always)]
     pub(crate) fn send_message<M: Method<A>>(&self, args: M::Args, full: WhenFull) -> Option<Box<Job<A::System>>> {
         let info = const { &MessageInfo { method: M::INFO, kind: kind_of::<M, A>() } };
@@ -157,6 +160,8 @@ impl<A: ?Sized + Callable> Local<A> {
         }
     }
 
+    /// Gives a message to an idle actor, or adds it to the queue, or else returns it as a job.
+    ///
     /// The message stays in its place until it is stored: moving it just after it was written would stall the processor.
     #[inline(never)]
     fn send_packed(

@@ -122,6 +122,7 @@ pub(super) struct MailboxState<J> {
     pub(super) backlog: Option<Box<Backlog<J>>>,
 }
 
+/// Everything that waits at a mailbox. It is boxed and created on demand, which keeps an idle actor small.
 pub(super) struct Backlog<J> {
     /// Ordered by ticket. Urgent jobs have lower tickets.
     pub(super) queue: VecDeque<QueuedJob<J>>,
@@ -200,6 +201,8 @@ impl<J: MailboxItem> MailboxState<J> {
         let is_shared = job.is_shared();
         let closed = self.closed;
         let backlog = self.backlog();
+        // A job that descends from a running call cannot wait for that call. It runs beside it if both interleave, and is a
+        // deadlock otherwise.
         if let Some(sharing) = &backlog.sharing {
             if descends(&job, &|call| sharing.calls.contains(&call)) {
                 if !is_shared {
@@ -222,7 +225,7 @@ impl<J: MailboxItem> MailboxState<J> {
             return Pushed::Closed(job);
         }
         let has_room = backlog.queue.len() < room;
-        // Nothing that was accepted may be evicted for work that will not run.
+        // A closed mailbox is never reported as full: its overflow policy could evict an accepted job for this one.
         if !has_room && !closed && backlog.queue.len() - room >= excess {
             return Pushed::Full(job);
         }

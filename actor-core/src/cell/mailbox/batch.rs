@@ -37,6 +37,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
+    /// Moves the plain messages at the head of the queue into the batch, at most `MORE_MAX`.
     fn take_all(&self, more: &mut Option<Batch<J>>) {
         let mut inner = self.lock();
         let room = self.room();
@@ -68,6 +69,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
+    /// Returns the rest of a batch to the queue in its order, behind the urgent jobs and ahead of all others.
     fn put_batch_back(&self, Batch { waiting, next }: &mut Batch<J>) {
         if waiting.get(*next).is_none_or(Option::is_none) {
             return;

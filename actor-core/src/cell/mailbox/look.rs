@@ -39,6 +39,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.began.store(0, Relaxed);
     }
 
+    /// Returns how long ago the running method began, if that is at least `BLOCKED_MIN`.
     fn blocked(&self) -> Option<Duration> {
         let began = self.began.load(Relaxed);
         if began == 0 {
