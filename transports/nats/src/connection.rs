@@ -8,9 +8,9 @@ use actor_transport::{
 };
 
 use crate::{
-    addressees::Opening,
     fault::Fault,
     halves::End,
+    handlers::Opening,
     message::{Kind, PROTOCOL},
     pipe::{Pipe, WINDOW_MIN},
     uplink::Uplink,

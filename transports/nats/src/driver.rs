@@ -18,8 +18,8 @@ use tokio::{
 };
 
 use crate::{
-    addressees::Addressees,
     announcements::follow,
+    handlers::SubjectHandlers,
     message::{Kind, compose},
     servers::{Server, Servers},
 };
@@ -44,7 +44,7 @@ pub(crate) enum Command {
 pub(crate) struct Driver {
     server: Server,
     servers: Arc<Servers>,
-    addressees: Arc<Addressees>,
+    handlers: Arc<SubjectHandlers>,
     subscribers: Vec<(Subject, Subscriber)>,
 }
 
@@ -52,14 +52,14 @@ pub(crate) struct Driver {
 struct Lost;
 
 impl Driver {
-    pub(crate) fn new(server: Server, servers: Arc<Servers>, addressees: Arc<Addressees>) -> Self {
-        Self { server, servers, addressees, subscribers: Vec::new() }
+    pub(crate) fn new(server: Server, servers: Arc<Servers>, handlers: Arc<SubjectHandlers>) -> Self {
+        Self { server, servers, handlers, subscribers: Vec::new() }
     }
 
     /// Runs until the uplink is dropped or its server is lost.
     pub(crate) async fn run(mut self, mut commands: UnboundedReceiver<Command>) {
         if self.serve(&mut commands).await.is_err() {
-            return self.addressees.fail("the server has closed it, or does not answer");
+            return self.handlers.fail("the server has closed it, or does not answer");
         }
         // A client that is dropped does not write what it holds.
         let _ = timeout(LINGER_TIME, self.server.client.flush()).await;
@@ -77,8 +77,8 @@ impl Driver {
                 },
                 message = poll_fn(|cx| poll_message(&mut self.subscribers, cx)) => self.deliver(message).await,
                 event = self.server.events.recv() => match event {
-                    Some(Event::ServerError(ServerError::Other(error))) => self.addressees.complain(&error),
-                    Some(Event::ServerError(error)) => self.addressees.complain(&error.to_string()),
+                    Some(Event::ServerError(ServerError::Other(error))) => self.handlers.complain(&error),
+                    Some(Event::ServerError(error)) => self.handlers.complain(&error.to_string()),
                     Some(Event::LameDuckMode) if successor.is_empty() => {
                         let servers = self.servers.clone();
                         let retiring = self.server.authority.clone();
@@ -130,7 +130,7 @@ impl Driver {
 
     /// Passes a message to its pipe or listener. If none takes it, its sender gets a refusal.
     async fn deliver(&mut self, message: Message) {
-        let Some(sender) = self.addressees.deliver(message) else { return };
+        let Some(sender) = self.handlers.deliver(message) else { return };
         let refusal = compose(&sender, None, Kind::Refuse, 0, &[]);
         // This fails for a subject that a stranger has made up, too. The events report a lost server.
         let _ = self.server.client.publish_message(refusal).await;
@@ -170,7 +170,7 @@ impl Driver {
 impl Drop for Driver {
     /// The task also ends with its runtime.
     fn drop(&mut self) {
-        self.addressees.fail("it was closed");
+        self.handlers.fail("it was closed");
     }
 }
 

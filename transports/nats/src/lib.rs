@@ -22,12 +22,12 @@
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
-mod addressees;
 mod announcements;
 mod connection;
 mod driver;
 mod fault;
 mod halves;
+mod handlers;
 mod login;
 mod message;
 mod pipe;

@@ -10,9 +10,9 @@ use tokio::{
 };
 
 use crate::{
-    addressees::Opening,
     connection::{Security, ask, asked, dial},
     fault::Fault,
+    handlers::Opening,
     login::Login,
     message::Kind,
     servers::Access,
@@ -250,7 +250,7 @@ impl NatsListener {
         if !self.is_answered(&uplink).await? {
             // The reason may arrive after the answer. It ends the listener.
             let has_ended = matches!(timeout(PROBE_TIME, listening.openings.recv()).await, Ok(None));
-            if has_ended && let Some(complaint) = uplink.addressees.complaint() {
+            if has_ended && let Some(complaint) = uplink.handlers.complaint() {
                 return Err(Fault::Denied(complaint).into());
             }
             let why = format!("the NATS server did not confirm the subscription to `{}`", self.subject);

@@ -9,9 +9,9 @@ use tokio::sync::{
 };
 
 use crate::{
-    addressees::{Addressee, Addressees, Opening},
     driver::{Command, Driver},
     fault::Fault,
+    handlers::{Opening, SubjectHandler, SubjectHandlers},
     message::{Kind, compose},
     pipe::{Budget, Pipe},
     servers::{Server, Servers},
@@ -29,7 +29,7 @@ pub(crate) struct Uplink {
     pub(crate) budget: Arc<Budget>,
     /// A permit for each message with data that may be queued.
     pub(crate) room: Arc<Semaphore>,
-    pub(crate) addressees: Arc<Addressees>,
+    pub(crate) handlers: Arc<SubjectHandlers>,
     commands: UnboundedSender<Command>,
 }
 
@@ -43,19 +43,19 @@ impl Uplink {
     pub(crate) fn start(server: Server, servers: Arc<Servers>) -> Result<Self, Fault> {
         let prefix = format!("_INBOX.{:016x}", random()?);
         let inboxes = Subject::from(format!("{prefix}.*"));
-        let addressees = Arc::new(Addressees::new(inboxes.clone()));
+        let handlers = Arc::new(SubjectHandlers::new(inboxes.clone()));
         let payload_length_max = server.client.max_payload();
         let (commands, received) = unbounded_channel();
-        tokio::spawn(Driver::new(server, servers, addressees.clone()).run(received));
+        tokio::spawn(Driver::new(server, servers, handlers.clone()).run(received));
         let budget = Arc::new(Budget::new());
         let room = Arc::new(Semaphore::new(QUEUED_MAX));
-        let uplink = Self { prefix, payload_length_max, budget, room, addressees, commands };
+        let uplink = Self { prefix, payload_length_max, budget, room, handlers, commands };
         uplink.send(Command::Subscribe(inboxes));
         Ok(uplink)
     }
 
     pub(crate) fn has_ended(&self) -> bool {
-        self.addressees.fault().is_some()
+        self.handlers.fault().is_some()
     }
 
     /// Returns a new subject for one end of a connection. Others cannot guess it.
@@ -75,18 +75,18 @@ impl Uplink {
 
     /// Passes on the requests for connections that arrive at a subject.
     pub(crate) fn listen(self: &Arc<Self>, subject: &str, openings: Sender<Opening>) -> Result<Subscription, Fault> {
-        let subscription = self.add(subject.to_owned().into(), Addressee::Listener(openings))?;
+        let subscription = self.add(subject.to_owned().into(), SubjectHandler::Listener(openings))?;
         self.send(Command::Subscribe(subscription.subject.clone()));
         Ok(subscription)
     }
 
     /// Passes all messages that arrive at the pipe's inbox to it.
     pub(crate) fn attach(self: &Arc<Self>, pipe: &Arc<Pipe>) -> Result<Subscription, Fault> {
-        self.add(pipe.inbox().clone(), Addressee::Pipe(pipe.clone()))
+        self.add(pipe.inbox().clone(), SubjectHandler::Pipe(pipe.clone()))
     }
 
-    fn add(self: &Arc<Self>, subject: Subject, addressee: Addressee) -> Result<Subscription, Fault> {
-        self.addressees.add(&subject, addressee)?;
+    fn add(self: &Arc<Self>, subject: Subject, handler: SubjectHandler) -> Result<Subscription, Fault> {
+        self.handlers.add(&subject, handler)?;
         Ok(Subscription { uplink: self.clone(), subject })
     }
 }
@@ -100,7 +100,7 @@ impl Subscription {
 impl Drop for Subscription {
     fn drop(&mut self) {
         // A pipe has no subscription of its own at the server: one wildcard covers all inboxes.
-        if !matches!(self.uplink.addressees.remove(&self.subject), Some(Addressee::Pipe(_))) {
+        if !matches!(self.uplink.handlers.remove(&self.subject), Some(SubjectHandler::Pipe(_))) {
             self.uplink.send(Command::Unsubscribe(self.subject.clone()));
         }
     }

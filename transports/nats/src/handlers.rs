@@ -20,7 +20,7 @@ use crate::{
 const REPLY_LENGTH_MAX: usize = 256;
 
 /// The pipes and listeners of one uplink, by the subject at which each receives.
-pub(crate) struct Addressees {
+pub(crate) struct SubjectHandlers {
     /// The wildcard for all inboxes of the uplink.
     inboxes: Subject,
     table: Mutex<Table>,
@@ -28,7 +28,7 @@ pub(crate) struct Addressees {
 
 #[derive(Default)]
 struct Table {
-    by_subject: HashMap<String, Addressee>,
+    by_subject: HashMap<String, SubjectHandler>,
     /// Why the uplink has ended.
     fault: Option<Fault>,
     /// What the server complained about last. It then often closes the connection.
@@ -37,7 +37,7 @@ struct Table {
 
 /// Where the messages at a subject go.
 #[derive(Clone)]
-pub(crate) enum Addressee {
+pub(crate) enum SubjectHandler {
     Listener(Sender<Opening>),
     Pipe(Arc<Pipe>),
 }
@@ -51,7 +51,7 @@ pub(crate) struct Opening {
     pub(crate) sendable: u64,
 }
 
-impl Addressees {
+impl SubjectHandlers {
     pub(crate) fn new(inboxes: Subject) -> Self {
         Self { inboxes, table: Mutex::default() }
     }
@@ -64,31 +64,33 @@ impl Addressees {
         lock(&self.table).complaint.clone()
     }
 
-    pub(crate) fn add(&self, subject: &Subject, addressee: Addressee) -> Result<(), Fault> {
+    pub(crate) fn add(&self, subject: &Subject, handler: SubjectHandler) -> Result<(), Fault> {
         let mut table = lock(&self.table);
         if let Some(fault) = &table.fault {
             return Err(fault.clone());
         }
-        table.by_subject.insert(subject.to_string(), addressee);
+        table.by_subject.insert(subject.to_string(), handler);
         Ok(())
     }
 
-    pub(crate) fn remove(&self, subject: &Subject) -> Option<Addressee> {
+    pub(crate) fn remove(&self, subject: &Subject) -> Option<SubjectHandler> {
         lock(&self.table).by_subject.remove(subject.as_str())
     }
 
     /// Delivers a message. Returns the inbox of its sender, if the caller has to send a refusal there.
     pub(crate) fn deliver(&self, message: Message) -> Option<Subject> {
-        let addressee = lock(&self.table).by_subject.get(message.subject.as_str()).cloned();
+        let handler = lock(&self.table).by_subject.get(message.subject.as_str()).cloned();
         let reply = message.reply.filter(|reply| (1..=REPLY_LENGTH_MAX).contains(&reply.len()));
         let parsed = parse(message.payload);
-        let is_taken = match (addressee, parsed) {
-            (Some(Addressee::Pipe(pipe)), _) if message.status == Some(StatusCode::NO_RESPONDERS) => {
+        let is_taken = match (handler, parsed) {
+            (Some(SubjectHandler::Pipe(pipe)), _) if message.status == Some(StatusCode::NO_RESPONDERS) => {
                 pipe.fail(&Fault::Unanswered);
                 true
             }
-            (Some(Addressee::Pipe(pipe)), parsed) => pipe.receive(reply.as_ref(), parsed).is_ok(),
-            (Some(Addressee::Listener(openings)), Some((Kind::Open, sendable, content))) if content == PROTOCOL => {
+            (Some(SubjectHandler::Pipe(pipe)), parsed) => pipe.receive(reply.as_ref(), parsed).is_ok(),
+            (Some(SubjectHandler::Listener(openings)), Some((Kind::Open, sendable, content)))
+                if content == PROTOCOL =>
+            {
                 openings.try_send(Opening { peer: reply.clone()?, sendable }).is_ok()
             }
             _ => false,
@@ -107,10 +109,10 @@ impl Addressees {
         if subject == self.inboxes.as_str() {
             return table.end(denied);
         }
-        table.by_subject.retain(|own, addressee| match addressee {
+        table.by_subject.retain(|own, handler| match handler {
             // Removing a listener closes its channel, which tells it that it has ended.
-            Addressee::Listener(_) => own.as_str() != subject,
-            Addressee::Pipe(pipe) => {
+            SubjectHandler::Listener(_) => own.as_str() != subject,
+            SubjectHandler::Pipe(pipe) => {
                 if pipe.uses(subject) {
                     pipe.fail(&denied);
                 }
@@ -131,8 +133,8 @@ impl Table {
     /// Fails all pipes and removes all listeners. If the uplink has ended before, the first reason stays.
     fn end(&mut self, fault: Fault) {
         let fault = self.fault.get_or_insert(fault);
-        for (_, addressee) in self.by_subject.drain() {
-            if let Addressee::Pipe(pipe) = addressee {
+        for (_, handler) in self.by_subject.drain() {
+            if let SubjectHandler::Pipe(pipe) = handler {
                 pipe.fail(fault);
             }
         }
