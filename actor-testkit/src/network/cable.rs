@@ -60,8 +60,7 @@ impl Cables {
         self.cables.get_mut(&number)
     }
 
-    /// Removes a cable. A caller that needs it beside the rest of the network state borrows it so, and calls `put`
-    /// later.
+    /// Removes a cable. To change it together with the rest of the network, take it, and `put` it back afterwards.
     pub(super) fn take(&mut self, number: u64) -> Option<Cable> {
         self.cables.remove(&number)
     }

@@ -207,7 +207,7 @@ impl Sender for QuicSender {
 }
 
 impl Drop for QuicSender {
-    /// Leaves a task behind that keeps the connection and the port open, until the peer has all data or the time is over.
+    /// Spawns a task that keeps the connection and the port open until the peer has all data, for at most `LINGER_TIME`.
     fn drop(&mut self) {
         self.finish();
         let connection = self.connection.clone();
