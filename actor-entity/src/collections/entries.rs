@@ -192,6 +192,7 @@ impl Entries<'_> {
         (self.number, slots.start)..(self.number, slots.end)
     }
 
+    /// Remembers an entry that may have unknown fields, and notes whether the next change has to write it again.
     fn was_read(&mut self, slot: u64, entry: &Bytes, has_unread: bool) {
         if !has_unread {
             return;
@@ -208,6 +209,7 @@ impl Entries<'_> {
         }
     }
 
+    /// Adds the edit that writes an entry. Keeps a copy of one that has unknown fields, for its next change.
     fn put(&mut self, slot: u64, value: Bytes, has_unknown: bool) {
         let unread = &mut self.scope.known.unread;
         let place = (self.number, slot);

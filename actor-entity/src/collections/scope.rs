@@ -278,6 +278,7 @@ impl Scope {
         }
     }
 
+    /// Runs `run` with this scope as the current one. Returns the scope as the collections have left it.
     fn run<R>(self, run: impl FnOnce() -> R) -> (R, Option<Self>) {
         let outer = Restore(CURRENT.replace(Some(self)));
         let result = run();

@@ -12,7 +12,7 @@ pub(crate) const LENGTH_MAX: usize = 8 << 20;
 /// because a batch of 4,096 rows can be halved 12 times.
 const FAILURES_MAX: usize = 64;
 
-/// Rows on their way to a store. A batch that fails is sent again in halves.
+/// Rows that have to be sent to a store. A batch that fails is sent again in halves.
 pub(crate) struct Batches<T> {
     /// The last one is sent first.
     waiting: Vec<Batch<T>>,
@@ -62,6 +62,7 @@ impl<T> Batches<T> {
         Some((self.waiting.pop()?, self.error.clone()))
     }
 
+    /// Notes a request that has succeeded. From then on, only `patience` limits the failures, and not their number.
     pub(crate) fn succeeded(&mut self) {
         self.succeeded_at = Instant::now();
         self.failures_left = None;
@@ -100,6 +101,7 @@ impl<T> Batches<T> {
         Vec::new()
     }
 
+    /// Queues the two halves of a batch. The half with the shorter rows is sent first.
     fn halve(&mut self, Batch { mut rows, was_sent }: Batch<T>) {
         rows.sort_by_key(self.length_of);
         let longer = rows.split_off(rows.len() / 2);

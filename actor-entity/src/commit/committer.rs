@@ -46,7 +46,7 @@ const GATHERED_MIN: usize = 64;
 const YIELDS_MAX: usize = 20;
 /// How long a batch waits for a locked row, and with it all that is queued. Then the row is tried again by itself.
 const LOCK_WAIT: Duration = Duration::from_millis(50);
-/// A request gets the time limit once more for each so many entries that it writes or removes.
+/// A request's time limit grows by one `timeout` for each multiple of this number of entries that it writes or removes.
 pub(crate) const EDITS_PER_LIMIT: usize = 20_000;
 
 /// Collects requests while the store is busy with earlier ones. Runs a task only while there is something to do.
@@ -61,13 +61,13 @@ pub(crate) struct Committer<S: ActorSystem> {
     /// Time limit for each request to the store.
     pub(super) timeout: Duration,
     queue: Mutex<Queue<S>>,
-    /// Set for the reminders that are saved.
+    /// Learns the next due time of each entity that is saved.
     alarm: Arc<Alarm>,
     /// Notified when nothing is left to do.
     pub(super) emptied: Notify,
     /// Wakes the task while it only waits for locked rows.
     pub(super) added: Notify,
-    /// Set when the node shuts down. Requests that no entity waits for hold it while they run.
+    /// Set when the node shuts down. Background requests hold a read lock while they run, so setting it waits for them.
     is_ending: RwLock<bool>,
 }
 
@@ -381,6 +381,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
+    /// Changes the queue, and makes sure that the task sees it: wakes the task if it pauses, or starts one.
     fn add(self: &Arc<Self>, add: impl FnOnce(&mut Queue<S>)) {
         let starts = {
             let mut queue = self.lock();
@@ -429,6 +430,7 @@ impl<S: ActorSystem> Committer<S> {
         results.into_iter().map(|(_, result)| result).collect()
     }
 
+    /// Gives rows up in the store. A locked row is left out, and any other error ends the attempt.
     pub(super) async fn release_all(&self, mut released: Vec<(EntityId, Epoch)>) {
         // An entity may be released twice. Only its latest epoch counts.
         released.sort_unstable_by(|left, right| right.cmp(left));
@@ -513,6 +515,7 @@ impl<S: ActorSystem> Committer<S> {
         self.request_within(self.timeout, request).await
     }
 
+    /// Sends a request to the store within `limit`, and records its latency and its error.
     async fn request_within<T>(
         &self,
         limit: Duration,

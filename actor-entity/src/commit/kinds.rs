@@ -31,6 +31,7 @@ pub(crate) async fn list_kinds_regularly<S: ActorSystem>(committer: Weak<Committ
     }
 }
 
+/// Returns the kinds that have states in the store, as far as the store can list them.
 async fn list_kinds<S: ActorSystem>(committer: &Committer<S>, kind: &str) -> Result<Vec<String>, StoreError> {
     let Some(_running) = committer.unless_ending().await else { return Ok(Vec::new()) };
     let listed = committer.request(|store| match store.inventory() {

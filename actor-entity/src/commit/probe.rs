@@ -48,7 +48,8 @@ impl<S: ActorSystem> StoreProbe<S> {
         self.is_lost.load(Ordering::Acquire)
     }
 
-    /// Returns `true` if the caller has to [probe](Self::probe).
+    /// Notes that probing begins. Returns `true` unless it had begun already: the caller then has to
+    /// [probe](Self::probe).
     pub(crate) fn begins(&self) -> bool {
         !self.is_probing.swap(true, Ordering::AcqRel)
     }
@@ -89,6 +90,7 @@ impl<S: ActorSystem> StoreProbe<S> {
                 break;
             }
             missing = if probed.is_ok() { missing - 1 } else { RECOVERY_PROBES };
+            // The node gives its entities up only if other nodes can run them.
             let is_lost = missing > 0 && (self.is_lost() || self.placement.has_stand_ins(&self.kind));
             if self.is_lost.swap(is_lost, Ordering::AcqRel) != is_lost {
                 self.placement.set_has_store(&self.kind, !is_lost);
@@ -105,6 +107,7 @@ impl<S: ActorSystem> StoreProbe<S> {
         self.is_probing.store(false, Ordering::Release);
     }
 
+    /// Returns the committer, unless its host is closed.
     fn open(&self) -> Option<Arc<Committer<S>>> {
         self.committer.upgrade().filter(|committer| committer.is_open())
     }

@@ -29,6 +29,7 @@ pub(super) struct Queue<S: ActorSystem> {
     pub(super) flushes: Vec<oneshot::Sender<()>>,
     /// Dropped when the entities in `released` are given up.
     pub(super) releasing: Vec<oneshot::Sender<()>>,
+    /// `true` while the committer has a task.
     pub(super) is_running: bool,
     /// `true` while the task only waits for locked rows.
     pub(super) is_paused: bool,
@@ -36,6 +37,7 @@ pub(super) struct Queue<S: ActorSystem> {
     pub(super) saved: Weak<Activation<S>>,
 }
 
+/// A claim, and the channel for its result.
 pub(super) type Claiming = (Claim, oneshot::Sender<Result<(Claimed, Option<RowVersion>), StoreError>>);
 
 /// A change, and the replies that wait for it.

@@ -78,6 +78,7 @@ impl<S: ActorSystem> Committer<S> {
                     let first_fenced = rows.iter().zip(&results).find(|(_, saved)| **saved == Saved::Fenced);
                     fenced = fenced.or(first_fenced.map(|(row, _)| row.activation.clone()));
                     let mut written = self.reply(rows, results, was_sent);
+                    // These rows need a new epoch: `renew` says why.
                     written.retain(|row| was_sent || (!row.edits.is_empty() && row.activation.version().is_none()));
                     self.renew(written).await;
                     batches.succeeded();
@@ -117,6 +118,7 @@ impl<S: ActorSystem> Committer<S> {
             let has_version = || self.has_version(&activation, activation.version(), found);
             match claimed.map(|claimed| self.still_owns(&activation, &claimed) && has_version()) {
                 Err(error) if error.locked().is_some() => {
+                    // The wait for the lock gets a task of its own, so that it delays no other entity.
                     let me = self.clone();
                     let waiting = async move { finish_unchanged(&activation, replies, me.confirm(&activation).await) };
                     drop(self.system.execute(Box::pin(waiting)));
@@ -177,6 +179,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
+    /// Ends the activations whose changes could not be saved, and fails their replies with `outcome`.
     fn lose_all(&self, rows: Vec<Saving<S>>, error: &StoreError, outcome: Outcome) {
         if rows.is_empty() {
             return;
@@ -191,6 +194,8 @@ impl<S: ActorSystem> Committer<S> {
     }
 }
 
+/// Sends the replies of methods that have written nothing, if the store has confirmed the owner. Otherwise ends the
+/// activation.
 fn finish_unchanged<S: ActorSystem>(
     activation: &Activation<S>,
     replies: Vec<HeldReply>,

@@ -16,6 +16,8 @@ pub(super) struct CommitterTask<S: ActorSystem> {
     pub(super) is_over: bool,
 }
 
+/// Works through the queue until it is empty. Each pass retries the locked rows that are due, and then saves, releases
+/// and claims, in this order.
 pub(super) async fn run<S: ActorSystem>(mut running: CommitterTask<S>) {
     let committer = running.committer.clone();
     let mut claims_max = *CLAIMS.start();

@@ -31,6 +31,7 @@ pub(crate) struct Activation<S: ActorSystem> {
     notes: Mutex<Option<Box<Notes>>>,
 }
 
+/// The part of an activation that its methods and the committer share, behind one lock.
 struct Unsaved {
     epoch: Epoch,
     /// The version of the row after the latest commit; `None` if the store has no versions.
@@ -58,6 +59,7 @@ struct Unsaved {
     is_released: bool,
 }
 
+/// What the committer takes next from an activation.
 #[derive(Default)]
 struct Commit {
     /// The latest state, if it has to be written.
@@ -376,6 +378,8 @@ impl Unsaved {
         !self.is_over && !self.is_lost
     }
 
+    /// Prepares a commit if the ledger has changes up to `revision` and none is queued. Returns `true` if it has done
+    /// so.
     fn flush(&mut self, revision: u64) -> bool {
         let is_needed =
             !self.is_lost && self.next.is_none() && self.ledger.as_ref().is_some_and(|it| it.has_unwritten(revision));

@@ -111,6 +111,7 @@ impl<S: ActorSystem> HostCore<S> {
         read.unwrap_or_else(|_| Err("reading its state panicked".into()))
     }
 
+    /// Encodes a state with its notes. Also returns what has changed in its tables and logs.
     fn write(&self, state: &dyn Any, notes: &mut Notes) -> Result<(Record, Option<TableChanges>), Box<str>> {
         let remind_at = notes.reminders.next()?;
         let removed = &self.settings.removed_fields;
@@ -193,6 +194,7 @@ impl<S: ActorSystem> HostCore<S> {
 }
 
 impl<S: ActorSystem> Entity<S> {
+    /// Loads the entity: claims its row, reads the state, and begins an activation.
     async fn activate(self: Arc<Self>, actor: AnyLocal<S>) -> Result<AnyState, SystemError> {
         let host = &self.host;
         let id = &self.id;
@@ -294,7 +296,7 @@ impl<S: ActorSystem> Entity<S> {
         let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
         // A post or an expiry creates the entity. Otherwise, code that posts `if is_new` would post again with each
         // call.
-        // The post of a read creates nothing.
+        // A post from a method that only reads is the exception, and creates nothing.
         let has_acted =
             effects.as_ref().is_some_and(|it| it.expires_at.is_some() || !(it.posts.is_empty() || reply.is_reading()));
         let stays_new = !has_acted
@@ -336,6 +338,7 @@ impl<S: ActorSystem> Entity<S> {
         })
     }
 
+    /// Hands what a method has changed to the committer, which sends the reply once that is durable.
     pub(crate) fn save(&self, state: Option<&dyn Any>, mut reply: HeldReply) {
         let Some(activation) = self.activation() else { return };
         let update = match state.map(|state| self.update(&activation, state, &mut reply)).transpose() {
@@ -394,10 +397,13 @@ impl<S: ActorSystem> Entity<S> {
         self.host.committer().watched.get(self.id.key()).map(|watchers| watchers.present()).unwrap_or_default()
     }
 
+    /// Returns `true` if a post may run now. It is checked again when its method begins, because a repetition of it may
+    /// have been queued, too.
     pub(crate) fn admits(&self, post: &PostMark) -> bool {
         self.activation().is_some_and(|it| it.is_running() && it.verdict(post) == Verdict::Runs)
     }
 
+    /// Ends the activation after the state was dropped: queues its last changes, and then the release of its row.
     pub(crate) fn unloaded(&self) {
         let loaded = self.lock().take();
         if let Some(Loaded { activation, actor }) = loaded {

@@ -61,7 +61,7 @@ struct Typed<A> {
     migrations: Vec<(u32, Migration<A>)>,
 }
 
-/// Divides the options of a type.
+/// Splits the options of a type into the part that depends on the type, and the settings that do not.
 pub(super) fn erase<A>(Entities { settings, migrations }: Entities<A>) -> (Box<dyn EntityType<A::System>>, Settings)
 where
     A: DistributedActor + Default + Serialize + DeserializeOwned,
@@ -209,6 +209,7 @@ impl<A: DistributedActor> Storage<A> for Entity<A::System> {
     }
 }
 
+/// Unwraps the downcast of a state or an actor to the host's own type.
 #[allow(clippy::expect_used, reason = "the invariant of `EntityType`")]
 fn own<T>(downcast: Option<T>) -> T {
     downcast.expect("a host has only states and actors of its own type")

@@ -156,6 +156,7 @@ impl<S: ActorSystem> HostCore<S> {
         })
     }
 
+    /// Returns the actor of an entity, and creates it if no reference to it exists. Does not load the state.
     fn find(&self, key: &str) -> Option<AnyLocal<S>> {
         let actor_id = actor_id(&self.kind, key);
         let mut known = lock(&self.known);
@@ -213,7 +214,8 @@ impl<S: ActorSystem> HostCore<S> {
         &self.kind
     }
 
-    /// A store may get its entries while the node runs, and other nodes then use them.
+    /// Returns the settings for ledgers. The store is asked again while it has no entries, because an administrator may
+    /// add their table while the node runs, and other nodes then use it.
     pub(crate) fn rules(&self) -> Rules {
         let has_entry_store = self.rules.has_entry_store || self.committer.has_entries();
         Rules { has_entry_store, may_be_long: has_entry_store && !self.former_hosts.are_near(), ..self.rules }
@@ -296,6 +298,7 @@ impl<S: ActorSystem> HostCore<S> {
         }
     }
 
+    /// Runs the calls that are queued now, and then unloads all entities.
     async fn unload_all(&self) {
         let actors: Vec<_> = lock(&self.known).values().map(|known| known.actor.clone()).collect();
         // The first poll of `drained` marks the end of an entity's queue. All are polled before any is awaited, so that
@@ -313,6 +316,7 @@ impl<S: ActorSystem> HostCore<S> {
         self.unload_loaded().await;
     }
 
+    /// Closes the host for loads, unloads each entity after its running method, and waits until all changes are saved.
     async fn unload_loaded(&self) {
         self.is_closed.store(true, Ordering::Release);
         loop {
@@ -605,7 +609,7 @@ impl<S: ActorSystem> Entity<S> {
         }
     }
 
-    /// Runs the waiting calls and unloads the entity. Those that have come since follow it to its new node.
+    /// Runs the queued calls and unloads the entity. Later calls follow it to its new node.
     async fn let_go(&self, actor: AnyLocal<S>) {
         self.host.ty.drained(&actor).await;
         self.unload();

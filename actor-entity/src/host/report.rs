@@ -161,6 +161,7 @@ impl StoreMeter {
         self.lock().report.kinds = kinds;
     }
 
+    /// Notes that the store has loaded an entity, which ends a series of failed loads.
     pub(crate) fn has_loaded(&self) {
         self.lock().unloaded.clear();
     }
@@ -184,6 +185,7 @@ impl StoreMeter {
         }
     }
 
+    /// Logs that changes were lost, unless an outage is already reported.
     pub(crate) fn not_saved(&self, count: usize, why: &str) {
         if !self.has_outage()
             && let Some(line) = self.unsaved_lines.admit(why)

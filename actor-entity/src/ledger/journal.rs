@@ -26,7 +26,8 @@ use crate::Edit;
 const START: [u8; 8] = [0; 8];
 pub(crate) static END: [u8; 8] = 1_u64.to_be_bytes();
 
-/// The numbers are a stored format. An entry sorts behind those that it refers to.
+/// What an entry contains. The numbers are a stored format, in which an entry sorts behind the entries that it refers
+/// to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Part {
     Signature = 1,
@@ -51,7 +52,7 @@ pub(crate) struct LedgerEntry<'a> {
 }
 
 impl Journal {
-    /// Begins or ends to note changes.
+    /// Turns the recording of changes on or off, and forgets the changes so far.
     pub(crate) fn set_on(&mut self, is_on: bool) {
         self.0 = if is_on { Some(BTreeMap::new()) } else { None };
     }
@@ -98,6 +99,7 @@ impl<'a> LedgerEntry<'a> {
         Some(Self { part, numbers: numbers.iter().copied().map(u64::from_be_bytes).collect(), value })
     }
 
+    /// Decodes the value. Returns `None` if it is damaged, or if bytes are left over.
     pub(crate) fn value<T: DeserializeOwned>(&self) -> Option<T> {
         let (value, rest) = Postcard::take_own(self.value).ok()?;
         if rest.is_empty() { Some(value) } else { None }

@@ -141,6 +141,7 @@ impl Ledger {
         Ok((Some(ledger), state))
     }
 
+    /// Decodes a short ledger. Also returns its field `reminder`, and the bytes of the state behind it.
     fn parse_short(encoded: &[u8]) -> Option<(Self, Option<u64>, &[u8])> {
         let ((outbox, marks, signatures, expiry, results, tables, remind_at), rest) =
             Postcard::take_own(encoded).ok()?;
@@ -152,6 +153,8 @@ impl Ledger {
         Some((ledger, remind_at, rest))
     }
 
+    /// Decodes the part of a long ledger that is in the row. Also returns its field `reminder`, and the bytes of the
+    /// state.
     fn parse_long(encoded: &[u8]) -> Option<(Self, Option<u64>, &[u8])> {
         let ((entries, confirmed, expiry, tables, remind_at), rest) = Postcard::take_own(encoded).ok()?;
         let mut ledger = Self { expiry, tables, entries: Some(entries), ..Self::default() };
@@ -307,7 +310,7 @@ impl Ledger {
         with_head(SHORT, &fields, with_results.as_ref().or(state), self.remind_at(state, lifetime))
     }
 
-    /// Returns the last field of the record's head.
+    /// Returns the ledger's field `reminder`, which the top of this file describes.
     fn reminder(&self, state: Option<&Record>) -> Option<u64> {
         state.map_or(self.marks.ends_at, |state| state.remind_at)
     }
@@ -321,6 +324,7 @@ impl Ledger {
         self.outbox.entry_count() + self.marks.entry_count() + self.signatures.entry_count() + self.results.len()
     }
 
+    /// Returns `true` if the posts, marks and results would take more than about `limit` bytes in the row.
     fn weighs_more_than(&self, limit: usize) -> bool {
         let mut sum = 0;
         for weight in self.outbox.weights().chain(self.marks.weights()).chain(self.results.weights()) {

@@ -35,6 +35,8 @@ const SENDING_TIME: u64 = 60 * 60 * 1000;
 const RESULT_BYTES_MAX: usize = 32 << 20;
 const ROW_RESULT_BYTES_MAX: usize = 256 * 1024;
 
+/// A ledger with its unsaved changes. Each change raises `revision`, a commit sets `taken`, and its success sets
+/// `saved`.
 pub(crate) struct OpenLedger {
     pub(crate) ledger: Ledger,
     /// The latest state, without the ledger. `None` if the entity has none.
@@ -52,8 +54,9 @@ pub(crate) struct OpenLedger {
     taken: u64,
     /// The latest revision that is durable.
     saved: u64,
-    /// Each is sent to when its revision is durable.
+    /// The tasks that wait for a revision to be durable. Dropping a sender reports that it never will be.
     waiters: Vec<(u64, oneshot::Sender<()>)>,
+    /// When the store last confirmed this owner, or the ledger was last tended.
     confirmed_at: Instant,
     /// When the latest write began. On the calendar, which goes on while a machine sleeps.
     taken_at: u64,
@@ -195,6 +198,8 @@ impl OpenLedger {
         Ok(())
     }
 
+    /// Adds what a method has done beside changing its state: its posts, the post or reply that it has handled, and its
+    /// expiry. Room is checked first, so an error changes nothing.
     fn add_effects(&mut self, effects: Effects, numbering: &Numbering<'_>) -> Result<(), SystemError> {
         let Ledger { outbox, marks, signatures, expiry, .. } = &mut self.ledger;
         let rules = self.rules;
@@ -223,6 +228,7 @@ impl OpenLedger {
         Ok(())
     }
 
+    /// Replaces the state, updates its expiry, and adds the edits of its tables and logs.
     fn set_state(&mut self, state: Record, tables: Option<TableChanges>, renews: bool, edited: PostNumber) {
         if tables.as_ref().is_some_and(|tables| tables.edits.iter().any(|edit| edit.removed().is_some())) {
             self.removed += self.entry_count().saturating_sub(Marker::entries_in(&state.bytes));

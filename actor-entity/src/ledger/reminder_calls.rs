@@ -53,6 +53,7 @@ struct ReminderCalls<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> ReminderCalls<S> {
+    /// Wakes the entities that the alarm reports: those that this node has saved, and those that another member passes.
     async fn follow_alarm(self: Arc<Self>) {
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let (ids, awaited) = alarm.rings().await;
@@ -64,6 +65,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
         }
     }
 
+    /// Asks the store for due entities once per period. A type that is not known to need that is only probed, and
+    /// seldom.
     async fn look_regularly(self: Arc<Self>) {
         let mut probe_at = Instant::now();
         let has_on_reminder = self.open().is_some_and(|host| host.ty.has_on_reminder());
@@ -125,6 +128,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
         }
     }
 
+    /// Wakes a group of entities, each on the member that runs it. Waits for their first calls, for at most one period.
     async fn call_group(self: &Arc<Self>, ids: &[EntityId]) -> Option<()> {
         let (awaited, mut ended) = mpsc::channel(1);
         self.begin(ids.to_vec(), Some(awaited.clone()));
@@ -206,6 +210,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
         }
     }
 
+    /// Returns the host, unless it is closed.
     fn open(&self) -> Option<Arc<HostCore<S>>> {
         self.host.upgrade().filter(|host| !host.is_closed())
     }

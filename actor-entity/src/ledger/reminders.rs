@@ -76,6 +76,7 @@ impl Reminders {
     }
 }
 
+/// Converts a time to milliseconds since 1970.
 pub(crate) fn milliseconds(time: SystemTime) -> u64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     // Larger numbers have a meaning to stores.
@@ -110,7 +111,9 @@ struct AlarmState {
     soon: BTreeSet<(u64, EntityId)>,
     /// The times in `soon`, by entity.
     times: HashMap<EntityId, u64>,
+    /// The entities to wake at once.
     again: Vec<EntityId>,
+    /// The due entities that were passed to this node, in groups.
     passed: Vec<(Vec<EntityId>, Awaited)>,
     /// Until then, another member reads the reminders.
     served_until: Instant,

@@ -35,6 +35,7 @@ const REMOVED_MAX: usize = 8;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Results(Vec<Listed>);
 
+/// A result as the section `results` stores it. The names of its fields are a stored format.
 #[derive(Debug, Serialize, Deserialize)]
 struct Listed {
     caller: u64,
@@ -319,6 +320,7 @@ impl KeptResults {
         Some(kept)
     }
 
+    /// Adds a result to the counts of its user, or subtracts it, as `change` does with each sum.
     fn change_share(&mut self, kept: &Kept, change: fn(usize, usize) -> usize) {
         if !kept.user.is_limited_in(kept.has_key()) {
             return;
@@ -342,6 +344,7 @@ impl Kept {
         OnceId { caller: 0, number: 0, oldest: self.oldest }.has_key()
     }
 
+    /// Returns when the result may be removed, in seconds since 1970.
     fn ends_at(&self) -> u64 {
         let lifetime = if self.has_key() { KEY_TIME } else { 2 * CALL_TIME_MAX };
         self.at.saturating_add(lifetime.as_secs())

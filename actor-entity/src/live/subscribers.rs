@@ -107,6 +107,7 @@ pub(crate) struct Watchers {
     pub(crate) checking: tokio::sync::Mutex<()>,
 }
 
+/// What a node has seen of a row. A later claim compares it, to find out whether another node has had the entity.
 #[derive(Clone, Copy)]
 pub(crate) struct RowMark {
     pub(crate) epoch: Epoch,
@@ -173,6 +174,7 @@ impl Watchers {
         }
     }
 
+    /// Changes the progress and notifies the watches, unless they have ended.
     fn count(&self, change: impl FnOnce(&mut Progress)) {
         self.progress.send_if_modified(|progress| progress.as_mut().map(change).is_some());
     }

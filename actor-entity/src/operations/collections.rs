@@ -36,7 +36,7 @@ type Notes = Vec<(Hash, Vec<u8>)>;
 /// The collections of a state that is exported.
 pub(super) struct Exported<'a> {
     entries: &'a BTreeMap<Bytes, Bytes>,
-    /// Those of each collection that was shown.
+    /// The notes of each collection that was shown.
     notes: RefCell<Vec<Notes>>,
     /// What each of them lacks.
     losses: RefCell<Vec<Option<String>>>,
@@ -255,6 +255,7 @@ fn hash_of(json: &Json) -> Hash {
     hash.finalize().into()
 }
 
+/// Returns the key in `"cursors"` for a value at a place in the state.
 fn name(place: &Hash, value: &Hash) -> String {
     STANDARD.encode(&Sha256::new_with_prefix(place).chain_update(value).finalize()[..12])
 }

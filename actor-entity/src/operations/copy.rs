@@ -98,6 +98,7 @@ pub(super) async fn take_over(store: &dyn StateStore, owner: NodeId, ids: &[Enti
     Err(in_use())
 }
 
+/// Copies claimed rows to their claimed counterparts. Returns how many of them have a record.
 async fn copy_rows(
     (from, originals): (&dyn StateStore, &[Row]),
     (to, copies): (&dyn StateStore, &[Row]),
@@ -188,6 +189,7 @@ async fn save_in_parts(
     Ok(())
 }
 
+/// Fails unless the store has written all `count` changes.
 pub(super) fn check(results: &[Saved], count: usize) -> Result<(), StoreError> {
     if results.len() == count && !results.contains(&Saved::Fenced) { Ok(()) } else { Err(in_use()) }
 }

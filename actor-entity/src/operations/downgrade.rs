@@ -66,7 +66,7 @@ pub async fn downgrade_store(store: &dyn StateStore) -> Result<Downgraded, Store
     }
 }
 
-/// Returns `false` if the row has the former form already.
+/// Moves a long ledger back into its row. Returns `false` if the row has no long ledger.
 async fn downgrade(store: &dyn StateStore, row: &Row) -> Result<bool, StoreError> {
     let Some(stored) = row.record.clone() else { return Ok(false) };
     let remind_at = stored.remind_at;

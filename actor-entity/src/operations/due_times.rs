@@ -37,6 +37,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 }
 
+/// Runs each pass once this member would run the kind's empty key, so that one member has the job. Repeats a failed
+/// pass.
 async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     let first = if open()?.rules().lifetime.is_some() { 0 } else { 1 };
@@ -57,6 +59,7 @@ async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     Some(())
 }
 
+/// Goes through the store's rows once, and corrects the due times of the host's kind.
 async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(), StoreError> {
     let committer = host.committer();
     let key = format!("checked/{}", host.kind());

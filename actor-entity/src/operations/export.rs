@@ -49,6 +49,7 @@ pub(super) fn to_json(key: &str, contents: Contents) -> Result<Option<String>, B
     Json::Object(fields).print(0, &mut out).map(|()| Some(out))
 }
 
+/// Returns the fields of the export for a state. Adds what its collections lack to `damage`.
 fn fields_of(
     state: &Record,
     Ledger { tables, expiry, .. }: Ledger,

@@ -61,7 +61,7 @@ async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     Some(())
 }
 
-/// Returns `false` if the row has an owner that runs.
+/// Claims a row, and writes it again if its ledger is long. Returns `false` if the row has an owner that runs.
 async fn shorten<S: ActorSystem>(host: &HostCore<S>, id: EntityId) -> Result<bool, SystemError> {
     let turn = host.gates.find_or_add(id.key()).lock_owned().await;
     let claim = |replaces| host.committer().claim(Claim { id: id.clone(), replaces });

@@ -37,7 +37,7 @@ impl<A: DistributedActor> Entities<A> {
     }
 }
 
-/// `path` is set for a type that has the methods of protocols.
+/// Wraps the store of a type that has former kinds. `path` is set for a type that has the methods of protocols.
 fn add_former_kinds(
     settings: &mut Settings,
     kind: &'static str,
@@ -326,7 +326,7 @@ impl StateStore for FormerKinds {
         self.store.vacant(kind, after)
     }
 
-    /// A copy has to contain the whole state.
+    /// Hides the store's entries if there are copies, because a copy has to contain the whole state.
     fn entries(&self) -> Option<&dyn EntryStore> {
         let has_copies = self.formers.iter().any(|former| former.gets_copies);
         if self.store.entries().is_some() && !has_copies { Some(self) } else { None }

@@ -102,6 +102,8 @@ impl<'a> Item<'a> {
         self.print_with(&|key| keys.contains(key.bytes), &|part| part.print_of_keys(keys))
     }
 
+    /// Computes the item's print from the `print` of each part. Of a map, only the keys that pass `counts` are
+    /// included.
     fn print_with(&self, counts: &dyn Fn(&Self) -> bool, print: &dyn Fn(&Self) -> Print) -> Print {
         match self.head {
             Head::Map(_) => {

@@ -94,6 +94,7 @@ pub(crate) fn record_of(state: &Json, reminders: &Reminders, take: TakeTagged<'_
     Ok(Sections { dialect, state, results: None, reminders, names: table }.to_bytes())
 }
 
+/// Takes a value of MessagePack from the front of `rest`, and converts it.
 fn take_json(rest: &mut &[u8], show: ShowBytes<'_>) -> Result<Json, Box<str>> {
     let base64 = |bytes| Json::Text(STANDARD.encode(bytes));
     Ok(match Head::take(rest).map_err(text)? {
@@ -128,7 +129,7 @@ fn take_json(rest: &mut &[u8], show: ShowBytes<'_>) -> Result<Json, Box<str>> {
     })
 }
 
-/// Writing to a `Vec` cannot fail.
+/// Appends a value as MessagePack. The errors of `rmp` are ignored, because writing to a `Vec` cannot fail.
 fn put_json(json: &Json, take: TakeTagged<'_>, out: &mut Vec<u8>) -> Result<(), Box<str>> {
     match (json, json.as_tagged()) {
         (_, Some(("$some", value))) => {

@@ -103,8 +103,9 @@ impl UnknownFields {
     }
 }
 
+/// The comparison of a stored state with what this program writes for it.
 struct Search<'a> {
-    /// What the reader saw ignored and no patch has yet, by offset.
+    /// The names that the reader has ignored and that no patch keeps yet, by offset. Any that remain would be lost.
     open: BTreeMap<usize, &'a str>,
     /// All that the reader saw ignored, by offset.
     ignored: HashMap<usize, IgnoredKind>,
@@ -116,6 +117,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
+    /// Returns the patch that restores what `stored` has and `known` lacks, or `None` if nothing is missing.
     fn compare(&mut self, stored: &Item<'_>, known: &Item<'_>) -> Option<Patch> {
         match (stored.head, known.head) {
             _ if stored.bytes == known.bytes => {
@@ -188,7 +190,7 @@ impl Search<'_> {
         is_unknown
     }
 
-    /// Notes that nothing in this stored value gets lost by accident.
+    /// Removes the names within this stored value from `open`, because they are kept, or dropped on purpose.
     fn close(&mut self, value: &Item<'_>) {
         while let Some((&at, _)) = self.open.range(value.at..value.at + value.bytes.len()).next() {
             self.open.remove(&at);

@@ -118,6 +118,7 @@ pub(crate) fn encode<A: Serialize + DeserializeOwned>(
     Err(format!("`{}`: {last}", type_name::<A>()).into())
 }
 
+/// Encodes a state in one dialect, and reads it back. Fails unless the copy is equal to the state.
 fn encode_in<A: Serialize + DeserializeOwned>(
     dialect: Dialect,
     state: &A,
@@ -245,6 +246,7 @@ pub(crate) fn put_results(bytes: &[u8], results: &Results) -> Option<Bytes> {
     Some(Sections { results: Some(results.value()), ..Sections::parse(bytes).ok()? }.to_bytes())
 }
 
+/// Decodes a record. `keep` chooses the unknown fields that the notes keep.
 fn decode_with<A: DeserializeOwned>(
     bytes: &[u8],
     context: &DecodeContext,
@@ -274,6 +276,7 @@ fn read_state<A: DeserializeOwned>(
         .unwrap_or_else(|_| Err(Fault::new("reading its state panicked")))
 }
 
+/// Returns the stored fields that `state` has not read, so that the next change can put them back.
 fn unknown_in<A: Serialize + DeserializeOwned>(loaded: &Reading<'_>, state: &A) -> Option<Box<UnknownFields>> {
     if loaded.unread.ignored.is_empty() && !loaded.unread.may_be_more {
         return None;

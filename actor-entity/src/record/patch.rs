@@ -32,12 +32,14 @@ pub(super) struct MapPatch {
     pub(super) inner: HashMap<Box<[u8]>, Patch>,
 }
 
+/// A field's name and its value, each in MessagePack.
 #[derive(Debug, PartialEq)]
 pub(super) struct EncodedField {
     pub(super) key: Box<[u8]>,
     pub(super) value: Box<[u8]>,
 }
 
+/// An element of a list. Its print, or else the print of its first field (`anchor`), finds it again after a change.
 #[derive(Debug, PartialEq)]
 pub(super) struct Element {
     pub(super) print: Print,
@@ -122,6 +124,7 @@ fn name_of(mut encoded: &[u8]) -> String {
     }
 }
 
+/// Copies an encoded state to `out`, with the unknown fields put back.
 struct Patching {
     out: Vec<u8>,
     applied: HashSet<*const MapPatch>,

@@ -43,6 +43,8 @@ pub(crate) fn replaced<'a>(before: &'a [u8], after: &'a [u8]) -> Vec<(&'a [u8], 
     found
 }
 
+/// Walks two states side by side. Calls `found` with each byte string of `new` that differs from the value in its
+/// place.
 fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, &'a [u8])) {
     match (old.head, new.head) {
         _ if old.bytes == new.bytes => {}

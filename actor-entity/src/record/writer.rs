@@ -94,7 +94,8 @@ impl<'s> Writer<'s> {
         print
     }
 
-    /// Returns the print of a name. Its address is nearly always the same, and a survey decides where it is not.
+    /// Returns the print of a name. Outside of a survey, that is its address, which is cheap and nearly always the same
+    /// for equal names. If prints differ, a survey compares again with the text.
     #[inline]
     fn name(&self, name: &'static str) -> Print {
         if self.survey.is_some() { print_of(name.as_bytes()) } else { (name.as_ptr().addr() ^ name.len() << 20) as u64 }
@@ -421,6 +422,7 @@ impl Compound<'_, '_> {
         Some(String::from_utf8_lossy(name).into())
     }
 
+    /// Adds the place of a field to an error.
     #[cold]
     fn in_field(&self, fault: Fault, name: &str) -> Fault {
         let owner = self.variant.map_or_else(|| self.owner.into(), |variant| format!("{}::{variant}", self.owner));
@@ -428,6 +430,7 @@ impl Compound<'_, '_> {
         if parts.is_empty() { fault } else { fault.within(parts.join(".")) }
     }
 
+    /// Ends the list or map. Corrects its head if serde has announced another length, or none.
     #[inline]
     fn finish(self) -> Result<Print, Fault> {
         if self.count != self.announced {

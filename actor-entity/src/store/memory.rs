@@ -218,6 +218,7 @@ impl EntryStore for MemoryStore {
     }
 }
 
+/// Returns the version of a row, which is a hash of its record's bytes.
 fn version(record: Option<&Record>) -> RowVersion {
     version_of(print_of(record.map_or(&[], |record| &record.bytes)))
 }

@@ -101,6 +101,7 @@ impl Versions {
         });
     }
 
+    /// Runs `run` with what is known of a row. Returns `None` if the request has no versions, or not this row.
     fn with<R>(&self, id: &EntityId, run: impl FnOnce(&mut Known) -> R) -> Option<R> {
         let Rows { rows, last, positions } = &mut *lock(self.0.as_ref()?);
         let near = [*last, *last + 1, 0].into_iter().find(|at| rows.get(*at).is_some_and(|(own, _)| own == id));

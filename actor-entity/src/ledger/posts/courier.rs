@@ -1,5 +1,8 @@
 //! Sends the posts of one host's entities, and runs their reply methods. Each lane with work has a task for either.
 //! Lanes that only owe a confirmation share their tasks.
+//!
+//! A *lane* has the open posts of one sender to one receiver. When its posts have run, it *rests* for a moment, so that
+//! its confirmation can travel with a new post. A *way* names a lane's posts or its reply methods, across activations.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -25,7 +28,7 @@ use super::{
 };
 use crate::{EntityId, Placement, commit::committer::Committer, host::activation::Activation};
 
-/// How long a lane without posts waits for a new one, or for a write that saves it on the side.
+/// How long a lane without posts waits for a new one, or for another change of its entity, whose write also saves it.
 const REST_TIME: Duration = Duration::from_millis(50);
 /// How many lanes share a task after their rests.
 const CONFIRMING_MAX: usize = 32;
@@ -143,6 +146,7 @@ impl<S: ActorSystem> Courier<S> {
         }
     }
 
+    /// Starts the task that sends a lane's posts, or the one that runs its reply methods.
     fn begin(self: &Arc<Self>, activation: Arc<Activation<S>>, way: Way) {
         let me = self.clone();
         let task: BoxFuture<'static, ()> = if way.is_reply {
@@ -282,6 +286,7 @@ impl<S: ActorSystem> Courier<S> {
         }
     }
 
+    /// Queues a lane for the end of its rest. The first such lane starts the task that ends the rests.
     fn rest(self: &Arc<Self>, activation: Arc<Activation<S>>, to: PostAddress, revision: u64) {
         let mut resting = lock(&self.resting);
         resting.push_back(Rest { ends_at: Instant::now() + REST_TIME, activation, to, revision });
@@ -325,7 +330,8 @@ impl<S: ActorSystem> Courier<S> {
         }
     }
 
-    /// Sends lanes that have rested. They share a task, which costs about as much as a confirmation.
+    /// Sends the confirmations of lanes that have rested. They share a task, because one costs about as much as a
+    /// confirmation.
     fn confirm(self: &Arc<Self>, lanes: Vec<(Arc<Activation<S>>, Way)>) {
         let me = self.clone();
         drop(self.system.execute(Box::pin(async move {
@@ -336,6 +342,7 @@ impl<S: ActorSystem> Courier<S> {
         })));
     }
 
+    /// Sends a delivery to its receiver, within the time limit for deliveries.
     async fn deliver(&self, to: &PostAddress, delivery: Delivery) -> Result<Receipt, SystemError> {
         let after = Delivery::TIME_MAX;
         let late = SystemError::Deadline { after, outcome: Outcome::Unknown };
@@ -465,6 +472,7 @@ impl<S: ActorSystem> Courier<S> {
         if is_free { Some(Entered(&self.entered, way)) } else { None }
     }
 
+    /// Keeps a receipt for the sender's next activation, and has the sender woken to take it.
     fn keep_late(&self, way: &Way, receipt: Receipt) {
         if receipt.ran.is_none() {
             return;
@@ -480,6 +488,8 @@ impl<S: ActorSystem> Courier<S> {
         self.committer.alarm().set_again(way.sender.clone());
     }
 
+    /// Returns what this host knows of a receiver. If the table is full, forgets the receivers that no lane is sending
+    /// to.
     fn receiver(&self, to: &PostAddress) -> Arc<Receiver> {
         let mut receivers = lock(&self.receivers);
         if let Some(known) = receivers.get(to) {

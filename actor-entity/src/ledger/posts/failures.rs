@@ -113,6 +113,8 @@ impl Failures {
         }
     }
 
+    /// Notes a failed attempt, and sets the time of the next one. An error that `is_passing` usually ends by itself, so
+    /// it gets shorter pauses, and is reported only after several attempts.
     pub(crate) fn failed(&self, way: &Way, method: &str, error: &str, is_passing: bool) {
         let now = Instant::now();
         let mut by_way = self.lock();
@@ -158,6 +160,7 @@ impl Failures {
         reports.into_iter().take(REPORTED_MAX).cloned().collect()
     }
 
+    /// Locks the senders that wait for further imports, and forgets them once their time is over.
     fn imported(&self) -> MutexGuard<'_, Option<(HashSet<EntityId>, Instant)>> {
         let mut imported = actor_wire::lock(&self.imported);
         if imported.as_ref().is_some_and(|(_, end)| *end <= Instant::now()) {

@@ -41,7 +41,7 @@ enum Sending {
     #[default]
     No,
     Yes,
-    /// Its posts have run by this revision. Its confirmation waits for a new post to go with.
+    /// No task sends it. Its posts have run by this revision, and its confirmation waits to travel with a new post.
     Rests(u64),
 }
 
@@ -51,7 +51,7 @@ pub(crate) enum Step {
         has_posts: bool,
         owes_confirmation: bool,
     },
-    /// It ends, and the lane rests at this revision.
+    /// The task ends, and the lane rests at this revision.
     Rest(u64),
 }
 
@@ -217,6 +217,7 @@ impl Lane {
         (count, bytes)
     }
 
+    /// Records the lane's own entry, which has its receiver, its stamp and its last removed number.
     pub(super) fn put_head(&self, to: &PostAddress, journal: &mut Journal) {
         journal.put(Part::Lane, &[self.slot], &(to, self.stamp, self.done));
     }

@@ -118,7 +118,8 @@ pub(crate) fn next_method(ledger: &Ledger, (_, _, call, reply): Open<'_>) -> Str
     signature.map(|signature| signature.name().into()).unwrap_or_default()
 }
 
-/// A delayed post has no number yet, so its id stands for its content. Equal ones are counted.
+/// Returns the open posts with their ids. A delayed post has no number yet, so its id is a hash of its content, with a
+/// count that tells equal posts apart.
 fn with_ids<'a>(sender: &EntityId, ledger: &'a Ledger) -> impl Iterator<Item = (String, Open<'a>)> {
     let sender = sender.actor_id().node().to_bits();
     let mut counts = HashMap::<_, usize>::new();

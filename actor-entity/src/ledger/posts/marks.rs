@@ -161,6 +161,7 @@ impl Marks {
         self.confirmed.max(PostNumber(epoch, 0))
     }
 
+    /// Decides whether a post runs now. The top of `mod.rs` explains marks and stamps.
     pub(crate) fn verdict(&self, post: &PostMark) -> Verdict {
         // `None` compares as less than any number, so a post with a predecessor is early if the sender has no mark.
         match self.last(post.sender) {
@@ -240,6 +241,7 @@ impl Marks {
 }
 
 impl Recent {
+    /// Remembers a confirmed mark, and forgets the oldest ones. Stamps from before a forgotten mark become stale.
     fn add(&mut self, sender: u128, last: PostNumber, confirmed: PostNumber) {
         let now = Instant::now();
         self.by_sender.insert(sender, (last, confirmed));
@@ -261,6 +263,7 @@ fn weight(result: &Values) -> usize {
     result.bytes.len() + OVERHEAD
 }
 
+/// Splits a sender into the two numbers that stand for it in the keys of entries.
 fn key(sender: u128) -> [u64; 2] {
     [(sender >> 64) as u64, sender as u64]
 }

@@ -405,6 +405,7 @@ impl Outbox {
         Some(())
     }
 
+    /// Creates the lane to a receiver, unless it exists.
     fn open_lane(&mut self, to: &PostAddress, stamp_of: &dyn Fn(&PostAddress) -> PostNumber) {
         if !self.lanes.contains_key(to) {
             self.slot += 1;
@@ -414,6 +415,7 @@ impl Outbox {
         }
     }
 
+    /// Notes that a lane may need a task. The courier takes these notes, and starts the tasks.
     fn stir(&mut self, to: PostAddress) {
         if self.stirred.last() != Some(&to) {
             self.stirred.push(to);
@@ -431,6 +433,7 @@ impl Outbox {
     }
 }
 
+/// Serializes the lanes that have work. An empty lane stays in memory only while it has a task.
 fn without_empty_lanes<S: Serializer>(
     lanes: &BTreeMap<PostAddress, Box<Lane>>,
     serializer: S,

@@ -26,6 +26,8 @@ pub(crate) trait Receiving<S: ActorSystem>: Sync {
     fn check_owned(&self) -> BoxFuture<'_, Result<(), SystemError>>;
 }
 
+/// Takes the delivery's confirmation, runs its posts that have not run, and returns a receipt once all that the receipt
+/// reports is durable.
 pub(crate) async fn receive<S: ActorSystem>(
     entity: &dyn Receiving<S>,
     committer: &Arc<Committer<S>>,
@@ -79,6 +81,7 @@ pub(crate) async fn receive<S: ActorSystem>(
     Ok(receipt)
 }
 
+/// Returns the entity's activation, and loads the entity if none is running.
 async fn active<S: ActorSystem>(entity: &dyn Receiving<S>) -> Result<Arc<Activation<S>>, SystemError> {
     match entity.running() {
         Some(activation) => Ok(activation),
@@ -86,6 +89,7 @@ async fn active<S: ActorSystem>(entity: &dyn Receiving<S>) -> Result<Arc<Activat
     }
 }
 
+/// Reports the end of a post's method.
 type PostEnd = oneshot::Receiver<Result<(), SystemError>>;
 
 /// Queues the posts that have not run. Each is checked again at its turn.
@@ -114,6 +118,7 @@ fn begin<S: ActorSystem>(
     (runs, None)
 }
 
+/// Returns a mark for each post of a delivery. Each names the post before it, so that they run only in order.
 fn marks(delivery: &Delivery) -> impl Iterator<Item = PostMark> {
     let sender = delivery.sender;
     let stamp = delivery.stamp;

@@ -135,6 +135,7 @@ impl EtcdStore {
         [&*self.prefix, &[kind], id].concat()
     }
 
+    /// Returns the key that marks an entity as due at this time.
     fn mark(&self, time: u64, id: &[u8]) -> Vec<u8> {
         self.key(DUE, &[&time.to_be_bytes(), id].concat())
     }

@@ -89,6 +89,7 @@ impl Servers {
         Err(error)
     }
 
+    /// Sends a request to the cluster. Fails at once if a server has recently refused one of this length as too large.
     pub(super) async fn ask<M: Method>(&self, request: &M) -> Result<M::Response, StoreError> {
         let length = request.encoded_len();
         let too_large = || actor_wire::lock(&self.too_large);
@@ -108,6 +109,7 @@ impl Servers {
         result.map_err(|failed| self.error(failed, request))
     }
 
+    /// Sends a request with the user's token. Signs in again if the server refuses the token.
     async fn send_signed_in<M: Method>(&self, request: &M) -> Result<M::Response, Failed> {
         let Some(user) = &self.options.user else { return self.send(request, None).await };
         let mut token = self.token(user, None).await?;
@@ -141,6 +143,8 @@ impl Servers {
         Ok(current.insert(token).clone())
     }
 
+    /// Sends a request over an idle connection or a new one. Repeats it only if an idle one had ended before it was
+    /// sent.
     async fn send<M: Method>(&self, request: &M, token: Option<&HeaderValue>) -> Result<M::Response, Failed> {
         // The semaphore is never closed.
         let _free = self.free.acquire().await;
@@ -198,6 +202,7 @@ impl Servers {
         connection.unwrap_or_else(|_| Err(Failure::Broken("it does not accept the connection".into())))
     }
 
+    /// Turns a failure into an error that names the server, with advice for the common mistakes.
     fn error(&self, Failed(server, failure): Failed, request: &impl Method) -> StoreError {
         let endpoint = &self.endpoints[server];
         let advice = match &failure {

@@ -67,7 +67,7 @@ fn run(table: &Mutex<RowTable>, orders: &Receiver<Option<Duration>>) {
     }
 }
 
-/// Fails after a panic, which may have left the index behind the log.
+/// Locks the table. Fails after a panic, which may have left the index behind the log.
 pub(super) fn lock(table: &Mutex<RowTable>) -> io::Result<MutexGuard<'_, RowTable>> {
     table.lock().map_err(|_| io::Error::other("the store has panicked, and must be opened again"))
 }

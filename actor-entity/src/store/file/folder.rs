@@ -209,6 +209,7 @@ impl Folder {
         self.write_version()
     }
 
+    /// Replaces the file `data/version` in one step, which makes the folder one of format 2.
     fn write_version(&self) -> io::Result<()> {
         let data = self.data();
         let new = self.data().join("version.new");
@@ -248,7 +249,7 @@ fn create_with_log(path: &Path) -> io::Result<()> {
     created.and_then(|()| sync_parent(parent))
 }
 
-/// A process may be allowed to write to a folder that it cannot read, and so cannot sync.
+/// Syncs a folder if that is permitted. A process may be allowed to write to a folder that it cannot read.
 fn sync_parent(parent: &Path) -> io::Result<()> {
     match sync_folder(parent) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),

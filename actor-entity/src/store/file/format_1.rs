@@ -156,6 +156,7 @@ fn list_segments(partition: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(numbers.into_iter().map(|number| segments.join(number.to_string())).collect())
 }
 
+/// Returns the numbers of the segments in the file `levels`, in order. Returns `None` if it is damaged.
 fn decode_levels(levels: &[u8]) -> Option<Vec<u64>> {
     let mut fields = Fields(levels.strip_prefix(TREE_MAGIC)?);
     let mut numbers = Vec::new();
@@ -215,6 +216,7 @@ fn split_segment<'a>(segment: &'a [u8], path: &Path) -> Option<(&'a [u8], u64)> 
     Some((blocks, count))
 }
 
+/// Reads a block of a segment, checks it, and decompresses it. Returns `None` if it is damaged.
 fn decode_block<'a>(fields: &mut Fields<'a>) -> Option<Cow<'a, [u8]>> {
     let magic = fields.bytes(TREE_MAGIC.len())?;
     let compression = fields.array()?;
@@ -309,7 +311,7 @@ fn decode_batch<'a>(fields: &mut Fields<'a>) -> Option<Result<(u64, Vec<FjallIte
     Some(if VERSION.starts_with(mark) { Ok((sequence, items)) } else { Err(()) })
 }
 
-/// A new journal is 32 MiB of zeros.
+/// Removes the zeros at the end of a journal, which fjall creates as 32 MiB of zeros.
 fn without_padding(mut journal: &[u8]) -> &[u8] {
     while let Some(rest) = journal.strip_suffix(&[0; 4096]).or_else(|| journal.strip_suffix(&[0])) {
         journal = rest;

@@ -39,7 +39,7 @@ struct KindIndex {
 /// The entries of one row, by their keys.
 pub(super) type Entries = BTreeMap<Box<[u8]>, Extent>;
 
-/// The latest entry that has replaced a row, and the row's holder since then.
+/// What the index knows of a row: where the log has its latest record, and which node holds it in which epoch.
 #[derive(Clone, Copy)]
 pub(super) struct IndexedRow {
     pub(super) holder: Holder,
@@ -140,6 +140,8 @@ impl Index {
         });
     }
 
+    /// Applies one entry of the log, and notes the data that it deletes. `extent` is called only if the entry has data
+    /// to keep, because it computes a checksum.
     fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, extent: impl FnOnce() -> Extent) {
         if matches!(entry.action, Action::Remove | Action::Floor) {
             self.removed = self.removed.max(entry.holder.row().epoch);
@@ -209,6 +211,7 @@ impl Index {
         pages.find(|page| !page.is_empty()).unwrap_or_default()
     }
 
+    /// Returns the rows of a kind from the start of a range, in any order. They include the keys behind its prefix.
     fn rows_from(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &IndexedRow)> {
         let prefix = Key::new(range.prefix.as_bytes());
         let after = range.after.as_ref().map(|after| Key::new(after.as_bytes()));
@@ -309,6 +312,7 @@ fn length_of(extents: impl IntoIterator<Item = Extent>) -> u64 {
     extents.into_iter().map(|extent| u64::from(extent.length)).sum()
 }
 
+/// Splits an encoded id into its kind and its key.
 fn split(id: &[u8]) -> (&[u8], Key) {
     let mut parts = id.splitn(2, |byte| *byte == 0);
     (parts.next().unwrap_or_default(), Key::new(parts.next().unwrap_or_default()))

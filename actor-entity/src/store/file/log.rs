@@ -409,6 +409,7 @@ impl Segment {
         Ok(is_whole)
     }
 
+    /// Reads a frame that has to be there. A missing or broken one is damage, and not a torn write.
     fn next_required(&mut self) -> io::Result<()> {
         let offset = self.position - self.start;
         if self.next()? {
@@ -446,6 +447,7 @@ fn encode_head(confirmed: Range<u64>) -> Vec<u8> {
     head
 }
 
+/// Returns the positions that the head confirms, or `None` if it does not match its checksum.
 pub(super) fn decode_head(head: &[u8]) -> Option<Range<u64>> {
     let mut fields = Fields(head);
     let confirmed = fields.u64()?..fields.u64()?;

@@ -75,6 +75,7 @@ struct Survey {
     highest: Option<Epoch>,
 }
 
+/// Reads the log twice: first to find its damage and its latest rows, and then to copy these.
 pub(super) fn salvage(from: &Path, to: &Path) -> io::Result<Salvaged> {
     if !from.join(LOG).is_dir() {
         return Err(io::Error::other(format!("it has no folder `{LOG}`, so it is no store of format 2")));
@@ -184,6 +185,7 @@ impl Survey {
         self.index.row(id).filter(|indexed| !indexed.content.is_vacant() && !self.is_lost(id))
     }
 
+    /// Returns `true` if a gap names the entity, and no intact record of it follows that gap.
     fn is_lost(&self, id: &[u8]) -> bool {
         self.named.get(id).is_some_and(|gap| self.index.row(id).is_none_or(|indexed| indexed.extent.position < *gap))
     }

@@ -222,6 +222,8 @@ impl RowTable {
         goes_on
     }
 
+    /// Blanks the deleted data in the next segment, or cleans the oldest one away. Returns `false` at the end of the
+    /// pass.
     fn erase_segment(&mut self, Erasure { deletions, left, damaged_until }: &mut Erasure) -> io::Result<bool> {
         // A backup must not mix segments from before and after a step.
         if self.log.has_snapshot() {
@@ -290,6 +292,7 @@ impl RowTable {
         Ok(())
     }
 
+    /// Handles a write that has failed for lack of room, in the way that its kind of request allows.
     fn write_to_full_disk(&mut self, kind: RequestKind, entries: &[Vec<u8>], error: io::Error) -> io::Result<()> {
         match kind {
             RequestKind::Holds => {
@@ -352,6 +355,7 @@ impl RowTable {
         self.log.length() < before
     }
 
+    /// Returns `true` if more than half of the log is outdated.
     fn is_wasteful(&self) -> bool {
         self.log.length() > 2 * self.index.live_length()
     }
@@ -460,6 +464,7 @@ fn read(log: &mut FrameLog, extent: Extent) -> io::Result<Vec<u8>> {
     log.read(extent.position, extent.length, extent.checksum)
 }
 
+/// Returns the epoch and the owner of a row. A missing row has neither.
 fn holder(indexed: Option<IndexedRow>) -> Holder {
     indexed.map(|indexed| indexed.holder).unwrap_or_default()
 }

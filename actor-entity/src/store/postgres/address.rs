@@ -123,6 +123,7 @@ fn keep_last(parameters: &mut Parameters) {
     parameters.reverse();
 }
 
+/// Combines the lists `host`, `hostaddr` and `port`. Unless `may_show` is set, errors name a host only by its position.
 fn hosts(names: &[String], ips: &[IpAddr], ports: &[u16], may_show: bool) -> Result<Vec<PostgresHost>, StoreError> {
     let count = names.len().max(ips.len());
     if !names.is_empty() && !ips.is_empty() && names.len() != ips.len() {

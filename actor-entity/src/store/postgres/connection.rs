@@ -121,7 +121,7 @@ impl Connection {
     }
 }
 
-/// The error's own text does not contain its cause.
+/// Converts an error, and adds its cause, which the error's own text does not contain.
 pub(super) fn failed(error: &Error) -> StoreError {
     match (error.as_db_error(), std::error::Error::source(error)) {
         // Its details may quote a row.

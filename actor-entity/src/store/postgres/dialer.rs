@@ -87,6 +87,7 @@ impl Dialer {
         connection.timeline = timeline;
     }
 
+    /// Connects to one host of the address, through the first of its IP addresses that works.
     async fn try_host(self: Arc<Self>, number: usize) -> Result<(Connection, Latest), StoreError> {
         let host = &self.address.hosts[number];
         let limit = self.address.connect_timeout;
@@ -99,6 +100,7 @@ impl Dialer {
         connected.map_err(|why| StoreError::new(format_args!("{}: {why}", host.label)))
     }
 
+    /// Connects to one IP address. Fails if the server is a standby, or a former primary with an older timeline.
     async fn try_ip(self: Arc<Self>, number: usize, ip: Option<IpAddr>) -> Result<(Connection, Latest), StoreError> {
         let mut connection = self.open(&self.address.hosts[number], ip).await?;
         let is_read_only = connection.ask("SHOW transaction_read_only").await.map_err(|error| failed(&error))?;
@@ -122,6 +124,7 @@ impl Dialer {
         Ok((connection, Latest { host: number, system, timeline }))
     }
 
+    /// Opens a connection with the encryption of `sslmode`. The modes `allow` and `prefer` may try the other way, too.
     async fn open(&self, host: &PostgresHost, ip: Option<IpAddr>) -> Result<Connection, StoreError> {
         let attempt = |open: &Open, mode| {
             let mut config = self.address.config.clone();

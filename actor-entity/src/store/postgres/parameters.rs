@@ -53,6 +53,7 @@ pub(super) fn bad(why: impl Display) -> StoreError {
     StoreError::new(format_args!("the address of the database: {why}"))
 }
 
+/// Splits a URL, without its scheme, into parameters.
 fn of_url(url: &str) -> Result<Parameters, StoreError> {
     let mut parameters = Parameters::new();
     let mut add = |name: &str, value: &str| parameters.push((name.into(), percent_decode_str(value).collect()));
@@ -100,6 +101,7 @@ fn of_url(url: &str) -> Result<Parameters, StoreError> {
     Ok(parameters)
 }
 
+/// Splits an address of the form `host=.. user=..` into parameters.
 fn of_words(words: &str) -> Result<Parameters, StoreError> {
     let mut parameters = Parameters::new();
     let mut rest = words.chars().peekable();
@@ -133,6 +135,7 @@ fn value_of(rest: &mut Peekable<Chars<'_>>) -> Option<String> {
     }
 }
 
+/// Adds a known parameter. The error for an unknown one leaves out a name that may be a part of the password.
 fn push(parameters: &mut Parameters, name: String, value: Option<Vec<u8>>) -> Result<(), StoreError> {
     if NAMES.contains(&&*name) {
         let value = value.ok_or_else(|| bad(format_args!("`{name}` has no `=`, or its value has no closing quote")))?;

@@ -130,6 +130,7 @@ impl ConnectionPool {
         self.lock().connections.len()
     }
 
+    /// Closes the idle connections after a failure, and keeps those that are in use from returning to the pool.
     fn close_idle(&self) {
         let mut idle = self.lock();
         idle.failures += 1;
