@@ -102,7 +102,8 @@ impl Backlogs {
     pub(crate) fn done(&mut self, instance: u64, cast: Load) -> (Load, bool) {
         // Credit that is no longer held was returned in advance, and must not be returned twice.
         let returned = self.held.take(cast);
-        self.advanced.take(cast.with(returned, u64::saturating_sub));
+        let returned_before = cast.with(returned, u64::saturating_sub);
+        self.advanced.take(returned_before);
         let Entry::Occupied(mut entry) = self.actors.entry(instance) else { return (returned, false) };
         let backlog = entry.get_mut();
         backlog.load.take(cast);
@@ -136,7 +137,8 @@ impl Backlogs {
 
     /// Returns the credit of waiting casts that may be given back in advance.
     pub(crate) fn advance(&mut self) -> Load {
-        let returned = self.held.take(self.advanced_max.with(self.advanced, u64::saturating_sub));
+        let room = self.advanced_max.with(self.advanced, u64::saturating_sub);
+        let returned = self.held.take(room);
         self.advanced.add(returned);
         returned
     }

@@ -271,6 +271,7 @@ impl Goodbye {
 
 /// Returns the beginning of `text`, at most `length_max` bytes.
 pub(crate) fn clip(text: &str, length_max: usize) -> &str {
+    let end = length_max.min(text.len());
     // A character takes at most four bytes, so one of these four positions is a character boundary.
-    (0..4).find_map(|back| text.get(..length_max.min(text.len()).saturating_sub(back))).unwrap_or_default()
+    (0..4).find_map(|back| text.get(..end.saturating_sub(back))).unwrap_or_default()
 }

@@ -62,7 +62,8 @@ impl DeliveryRate {
         let time = between_reports.max(between_sends);
         if !time.is_zero() {
             let [_, current] = &mut self.highest;
-            *current = current.max(position.saturating_sub(before.position) as f64 / time.as_secs_f64());
+            let sample = position.saturating_sub(before.position) as f64 / time.as_secs_f64();
+            *current = current.max(sample);
         }
         Some(now.saturating_duration_since(sent))
     }

@@ -158,7 +158,7 @@ impl Flights {
     pub(crate) fn incomplete_replies(&mut self) -> impl Iterator<Item = (&mut Option<CallKey>, &mut Assembly)> {
         self.slots.iter_mut().filter_map(|flight| {
             let assembly = &mut flight.reply.as_mut()?.assembly;
-            flight.call.is_some().then_some((&mut flight.call, assembly))
+            if flight.call.is_some() { Some((&mut flight.call, assembly)) } else { None }
         })
     }
 

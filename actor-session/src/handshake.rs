@@ -440,10 +440,13 @@ impl Handshake {
     }
 
     fn check(&self, dialing: bool, peer: &PeerHello) -> Result<(), HandshakeError> {
-        let (expected, actual) = if dialing { (self.own.expected, peer.node) } else { (peer.expected, self.own.node) };
+        let expected = if dialing { self.own.expected } else { peer.expected };
+        let actual = if dialing { peer.node } else { self.own.node };
         // This comes before the check for a self-connection: a node that was restarted at an address may find itself
         // there.
-        if let Some(expected) = expected.filter(|expected| *expected != actual) {
+        if let Some(expected) = expected
+            && expected != actual
+        {
             return Err(HandshakeError::NodeReplaced { expected, actual });
         }
         if peer.node == self.own.node {
@@ -497,7 +500,8 @@ pub(crate) fn greeting_length(input: &[u8]) -> Option<usize> {
     let length = usize::from(reader.u16("length").ok()?);
     let checksum = u32::from_le_bytes(reader.array("checksum").ok()?);
     let body = reader.take(length, "body").ok()?;
-    (crate::checksum::hash(body) == checksum).then_some(PREFIX_LENGTH.saturating_add(length))
+    let is_intact = crate::checksum::hash(body) == checksum;
+    if is_intact { Some(PREFIX_LENGTH.saturating_add(length)) } else { None }
 }
 
 /// Takes the body of a handshake message once it is complete, and verifies its checksum.

@@ -407,7 +407,8 @@ impl Reject {
             11 => Self::NotItsName,
             12 => {
                 let name = reader.text(CLUSTER_NAME_LENGTH_MAX, "cluster")?;
-                Self::OtherCluster((!name.is_empty()).then(|| name.into()))
+                let cluster = if name.is_empty() { None } else { Some(name.into()) };
+                Self::OtherCluster(cluster)
             }
             _ => return Err(Malformed("reason")),
         })
@@ -563,7 +564,8 @@ pub(crate) fn write_token_question(tag: u64) -> Vec<u8> {
 
 /// Encodes the dialer's answer to that.
 pub(crate) fn write_token_answer(token: Option<SessionToken>) -> Vec<u8> {
-    enclose(&[vec![TOKEN_ANSWER], token.map(SessionToken::to_bytes).unwrap_or_default()].concat())
+    let token = token.map(SessionToken::to_bytes).unwrap_or_default();
+    enclose(&[vec![TOKEN_ANSWER], token].concat())
 }
 
 /// Encodes a rejection, ready to be sent.

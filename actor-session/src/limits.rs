@@ -299,8 +299,9 @@ impl Limits {
             }
         };
         most("message_length_max", self.message_length_max, 1, Self::MESSAGE_LENGTH_MOST)?;
-        let chunk = (Self::CHUNK_LENGTH_LEAST, Self::CHUNK_LENGTH_MOST);
-        most("chunk_length_max", self.chunk_length_max.into(), chunk.0.into(), chunk.1.into())?;
+        let chunk_least = u64::from(Self::CHUNK_LENGTH_LEAST);
+        let chunk_most = u64::from(Self::CHUNK_LENGTH_MOST);
+        most("chunk_length_max", self.chunk_length_max.into(), chunk_least, chunk_most)?;
         most("calls_in_flight_max", self.calls_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
         most("casts_in_flight_max", self.casts_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
         most("methods_max", self.methods_max.into(), 1, Self::SLOTS_MOST.into())?;

@@ -38,7 +38,7 @@ pub(crate) struct Output {
 
 impl Output {
     pub(crate) fn attach(&mut self, checksum: bool) {
-        self.checksum = checksum.then(Hasher::new);
+        self.checksum = if checksum { Some(Hasher::new()) } else { None };
         // Epoch 0 means before the first frame.
         self.epoch = 1;
     }

@@ -15,7 +15,8 @@ pub(crate) struct Pacer {
 impl Pacer {
     /// Counts a chunk that takes `time` at the intended rate. Pauses if the sender is then more than `lead` ahead.
     pub(crate) fn send(&mut self, now: Instant, time: Duration, lead: Duration) {
-        let done = later(self.done.map_or(now, |done| done.max(now)), time);
+        let start = self.done.map_or(now, |done| done.max(now));
+        let done = later(start, time);
         self.done = Some(done);
         // The pause lasts until half of the lead is left, so that the timer is rare, and may be late.
         self.paused_until = if done > later(now, lead) { done.checked_sub(lead.div_f64(2.0)) } else { None };

@@ -73,7 +73,8 @@ impl Unconfirmed {
         while self.confirmed < position
             && let Some(run) = self.runs.front_mut()
         {
-            let count = run.count.min(u32::try_from(position.saturating_sub(self.confirmed)).unwrap_or(u32::MAX));
+            let missing = u32::try_from(position.saturating_sub(self.confirmed)).unwrap_or(u32::MAX);
+            let count = run.count.min(missing);
             self.confirmed = self.confirmed.saturating_add(count.into());
             run.count = run.count.saturating_sub(count);
             if run.count == 0 {

@@ -318,7 +318,8 @@ impl WindowOut {
 
     fn end_round(&mut self, now: Instant, round: &WindowRound) {
         if round.was_full && self.is_long() {
-            self.congestion.end_round(self.rate.per_second(), self.length <= self.bounds.least);
+            let is_least = self.length <= self.bounds.least;
+            self.congestion.end_round(self.rate.per_second(), is_least);
         }
         // A lower rate says nothing about the path if the sender had little to send, or if nothing has queued.
         if round.was_full && (self.congestion.is_queued() || !self.is_long()) {

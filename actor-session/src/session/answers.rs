@@ -20,8 +20,14 @@ impl Session {
     /// peer has not taken earlier replies and there is no room left to store this one.
     pub fn reply(&mut self, key: InboundKey, reply: Reply) -> bool {
         match reply {
-            Reply::Value(mut body) => self.reply_with(key, false, &mut body),
-            Reply::Thrown(mut body) => self.reply_with(key, true, &mut body),
+            Reply::Value(mut body) => {
+                let thrown = false;
+                self.reply_with(key, thrown, &mut body)
+            }
+            Reply::Thrown(mut body) => {
+                let thrown = true;
+                self.reply_with(key, thrown, &mut body)
+            }
             Reply::System(error) => {
                 let Some(instance) = self.end_call(key) else { return false };
                 self.answer_error(key.0, instance, &error);
@@ -128,7 +134,8 @@ impl Session {
             }
             if let Some(answer) = self.answers.pop_front() {
                 self.answers_bytes = self.answers_bytes.saturating_sub(length);
-                self.passing_answers.begin(answer.what.is_cut(length, self.agreed.chunk_length_max));
+                let is_large = answer.what.is_cut(length, self.agreed.chunk_length_max);
+                self.passing_answers.begin(is_large);
                 self.begin_answer(answer);
             }
         }

@@ -44,11 +44,8 @@ impl Session {
             self.refuse(id, &SystemError::MessageTooLarge { length, limit });
             return self.drop_chunk(id, request.payload);
         }
-        let cost = charge(
-            &mut self.requests_in,
-            length.saturating_add(request.chain.len() as u64),
-            "bytes of calls and casts",
-        )?;
+        let length_with_chain = length.saturating_add(request.chain.len() as u64);
+        let cost = charge(&mut self.requests_in, length_with_chain, "bytes of calls and casts")?;
         slot.instance = request.instance;
         slot.cost = cost;
         let remaining = Duration::from_millis(request.remaining_ms).min(self.limits.call_deadline_max);
@@ -84,11 +81,8 @@ impl Session {
         self.check_length(length)?;
         self.note_part(request.total, request.payload);
         charge(&mut self.casts_in, 1, "casts")?;
-        let cost = charge(
-            &mut self.requests_in,
-            length.saturating_add(request.chain.len() as u64),
-            "bytes of calls and casts",
-        )?;
+        let length_with_chain = length.saturating_add(request.chain.len() as u64);
+        let cost = charge(&mut self.requests_in, length_with_chain, "bytes of calls and casts")?;
         // For a cast, 0 stands for no deadline.
         let remaining = match request.remaining_ms {
             0 => FOR_EVER,
@@ -374,7 +368,9 @@ impl Session {
     }
 
     pub(super) fn note_expiry(&mut self, expiry: Instant) {
-        self.timeout_moved |= keep_earlier(&mut self.expiry_next, expiry);
+        if keep_earlier(&mut self.expiry_next, expiry) {
+            self.timeout_moved = true;
+        }
     }
 
     /// Notes that the first part of a chunked message has arrived.

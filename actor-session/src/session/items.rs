@@ -77,11 +77,8 @@ impl Session {
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
             self.streams.queued = self.streams.queued.saturating_add(items.body.len() as u64);
-            self.queue(
-                LaneKey::Items(stream),
-                What::Items { stream, count, needs_credit },
-                std::mem::take(&mut items.body),
-            );
+            let body = std::mem::take(&mut items.body);
+            self.queue(LaneKey::Items(stream), What::Items { stream, count, needs_credit }, body);
         }
         if let Some(end) = items.end.take() {
             self.end_items(stream, end);

@@ -280,7 +280,8 @@ impl Session {
         self.window_out = WindowOut::new(limits.chunk_length_max, limits.inbound_bytes_max.saturating_add(reserve));
         self.window_in = WindowIn::new(limits.chunk_length_max);
         self.limits.pace_pings(agreed.peer().pings_per_second_max);
-        let probes = Probes::new(now, agreed.features() & feature::PROBES == 0);
+        let are_probes_counted = agreed.features() & feature::PROBES == 0;
+        let probes = Probes::new(now, are_probes_counted);
         self.keepalive = Some(Keepalive::new(now, probes));
         self.hearsay = Some(Rate::new(now));
         self.flights = Flights::new(limits.calls_in_flight_max);

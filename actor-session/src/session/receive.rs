@@ -316,7 +316,8 @@ impl Session {
     /// Passes on an introduction or a system message. Beyond their common rate limit, it counts as the anomaly `odd`.
     fn receive_hearsay(&mut self, now: Instant, event: Event, odd: &'static str) -> Result<(), CloseReason> {
         let is_allowed = self.hearsay.as_mut().is_none_or(|rate| rate.allows(now, self.limits.hearsay_per_second_max));
-        self.judge(if is_allowed { Verdict::Tell } else { Verdict::Anomaly }, event, odd)
+        let verdict = if is_allowed { Verdict::Tell } else { Verdict::Anomaly };
+        self.judge(verdict, event, odd)
     }
 
     /// Acts on the verdict about a frame: queues `event`, ignores it, counts the anomaly `odd`, or fails.

@@ -73,7 +73,8 @@ impl Session {
                 } else if let Some(place) = self.paused.push(pending.behind, key, whole_length) {
                     pending.place = Some(place);
                 } else if self.take_room(key) {
-                    self.passing_requests.begin(length > u64::from(self.agreed.chunk_length_max));
+                    let is_large = length > u64::from(self.agreed.chunk_length_max);
+                    self.passing_requests.begin(is_large);
                     self.begin(now, key);
                 } else {
                     return false;
@@ -250,7 +251,8 @@ impl Session {
 impl Pending {
     /// Returns `true` for a call whose actor has used up its share of the calls in flight.
     fn is_over_share(&self, flights: &Flights, paused: &PausedActors) -> bool {
-        !self.is_cast && flights.is_over_share(self.instance, !paused.is_empty())
+        let is_strict = !paused.is_empty();
+        !self.is_cast && flights.is_over_share(self.instance, is_strict)
     }
 
     pub(super) fn request(&self, now: Instant, method: u32, total: Option<u64>) -> Request<'_> {

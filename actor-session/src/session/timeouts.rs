@@ -205,7 +205,10 @@ impl Session {
 
     /// Refuses calls of the peer whose chunks have not all arrived by the deadline.
     fn refuse_overdue(&mut self, now: Instant) {
-        let calls = self.inbound.incomplete().map(|(id, call)| (id, call.head.0.remaining, call.head.1));
+        let calls = self.inbound.incomplete().map(|(id, partial)| {
+            let (call, expires) = &partial.head;
+            (id, call.remaining, *expires)
+        });
         let (overdue, others): (Vec<_>, Vec<_>) = calls.partition(|(.., expires)| *expires <= now);
         self.expiry_next = others.iter().map(|(.., expires)| *expires).min();
         for (id, after, _) in overdue {

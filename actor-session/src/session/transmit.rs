@@ -292,7 +292,8 @@ impl Session {
                 break;
             }
             has_sent_chunk |= is_chunk;
-            let pieces = message.take(if is_large { self.agreed.chunk_length_max as usize } else { usize::MAX });
+            let length_max = if is_large { self.agreed.chunk_length_max as usize } else { usize::MAX };
+            let pieces = message.take(length_max);
             let is_done = message.payload.is_empty();
             if is_chunk && bulk.is_none() {
                 self.window_out.send(now, pieces.iter().map(Bytes::len).sum());
