@@ -56,6 +56,7 @@ pub(crate) struct Assembly {
     counted: Counted,
     received: u64,
     total: u64,
+    /// The length of each chunk but the last.
     chunk: u64,
     /// When the latest chunk arrived.
     latest: Instant,
@@ -73,7 +74,7 @@ impl Assembly {
     ) -> Result<Self, CloseReason> {
         let chunk = u64::from(chunk);
         if total <= chunk {
-            // The message fits into one frame.
+            // A message that fits into one frame must not be sent in chunks.
             return Err(CloseReason::ChunkLength { length: total, expected: chunk });
         }
         let counted = buffered.count(0);

@@ -44,11 +44,13 @@ impl Load {
         taken
     }
 
+    /// Returns `true` if either the casts or the bytes are at the limit.
     fn reaches(self, limit: Self) -> bool {
         self.casts >= limit.casts || self.bytes >= limit.bytes
     }
 }
 
+/// The load of each actor that has unprocessed casts, and the credit of those casts.
 #[derive(Debug)]
 pub(crate) struct Backlogs {
     actors: HashMap<u64, Backlog, BuildHasherDefault<LaneHasher>>,

@@ -30,6 +30,7 @@ impl ByteStreams {
         }
     }
 
+    /// Returns a stream. A number that the connection does not have selects the main one.
     #[inline]
     pub(super) fn get_mut(&mut self, id: ByteStreamId) -> &mut ByteStream {
         id.and_then(|number| self.bulk.get_mut(number)).unwrap_or(&mut self.main)
@@ -59,6 +60,7 @@ pub(super) struct ByteStream {
     pub(super) methods_in: MethodsIn,
     /// Free slots for casts that are sent in chunks.
     pub(super) cast_slots: VecDeque<u16>,
+    /// Number of slots that were ever taken, which is also the next new one.
     cast_slots_used: u16,
     /// Incomplete casts of the peer, by slot.
     pub(super) partial_casts: Vec<Option<Box<Partial<InboundCall>>>>,

@@ -12,6 +12,7 @@ pub(crate) use self::small::{Hasher, hash};
 mod small {
     static TABLE: [u32; 256] = {
         let mut table = [0; 256];
+        // Eight steps for each entry, one for each bit of its byte.
         let mut step = 0;
         while step < 256 * 8 {
             let byte = step / 8;

@@ -10,6 +10,7 @@ pub(crate) const RESERVE: u64 = 16 * 1024 * 1024;
 /// Credit for sending.
 #[derive(Debug, Default)]
 pub(crate) struct CreditOut {
+    /// The credit at the start, without a reserve.
     window: u64,
     /// What the receiver may raise the credit to.
     most: u64,
@@ -101,6 +102,7 @@ impl CreditIn {
         Self { reserve, ..self }
     }
 
+    /// Returns the cost of a message of this length, by the rule that its sender uses.
     #[inline]
     pub(crate) fn cost(&self, length: u64) -> u64 {
         length.min(self.window)
@@ -125,6 +127,7 @@ impl CreditIn {
         self.consumed = self.consumed.saturating_add(cost);
     }
 
+    /// Returns `true` if enough was consumed to be worth a frame that returns its credit.
     #[inline]
     pub(crate) fn is_due(&self) -> bool {
         self.consumed >= self.threshold

@@ -8,6 +8,7 @@ use super::{close::clip, frame::ERROR_LENGTH_MAX};
 const TEXT_LENGTH_MAX: usize = 2048;
 /// Number of calls to keep in the chain of a deadlock, counted from the first.
 const CHAIN_LENGTH_MAX: usize = 8;
+/// Longest text of one call in that chain, in bytes.
 const LINK_LENGTH_MAX: usize = 512;
 
 /// Encodes an error. Its texts are clipped if it would be too long.
@@ -27,6 +28,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<SystemError> {
     }
 }
 
+/// Shortens the texts of an error, so that it fits into a frame. Its variant and its outcome stay.
 fn clipped(mut error: SystemError) -> SystemError {
     use SystemError as E;
     let short = |text: &mut Box<str>| *text = clip(text, TEXT_LENGTH_MAX).into();

@@ -13,6 +13,7 @@ use super::{
     wire::{Malformed, Reader},
 };
 
+/// The header of a message, in bytes: the magic (4), the length of the body (2) and its checksum (4).
 const PREFIX_LENGTH: usize = 10;
 
 /// The handshake of one connection (`docs/protocol.md`, section 3).
@@ -33,6 +34,7 @@ pub struct Handshake {
 enum HandshakeState {
     /// The dialer has sent this hello and waits for the answer.
     Dialing {
+        /// The body of the hello. Both proofs of the secret cover it.
         hello: Bytes,
         /// `true` if the acceptor has proved that it knows the shared secret.
         proved: bool,
@@ -84,6 +86,7 @@ impl Agreed {
         let limits = Announced::of(&own.limits).agree(peer.announced);
         // A handshake with a secret gets this far only if the peer has proved it.
         let shares_secret = own.secret.is_some();
+        // The ports match only if no proxy or tunnel is between the two sockets.
         let is_loopback = connection.loopback.is_some_and(|ports| peer.connection.loopback == Some(ports.mirrored()));
         Self { version, features: own.features & peer.features, limits, peer, shares_secret, is_loopback }
     }
@@ -257,6 +260,7 @@ impl Handshake {
         let HandshakeState::Deciding(peer) = std::mem::replace(&mut self.state, HandshakeState::Over) else {
             return Err(HandshakeError::OutOfOrder);
         };
+        // Only a dialer's hello names an expected node, or carries the nonce of a secret.
         let answer = HelloConfig { expected: None, secret: None, ..self.own.clone() };
         let version = peer.versions.newest_in_common(VERSIONS).ok_or(HandshakeError::OutOfOrder)?;
         let agreed = Agreed::new(&self.own, &self.connection, *peer, version);
@@ -308,6 +312,10 @@ impl Handshake {
         self.transmit.take()
     }
 
+    /// Takes one message, if it is complete, and passes it to the step that waits for it.
+    ///
+    /// Each step starts from `Over`. An acceptor's steps go back to `Listening` before they fail, because `reject` sends
+    /// nothing in `Over`.
     fn read(&mut self, input: &mut BytesMut) -> Result<Option<Progress>, HandshakeError> {
         let Some(body) = take_body(input)? else { return Ok(None) };
         let greeting = Greeting::read(&body).map_err(|Malformed(field)| HandshakeError::Malformed { field })?;
@@ -324,6 +332,7 @@ impl Handshake {
                 self.offer(peer, input)
             }
             HandshakeState::Answered if !matches!(greeting, Greeting::TokenQuestion(_)) => {
+                // A dialer answers the question only after any proof that it needs, so its hello is no longer used.
                 let proved = true;
                 self.answered(greeting, Bytes::new(), proved)
             }
@@ -375,7 +384,7 @@ impl Handshake {
         }
     }
 
-    /// Handles the hello that an acceptor has received.
+    /// Handles the hello that an acceptor has received. `rest` is the input behind it, which has to be empty.
     fn greeted(
         &mut self,
         greeting: Greeting,
@@ -439,6 +448,7 @@ impl Handshake {
         Ok(Some(Progress::Offered(offered)))
     }
 
+    /// Checks that the acceptor is the node that the dialer expects, and that the peer is another node of this cluster.
     fn check(&self, dialing: bool, peer: &PeerHello) -> Result<(), HandshakeError> {
         let expected = if dialing { self.own.expected } else { peer.expected };
         let actual = if dialing { peer.node } else { self.own.node };
@@ -480,6 +490,7 @@ impl Handshake {
         Err(error)
     }
 
+    /// Sends a rejection in any state. Unlike `reject`, this also works for a dialer, as a failed proof needs.
     fn refuse(&mut self, reject: &Reject) {
         self.transmit = Some(write_reject(reject).into());
     }

@@ -22,6 +22,7 @@ pub const NODE_NAME_LENGTH_MAX: usize = 255;
 /// Longest name of a cluster, in bytes.
 pub const CLUSTER_NAME_LENGTH_MAX: usize = 255;
 
+// The kinds of the handshake's messages: the first byte of a body.
 const HELLO: u8 = 1;
 const REJECT: u8 = 2;
 const CHALLENGE: u8 = 3;
@@ -220,6 +221,7 @@ impl Default for Announced {
 }
 
 impl Announced {
+    /// Returns those of a node's limits that it announces.
     pub(crate) fn of(limits: &Limits) -> Self {
         Self {
             message_length_max: limits.message_length_max,
@@ -252,6 +254,7 @@ impl Announced {
         }
     }
 
+    /// Reads the limits of a peer, and refuses those that are out of range or contradict each other.
     fn read(reader: &mut Reader<'_>) -> Result<Self, Malformed> {
         let announced = Self {
             message_length_max: reader.varint("message length")?,
@@ -436,6 +439,7 @@ pub(crate) enum Greeting {
 }
 
 impl Greeting {
+    /// Parses the body of a message, whose header and checksum the caller has checked.
     pub(crate) fn read(body: &[u8]) -> Result<Self, Malformed> {
         let reader = &mut Reader::new(body);
         let greeting = match reader.u8("kind")? {
@@ -455,6 +459,7 @@ impl Greeting {
     }
 }
 
+/// Reads a hello: its fixed fields, and then extensions until the body ends. Each known extension may occur once.
 fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
     let versions = VersionRange { least: reader.u16("version")?, most: reader.u16("version")? };
     if versions.least == 0 || versions.least > versions.most {
@@ -499,6 +504,7 @@ fn read_hello(reader: &mut Reader<'_>) -> Result<Greeting, Malformed> {
             EXTENSION_CLUSTER | EXTENSION_EXPECTED | EXTENSION_SESSIONS | EXTENSION_NONCE | EXTENSION_PINGS => {
                 return Err(Malformed("repeated extension"));
             }
+            // This also skips unknown tags, so that later releases can add extensions.
             _ => hello.connection.read(tag, &mut value)?,
         }
         value.end()?;
@@ -528,6 +534,7 @@ pub(crate) fn write_hello(config: &HelloConfig, connection: &ConnectionFacts) ->
     }
     if let Some(expected) = config.expected {
         body.put_varint(EXTENSION_EXPECTED);
+        // The length of the extension's value, which is a node id.
         body.put_varint(16);
         put_node(expected, &mut body);
     }
@@ -562,7 +569,7 @@ pub(crate) fn write_token_question(tag: u64) -> Vec<u8> {
     enclose(&[&[TOKEN_QUESTION][..], &tag.to_le_bytes()].concat())
 }
 
-/// Encodes the dialer's answer to that.
+/// Encodes the dialer's answer about an earlier session. It is empty if the dialer has no token to show.
 pub(crate) fn write_token_answer(token: Option<SessionToken>) -> Vec<u8> {
     let token = token.map(SessionToken::to_bytes).unwrap_or_default();
     enclose(&[vec![TOKEN_ANSWER], token].concat())

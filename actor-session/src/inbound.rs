@@ -34,7 +34,9 @@ pub(crate) struct InboundSlot {
     pub(crate) generation: u16,
     pub(crate) state: InboundState,
     pub(crate) cancelled: bool,
+    /// The actor that was called.
     pub(crate) instance: u64,
+    /// The peer's credit that the call holds until it is answered.
     pub(crate) cost: u64,
     /// The output's epoch when the answer was written.
     pub(crate) epoch: u64,

@@ -74,7 +74,7 @@ pub(crate) struct Streams {
     pub(crate) queued: u64,
     /// Tasks that wait until fewer bytes do.
     pub(crate) blocked: Vec<Waker>,
-    /// No stream stands still for too long before this.
+    /// When to check for idle streams next. None reaches its limit before this.
     pub(crate) check_at: Option<Instant>,
     /// The latest streams that were closed because no message had referred to them.
     pub(crate) expired: VecDeque<u64>,
@@ -91,14 +91,16 @@ pub(crate) struct OutgoingStream {
     pub(crate) bytes: CreditOut,
     /// Wakes the task that sends the items.
     pub(crate) waker: Option<Waker>,
-    /// When the stream last got on.
+    /// When items were last sent, or credit last arrived.
     pub(crate) latest: Instant,
+    /// `true` once the stream needs no empty first frame to announce it.
     pub(crate) is_announced: bool,
     /// `true` once the peer has said that the stream has a reader.
     pub(crate) is_read: bool,
     /// `true` once no more items follow. The end may still wait in its lane.
     pub(crate) has_ended: bool,
     pub(crate) is_end_sent: bool,
+    /// `true` once the peer's reader has closed the stream.
     pub(crate) is_closed: bool,
     /// `true` if the source has no end of its own, so that a shutdown does not wait for one.
     pub(crate) is_endless: bool,
@@ -113,14 +115,14 @@ pub(crate) struct IncomingStream {
     pub(crate) bytes: CreditIn,
     /// The items that the reader has not taken, and their cost.
     pub(crate) batches: VecDeque<(InboundItems, u64)>,
-    /// The credit of the items that the reader took last.
+    /// The number and the cost of the items that the reader took last. They count as consumed when it asks for more.
     pub(crate) taken: (u64, u64),
     /// Items that arrive in chunks, and their cost.
     pub(crate) partial: Option<Box<Partial<ItemsHead>>>,
     /// How the stream ends for its reader, after the items.
     pub(crate) end: Option<Result<(), SystemError>>,
     pub(crate) waker: Option<Waker>,
-    /// When the stream last got on.
+    /// When items or the end last arrived, or the reader last asked for items.
     pub(crate) latest: Instant,
     /// `true` once a frame of the stream has arrived. The message that refers to it may come first.
     pub(crate) is_announced: bool,

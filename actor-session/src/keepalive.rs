@@ -21,6 +21,7 @@ const STEADY_PINGS: u32 = 4;
 /// Pings a silent peer, and reports one that stays silent.
 #[derive(Debug)]
 pub(crate) struct Keepalive {
+    /// When bytes last arrived. If `pinged` is later, the peer has been silent since the latest ping.
     heard: Instant,
     pinged: Instant,
     /// Number of unanswered pings.
@@ -38,12 +39,12 @@ pub(crate) struct Keepalive {
     pub(crate) probes: Probes,
 }
 
-/// Whether pings are rare, because nothing depends on the connection. A silent peer is given up as soon as ever.
+/// Whether pings are rare, because nothing depends on the connection. `silence_max` still applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Rest {
     No,
     Yes,
-    /// The rest has ended while the peer was silent, and had no reason not to be.
+    /// The rest has just ended. The peer was not pinged during it, so the next timeout excuses most of that silence.
     Interrupted,
 }
 
@@ -112,6 +113,7 @@ impl Keepalive {
         self.rest != Rest::Yes && self.quiet_reads >= QUIET_READS
     }
 
+    /// Begins a rest. Its stagger comes from a hash of the peer's id, because a session has no randomness.
     pub(crate) fn rest(&mut self, peer: NodeId, limits: &Limits) {
         let [.., part] = (peer.to_bits() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes();
         // Less than half of an interval.
@@ -230,6 +232,7 @@ impl Keepalive {
         self.probes.due_at(self.heard, self.pinged, limits).map_or(next, |probe| probe.min(next))
     }
 
+    /// Returns when the next ping is due. The pause is longer during a rest, and grows once the peer has long been silent.
     fn ping_at(&self, limits: &Limits) -> Instant {
         let usual = limits.ping_interval;
         if self.rest == Rest::Yes && self.pinged <= self.heard {

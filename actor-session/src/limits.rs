@@ -239,6 +239,7 @@ impl Limits {
     pub fn effective(&self) -> Self {
         let mut limits = self.clone();
         let default = Self::default();
+        // Raises a limit to at least `$least`, unless the program has set it below its default.
         macro_rules! follow {
             ($field:ident, $least:expr) => {
                 if limits.$field >= default.$field {
@@ -263,6 +264,7 @@ impl Limits {
         let outage = default.silence_max.saturating_sub(default.ping_interval);
         let answer_time = if self.silence_max == default.silence_max { outage } else { Duration::from_secs(1) };
         follow!(silence_max, limits.ping_interval.saturating_add(answer_time));
+        // The pings of two seconds: twice the rate of `ping_interval`.
         let pings = Duration::from_secs(2).as_nanos().checked_div(limits.ping_interval.as_nanos()).unwrap_or(0);
         follow!(pings_per_second_max, u32::try_from(pings).unwrap_or(u32::MAX));
         // A peer that is frozen also stops reading, and stops in the middle of a message.
@@ -290,6 +292,7 @@ impl Limits {
         self.effective().check()
     }
 
+    /// Checks limits that have followed each other already: first ranges, then their order, then those that must not be zero.
     fn check(&self) -> Result<(), LimitsError> {
         let most = |limit, value: u64, least: u64, most: u64| {
             if (least..=most).contains(&value) {

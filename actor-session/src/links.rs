@@ -7,9 +7,12 @@ use actor_wire::NodeId;
 /// Number of introduced nodes that a session remembers. Beyond that, it forgets all of them and starts again.
 const INTRODUCED_MAX: usize = 4096;
 
-/// Watches in both directions.
+/// The watches in both directions, and the nodes that the peer was introduced to.
+///
+/// Two frames *cross* if each was sent before the other arrived. The counters allow for the odd frames that follow from that.
 #[derive(Debug, Default)]
 pub(crate) struct Links {
+    /// Nodes whose addresses the peer was sent.
     introduced: HashSet<NodeId>,
     /// Actors of the peer that this node watches.
     watching: BTreeSet<u64>,
@@ -83,6 +86,7 @@ impl Links {
         was_watched
     }
 
+    /// Judges the peer's watch of an actor of this node. A second one is an anomaly, unless a crossing explains it.
     pub(crate) fn receive_watch(&mut self, instance: u64, watches_max: usize) -> Verdict {
         if self.watched.contains(&instance) {
             return allowed(&mut self.crossed);
@@ -94,6 +98,7 @@ impl Links {
         Verdict::Tell
     }
 
+    /// Judges the end of the peer's watch. That of an unknown watch may have crossed the report of the actor's end.
     pub(crate) fn receive_unwatch(&mut self, instance: u64) -> Verdict {
         if self.watched.remove(&instance) {
             return Verdict::Tell;
@@ -105,6 +110,7 @@ impl Links {
         verdict
     }
 
+    /// Judges the report of an actor's end. That of an actor which is not watched may have crossed the end of the watch.
     pub(crate) fn receive_terminated(&mut self, instance: u64) -> Verdict {
         if self.watching.remove(&instance) { Verdict::Tell } else { allowed(&mut self.unwatched) }
     }

@@ -94,6 +94,7 @@ impl SpareBuffers {
         Self(Mutex::new(Spare { buffers: VecDeque::new(), bytes: 0, unused: 0, since: None, connections: 0 }))
     }
 
+    /// Counts a connection. Buffers are kept only while there is one.
     fn join(&self) {
         let mut spare = lock(&self.0);
         spare.connections = spare.connections.saturating_add(1);

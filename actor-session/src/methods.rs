@@ -64,10 +64,12 @@ impl RemoteMethod {
 #[derive(Debug, Default)]
 pub(crate) struct MethodsOut {
     indices: HashMap<u64, u32, BuildHasherDefault<AlreadyHashed>>,
+    /// The id of the method at each index.
     ids: Vec<u64>,
     /// The id and the index of the latest method. Most calls are of the same method as the one before.
     latest: Option<(u64, u32)>,
     capacity: usize,
+    /// The index that the next new method gets.
     next: usize,
 }
 
@@ -98,6 +100,7 @@ impl MethodsOut {
         if known.is_some() { Index::Defined(index) } else { Index::New(index) }
     }
 
+    /// Gives a method the next index, and forgets the method that had it.
     fn define(&mut self, id: u64) -> u32 {
         // While the table is not full, this is its end.
         let position = self.next;

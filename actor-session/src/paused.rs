@@ -104,6 +104,7 @@ impl PausedActors {
         })
     }
 
+    /// Removes the queue of an actor that is not paused and has no requests, so that its next ones go directly.
     fn remove_if_over(&mut self, instance: u64) {
         if self.queues.get(&instance).is_some_and(|queue| !queue.is_paused && queue.requests.is_empty()) {
             self.queues.remove(&instance);

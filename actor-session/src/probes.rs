@@ -39,6 +39,7 @@ impl Probes {
         Some(later(pinged.max(self.sent_at), limits.ping_interval.max(INTERVAL)))
     }
 
+    /// Counts a probe. The count starts again if the peer was `heard` since the previous one.
     pub(crate) fn note_sent(&mut self, now: Instant, heard: Instant) {
         self.sent = if self.sent_at > heard { self.sent.saturating_add(1) } else { 1 };
         self.sent_at = now;

@@ -17,7 +17,8 @@ const LOOK_PAUSE: Duration = Duration::from_millis(500);
 /// How many looks in a row have to find nothing but answers.
 const LOOKS_NEEDED: u32 = 2;
 
-/// Returns the reason for an invalid frame. `input` begins with that frame, or with an earlier one.
+/// Returns `PeerRestarted` in place of `reason` if a greeting explains the invalid frame. `input` begins with that frame,
+/// or with an earlier one.
 #[cold]
 pub(crate) fn explain(reason: CloseReason, input: &[u8]) -> CloseReason {
     let is_restart = match reason {

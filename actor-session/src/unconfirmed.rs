@@ -121,6 +121,7 @@ impl Unconfirmed {
         self.on_bulk.iter().map(|(to, ..)| self.named(*to))
     }
 
+    /// Returns the addressee of a cast, and remembers its method's name for a dead letter.
     fn addressee(&mut self, instance: u64, method: &MethodKey<'_>) -> Addressee {
         self.names.entry(method.id()).or_insert_with(|| method.name.into());
         Addressee { instance, method: method.id() }

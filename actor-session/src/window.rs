@@ -290,6 +290,7 @@ impl WindowOut {
         true
     }
 
+    /// Takes the measured `time` as the round trip, unless the peer's own chunks may have lengthened it.
     fn end_measurement(&mut self, now: Instant, time: Duration) {
         // The report may have waited behind the peer's chunks. If both sides took that for the path, each would lengthen
         // the other's queue without end. On a path that has really become longer, both windows shrink to the minimum.
@@ -316,6 +317,7 @@ impl WindowOut {
         self.in_patience = self.rate.carried_in(PATIENCE).min(self.bounds.least.saturating_mul(ALONE));
     }
 
+    /// Passes the end of a round on to the estimates of congestion and rate, and starts to drain if the round trip is old.
     fn end_round(&mut self, now: Instant, round: &WindowRound) {
         if round.was_full && self.is_long() {
             let is_least = self.length <= self.bounds.least;

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::wire::{Malformed, Put, Reader};
 
+// The kinds of frames: the first byte of a body.
 const CALL: u8 = 1;
 const CAST: u8 = 2;
 const REPLY: u8 = 3;
@@ -87,6 +88,7 @@ impl<'a> Frame<'a> {
         matches!(*kind, DEFINE_METHOD | SCHEMA | INTRODUCE | WATCH | UNWATCH | TERMINATED | SYSTEM | BEHIND)
     }
 
+    /// Reads the fields of a frame, or returns `None` for an unknown kind. Only the frequent kinds are inlined.
     #[inline(always)]
     fn fields(kind: u8, reader: &mut Reader<'a>) -> Result<Option<Self>, Malformed> {
         Ok(Some(match kind {
@@ -433,6 +435,7 @@ impl<'a> Request<'a> {
         Ok(Self { instance, method, remaining_ms, trace, chain, total, payload: reader.rest() })
     }
 
+    /// Writes the fields up to the length of the chain. The chain and the payload follow as the frame's tail.
     #[inline(always)]
     fn put(&self, slot: Option<u16>, out: &mut impl Put) {
         let chunked = if self.total.is_some() { FLAG_CHUNKED } else { 0 };
@@ -473,6 +476,7 @@ fn total_of(flags: u8, reader: &mut Reader<'_>) -> Result<Option<u64>, Malformed
     }
 }
 
+/// Writes the flags of a reply or of items, and the total length if more chunks follow.
 #[inline]
 fn put_total(flags: u8, total: Option<u64>, out: &mut impl Put) {
     match total {

@@ -173,6 +173,7 @@ impl Session {
         self.pump_answers();
     }
 
+    /// Answers with an error a call that the owner has seen. The error stays behind the actor's earlier replies.
     fn answer_error(&mut self, id: CallId, instance: u64, error: &SystemError) {
         let mut body = EncodeBuffer::new();
         body.put_slice(&errors::encode(error));

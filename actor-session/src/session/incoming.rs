@@ -22,6 +22,7 @@ use crate::{
 };
 
 impl Session {
+    /// Takes a call, or its first chunk. A whole one becomes an event, whose arguments are a slice of `batch`.
     #[inline(always)]
     pub(super) fn receive_call(
         &mut self,
@@ -68,6 +69,7 @@ impl Session {
         Ok(())
     }
 
+    /// Takes a cast, or its first chunk. A cast has no reply that could refuse it, so one that is too long ends the session.
     pub(super) fn receive_cast(
         &mut self,
         now: Instant,
@@ -109,6 +111,7 @@ impl Session {
         Ok(())
     }
 
+    /// Takes a result or a method's own error, or its first chunk. A whole one ends its call, and frees the slot.
     #[inline(always)]
     pub(super) fn receive_reply(
         &mut self,
@@ -161,6 +164,7 @@ impl Session {
         Ok(())
     }
 
+    /// Ends a call with the peer's system error. Unlike a result, that may arrive before the whole call was sent.
     pub(super) fn receive_error(&mut self, id: CallId, error: &[u8]) -> Result<(), CloseReason> {
         // 5 is the kind of an ERROR frame.
         let error = errors::decode(error).ok_or(FrameError::Malformed { kind: 5, field: "error" })?;
@@ -202,6 +206,7 @@ impl Session {
         }
     }
 
+    /// Handles the peer's cancellation of a call, according to how far the call has come.
     pub(super) fn receive_cancel(&mut self, id: CallId) -> Result<(), CloseReason> {
         let Some(slot) = self.inbound.latest(id) else { return self.anomaly("the cancellation of an unknown call") };
         let was_cancelled = std::mem::replace(&mut slot.cancelled, true);
@@ -367,6 +372,7 @@ impl Session {
         Some(later(waits_since, self.limits.message_stall_max))
     }
 
+    /// Makes sure that `handle_timeout` checks the peer's incomplete messages by this time.
     pub(super) fn note_expiry(&mut self, expiry: Instant) {
         if keep_earlier(&mut self.expiry_next, expiry) {
             self.timeout_moved = true;

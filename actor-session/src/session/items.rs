@@ -130,6 +130,7 @@ impl Session {
             let why = format!("stream {stream} was sent twice").into();
             return Err(SystemError::BadArguments { method: "a stream".into(), why });
         }
+        // Empty credit tells the peer that the stream has a reader.
         if self.closed.is_none() && receiving.is_open() {
             self.wire.main.output.frame(&Frame::ItemsCredit { stream, count: 0, bytes: 0 });
         }
@@ -216,6 +217,7 @@ impl Session {
         }
     }
 
+    /// Takes a batch of items, or its first chunk. Items that have no reader still cost credit, and are dropped.
     pub(super) fn receive_items(
         &mut self,
         now: Instant,
@@ -344,6 +346,7 @@ impl Session {
         Ok(())
     }
 
+    /// Handles the reader's close of a stream. The peer forgets a stream only at its end, so that is sent in any case.
     pub(super) fn receive_items_close(&mut self, stream: u64) -> Result<(), CloseReason> {
         let sending = self.streams.sending.get_mut(&stream).filter(|sending| !sending.is_closed);
         let Some(sending) = sending else { return self.anomaly("the close of an unknown stream") };
@@ -384,6 +387,7 @@ impl Session {
         let error = SystemError::Deadline { after: idle, outcome: Outcome::Unknown };
         let mut next = None::<Instant>;
         let mut stopped = Vec::new();
+        // Also collects the earliest of the times that are still to come, for the next check.
         let mut is_over = |at: Instant| {
             if at > now {
                 keep_earlier(&mut next, at);
@@ -484,6 +488,7 @@ impl Session {
         Ok(())
     }
 
+    /// Makes sure that `check_streams` runs by this time.
     fn check_streams_by(&mut self, at: Instant) {
         if keep_earlier(&mut self.streams.check_at, at) {
             self.timeout_moved = true;

@@ -55,6 +55,7 @@ impl Session {
         self.receipts >= number
     }
 
+    /// Asks for a receipt if one is needed and none is awaited. If the request may overtake a delivery, another is needed.
     fn request_receipt(&mut self) {
         if self.receipt_asked.is_none() && self.needs_receipt && self.is_attached() && self.failed.is_none() {
             self.needs_receipt = self.may_overtake_deliveries();

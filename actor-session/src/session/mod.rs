@@ -91,6 +91,7 @@ pub struct Session {
     framing: Framing,
     /// Set if the latest read of the first stream has completed no frame.
     incomplete_frame: Option<IncompleteFrame>,
+    /// `true` if no half of a batch is sent early: see `set_costly_writes`.
     has_costly_writes: bool,
     wire: ByteStreams,
     lanes: Lanes,
@@ -454,6 +455,7 @@ impl Session {
         self.closed.as_deref().map_or(Ok(()), |error| Err(error.clone()))
     }
 
+    /// Returns the furthest deadline that a call may have if it begins now.
     #[inline]
     fn latest_deadline(&self, now: Instant) -> Instant {
         later(now, self.limits.call_deadline_max)

@@ -75,6 +75,7 @@ impl Session {
             has_more = minor > MINOR_FRAMES_MAX;
             has_more
         };
+        // `whole` is the length of the frames to take now. `wrong` is the error of the frame behind them, which is reported last.
         let (whole, wrong) = match bulk {
             None => self.framing.whole_until(input, is_enough),
             Some(stream) => self.whole_of_bulk(stream, input, &mut is_enough),
@@ -113,6 +114,7 @@ impl Session {
     fn note_quiet(&mut self, batch: &[u8]) {
         // Both frames have nothing but their kind. Pings may cross, so a read may have two.
         let length = prefix_length(self.framing.checksum).saturating_add(1);
+        // A frame begins with the low byte of its length, which is 1 here, and ends with its kind.
         let is_keepalive =
             |frame: &[u8]| frame.first() == Some(&1) && frame.last().is_some_and(|kind| Frame::is_keepalive(*kind));
         let is_quiet = batch.len() <= length.saturating_mul(2) && batch.chunks(length).all(is_keepalive);
@@ -128,6 +130,7 @@ impl Session {
         }
     }
 
+    /// Handles a batch of whole frames. Calls and whole results are the frequent ones, and skip the general parser.
     fn receive_frames(&mut self, now: Instant, batch: &Bytes, bulk: Option<usize>) -> Result<(), CloseReason> {
         self.note_arrival(bulk, batch.len());
         let mut rest = &batch[..];
@@ -157,6 +160,7 @@ impl Session {
         Ok(())
     }
 
+    /// Parses any frame, and passes it to its handler.
     #[inline(never)]
     fn receive_frame(
         &mut self,
@@ -166,6 +170,7 @@ impl Session {
         batch: &Bytes,
         replies: &mut ReplyBytes<'_>,
     ) -> Result<(), CloseReason> {
+        // Unless both nodes have the feature, a PAUSE frame fails below as an unknown kind.
         if let Some(pause) = Pause::parse(body)
             && self.backlogs.is_some()
         {
@@ -222,8 +227,10 @@ impl Session {
                     "introductions too often for `hearsay_per_second_max`",
                 )
             }
+            // An empty system message is a probe. Beyond the rate of probes, it counts as any other system message.
             Frame::System([]) if self.keepalive.as_mut().is_some_and(|it| it.probes.receive(now)) => Ok(()),
             Frame::System(payload) if payload.len() > self.agreed.chunk_length_max as usize => {
+                // 19 is the kind of a SYSTEM frame.
                 Err(FrameError::Malformed { kind: 19, field: "length" }.into())
             }
             Frame::System(payload) => self.receive_hearsay(
@@ -275,6 +282,7 @@ impl Session {
         Ok(())
     }
 
+    /// Handles the peer's report that chunks have arrived, which opens the window. Fails if they were not sent.
     fn receive_arrival(&mut self, now: Instant, stream: u32, bytes: u64) -> Result<(), CloseReason> {
         if bytes == 0 {
             return self.anomaly("an empty report of arrival");
@@ -290,6 +298,7 @@ impl Session {
         if fits_window && fits_stream { Ok(()) } else { Err(CloseReason::CreditOverflow { of: "bytes of chunks" }) }
     }
 
+    /// Defines a method of the peer. More unused definitions than its tables hold are an anomaly.
     fn receive_method(&mut self, on: ByteStreamId, index: u32, method: MethodKey<'_>) -> Result<(), CloseReason> {
         if !self.wire.get_mut(on).methods_in.define(index, method) {
             return Err(CloseReason::UndefinedMethod { index });

@@ -165,6 +165,7 @@ impl Session {
         }
     }
 
+    /// Sends the definition of a method, and returns its `index`. The peer may ask for one schema in return.
     #[cold]
     fn define_method(&mut self, on: ByteStreamId, index: u32, method: &MethodKey<'_>) -> u32 {
         let &MethodKey { hash, name, signature, structure } = method;
@@ -255,6 +256,7 @@ impl Pending {
         !self.is_cast && flights.is_over_share(self.instance, is_strict)
     }
 
+    /// Returns the fields of this request's first frame. The payload is empty, because the caller appends it in pieces.
     pub(super) fn request(&self, now: Instant, method: u32, total: Option<u64>) -> Request<'_> {
         Request {
             instance: self.instance,

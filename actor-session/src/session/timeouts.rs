@@ -177,6 +177,7 @@ impl Session {
         }
     }
 
+    /// Fails a call with `Deadline`, and frees what it holds. It counts as not executed unless all of it was sent.
     fn end_overdue(&mut self, key: CallKey) {
         let Some(entry) = self.calls.get_mut(key) else { return };
         let after = entry.timeout;
