@@ -69,7 +69,9 @@ impl MemberLog {
                 }
                 self.log(&member.with_state(MemberState::Alive));
             }
-            ClusterEvent::Changed { member, .. } if member.is_alive() => drop(self.doubtful.remove(&member.id())),
+            ClusterEvent::Changed { member, .. } if member.is_alive() => {
+                self.doubtful.remove(&member.id());
+            }
             ClusterEvent::Changed { member, .. } => {
                 self.doubtful.entry(member.id()).or_insert_with(|| (member, now() + UNREACHABLE_TIME));
             }
@@ -77,7 +79,9 @@ impl MemberLog {
                 self.doubtful.remove(&member.id());
                 self.log(&member);
             }
-            ClusterEvent::Departed(member) => drop(self.doubtful.insert(member.id(), (member, now() + LATE_NEWS_TIME))),
+            ClusterEvent::Departed(member) => {
+                self.doubtful.insert(member.id(), (member, now() + LATE_NEWS_TIME));
+            }
         }
     }
 

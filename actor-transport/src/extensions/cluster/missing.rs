@@ -32,7 +32,8 @@ impl Missing {
         }
         // The news that a member has left may come after the news that it is gone.
         self.dead.retain(|(member, _)| new.get(member.id()).is_none() && is_dead(member.id()));
-        self.dead.drain(..self.dead.len().saturating_sub(DEAD_MAX));
+        let excess = self.dead.len().saturating_sub(DEAD_MAX);
+        self.dead.drain(..excess);
         self.succeeded.retain(|id| new.get(*id).is_some_and(|member| !member.is_alive()));
 
         for joined in new.members().iter().filter(|member| old.get(member.id()).is_none()) {
@@ -40,7 +41,9 @@ impl Missing {
                 self.dead.remove(position);
             } else {
                 let failing = new.members().iter().find(|member| !member.is_alive() && succeeds(joined, member));
-                self.succeeded.extend(failing.map(Member::id));
+                if let Some(failing) = failing {
+                    self.succeeded.push(failing.id());
+                }
             }
         }
     }

@@ -115,7 +115,10 @@ impl MembershipQueue {
     pub(crate) async fn next(&self) -> Option<News> {
         let take = || {
             let mut state = lock(&self.state);
-            if state.stage == QueueStage::Closed { Some(None) } else { state.next().map(Some) }
+            if state.stage == QueueStage::Closed {
+                return Some(None);
+            }
+            state.next().map(Some)
         };
         wait_for(&self.arrived, take).await
     }
@@ -130,7 +133,8 @@ impl MembershipQueue {
             }
         }
         self.arrived.notify_one();
-        wait_for(&self.left, || (!is_read(&lock(&self.state))).then_some(())).await;
+        let has_left = || if is_read(&lock(&self.state)) { None } else { Some(()) };
+        wait_for(&self.left, has_left).await;
     }
 
     pub(crate) fn left(&self) {

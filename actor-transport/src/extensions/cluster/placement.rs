@@ -92,7 +92,10 @@ impl Clone for RandomMember {
 impl Placement for RandomMember {
     fn choose(&self, candidates: &[Member]) -> Option<NodeId> {
         let step = self.0.fetch_add(SPLIT_MIX_STEP, Ordering::Relaxed);
-        let position = mix_bits(step) % u64::try_from(candidates.len()).ok().filter(|count| *count > 0)?;
+        if candidates.is_empty() {
+            return None;
+        }
+        let position = mix_bits(step) % candidates.len() as u64;
         candidates.get(position as usize).map(Member::id)
     }
 }

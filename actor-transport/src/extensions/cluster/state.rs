@@ -45,16 +45,13 @@ impl ClusterState {
             problems.push(Problem::new(ProblemKind::MemberUnreachable, blocks_readiness, message));
         }
         for member in self.board.dead() {
-            problems.push(Problem::new(
-                ProblemKind::MemberDead,
-                blocks_readiness,
-                format!("member {} is dead", member.title()),
-            ));
+            let message = format!("member {} is dead", member.title());
+            problems.push(Problem::new(ProblemKind::MemberDead, blocks_readiness, message));
         }
         if let Some(source) = self.board.problems.get() {
-            problems.extend(
-                source().into_iter().map(|message| Problem::new(ProblemKind::Other, blocks_readiness, message)),
-            );
+            for message in source() {
+                problems.push(Problem::new(ProblemKind::Other, blocks_readiness, message));
+            }
         }
         problems
     }

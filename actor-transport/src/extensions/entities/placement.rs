@@ -89,7 +89,9 @@ pub(crate) fn owner_of(inner: &Inner, id: &EntityId) -> Option<NodeId> {
     let left = board(inner).left_view();
     let counts = |member: &&Member| left.is_none() || inner.peers.attached(member.id()).is_some();
     let members = || left.unwrap_or(&current).members().iter().filter(counts);
-    let Some(first) = owner_among(members(), id) else { return left.and_then(|_| owner(&current, id)) };
+    let Some(first) = owner_among(members(), id) else {
+        return if left.is_some() { owner(&current, id) } else { None };
+    };
     let lacks_store = |node| Entities::of(inner).moves.lacks_store(node, id.kind());
     if !lacks_store(first) {
         return Some(first);

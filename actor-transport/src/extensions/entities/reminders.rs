@@ -59,9 +59,10 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
         if features & REMINDERS == 0 {
             return None;
         }
-        Some(Box::pin(async move {
+        let request: BoxFuture<'static, ()> = Box::pin(async move {
             let _ = REMIND.ask_within(&link, &due, ANSWER_TIME_MAX).await;
-        }) as BoxFuture<'static, ()>)
+        });
+        Some(request)
     });
     requests.collect()
 }

@@ -280,12 +280,14 @@ impl Keys {
         let range = KeyRange { kind: host.kind().into(), prefix: self.prefix, after: self.after };
         let ids = host.keys(range, limit).await?;
         let mut length = 0;
-        let has_room = |id: &&EntityId| {
-            let has_room = length < PAGE_LENGTH_MAX;
+        let mut keys = Vec::<String>::new();
+        for id in &ids {
+            if length >= PAGE_LENGTH_MAX {
+                break;
+            }
             length += id.key().len();
-            has_room
-        };
-        let keys: Vec<String> = ids.iter().take_while(has_room).map(|id| id.key().into()).collect();
+            keys.push(id.key().into());
+        }
         Ok(KeyPage { has_more: ids.len() >= limit || keys.len() < ids.len(), keys })
     }
 }

@@ -55,7 +55,8 @@ impl Route for Entities {
         };
         // Only an `exactly_once` call has a limit on its wait. It uses calendar time, because the machine may sleep
         // meanwhile.
-        let begun = request.header.rare.as_ref().and_then(|rare| rare.once).map(|_| calendar_time());
+        let is_once = request.header.rare.as_ref().is_some_and(|rare| rare.once.is_some());
+        let begun = if is_once { Some(calendar_time()) } else { None };
         let id = whereabouts.id.clone();
         Box::pin(forward_request(inner.clone(), whereabouts, request, move |node, request| {
             let replying = if begun.is_some_and(|begun| calendar_distance(begun, calendar_time()) > ATTEMPT_WAIT_MAX) {

@@ -146,8 +146,9 @@ pub(crate) fn table_name(id: &EntityId) -> String {
 fn in_name_table(node: NodeId) -> Option<EntityId> {
     let name = NameTable::find(node)?;
     let (kind, key) = name.split_once('\0')?;
+    let id = EntityId::new(kind, key);
     // A peer cannot give an entity the id of another one.
-    Some(EntityId::new(kind, key)).filter(|id| id.actor_id().node() == node)
+    if id.actor_id().node() == node { Some(id) } else { None }
 }
 
 /// The entities that a peer has introduced most recently. Keeps them known until their references have been read.

@@ -34,19 +34,13 @@ pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
             problems.push(Problem::new(ProblemKind::StoreDown, BLOCKS_READINESS, message));
         }
         if let Some(damage) = report.damage {
-            problems.push(Problem::new(
-                ProblemKind::StoreDamaged,
-                STAYS_READY,
-                format!("the store of {kind}: {damage}"),
-            ));
+            let message = format!("the store of {kind}: {damage}");
+            problems.push(Problem::new(ProblemKind::StoreDamaged, STAYS_READY, message));
         }
         if let [first, others @ ..] = &*report.failing_posts {
             let more = if others.is_empty() { String::new() } else { format!(" (and at least {} more)", others.len()) };
-            problems.push(Problem::new(
-                ProblemKind::FailingPost,
-                STAYS_READY,
-                format!("{}{more}", describe_post(first)),
-            ));
+            let message = format!("{}{more}", describe_post(first));
+            problems.push(Problem::new(ProblemKind::FailingPost, STAYS_READY, message));
         }
         if let Some((count, id, name)) = report.unhandled_reminders {
             let message = format!(

@@ -41,10 +41,11 @@ impl Node {
     /// # Errors
     /// Returns the reason in a few words, without names, addresses and keys.
     pub fn readiness(&self) -> Result<(), &'static str> {
-        self.health()
-            .iter()
-            .find(|problem| problem.blocks_readiness)
-            .map_or(Ok(()), |problem| Err(problem.kind.summary()))
+        let problems = self.health();
+        match problems.iter().find(|problem| problem.blocks_readiness) {
+            Some(problem) => Err(problem.kind.summary()),
+            None => Ok(()),
+        }
     }
 }
 

@@ -66,10 +66,11 @@ async fn publish(inner: Arc<Inner>, period: Duration) {
     let mut published = HashMap::<_, [u64; LATENCY_BUCKETS]>::new();
     loop {
         for totals in inner.statistics.methods() {
-            counter!(names(totals.side).1, labels(totals.method, None)).absolute(totals.failures);
+            let (_, name) = names(totals.side);
+            counter!(name, labels(totals.method, None)).absolute(totals.failures);
         }
         for totals in inner.statistics.durations() {
-            let name = names(totals.side).0;
+            let (name, _) = names(totals.side);
             let labels = labels(totals.method, totals.error_type);
             let before = published.entry((name, totals.method.name().to_owned(), totals.error_type)).or_default();
             record(&histogram!(name, labels), &totals.latencies, before);

@@ -44,7 +44,8 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
     let open = Packet::Open { to, route: vec![inner.id], tunnel: number };
     let Hops(route) = send_packet(&link, open, Bytes::new()).await?;
     let route = route.unwrap_or_default();
-    if route.len() > RELAYS_MAX + 2 || route.get(..2) != Some(&[inner.id, relay][..]) || route.last() != Some(&to) {
+    let leads_there = route.starts_with(&[inner.id, relay]) && route.last() == Some(&to);
+    if route.len() > RELAYS_MAX + 2 || !leads_there {
         return Err(RELAY.bad_arguments(&"the route does not lead there"));
     }
     tunnel::open(link, route, TunnelNumber { is_openers: true, number })

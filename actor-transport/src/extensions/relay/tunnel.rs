@@ -76,7 +76,10 @@ impl Receiver for TunnelReceiver {
                 reply.send(Ok(Hops(None)));
                 Poll::Ready(Ok(bytes.len()))
             }
-            None => Poll::Ready(self.end.failure.get().map_or(Ok(0), |why| Err(TransportError::Other(why.clone())))),
+            None => match self.end.failure.get() {
+                Some(why) => Poll::Ready(Err(TransportError::Other(why.clone()))),
+                None => Poll::Ready(Ok(0)),
+            },
         }
     }
 }

@@ -85,7 +85,12 @@ impl Route for Services {
 
     /// A reference that is being decoded has its description beside it.
     fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
-        Some(self.roles.get(id).or_else(|| Role::described(inner, id, &NameTable::find(id.node())?))?)
+        if let Some(role) = self.roles.get(id) {
+            return Some(role);
+        }
+        let description = NameTable::find(id.node())?;
+        let role = Role::described(inner, id, &description)?;
+        Some(role)
     }
 
     fn send(&self, inner: &Arc<Inner>, request: Request) -> Replying {

@@ -60,7 +60,12 @@ impl Role {
         }
         let role = Self::shared(inner, addresses, name, Some(expected));
         // References of different types share this role, so no single type can be expected.
-        lock(&role.expected).take_if(|known| known.name != expected.name);
+        {
+            let mut known = lock(&role.expected);
+            if known.is_some_and(|known| known.name != expected.name) {
+                *known = None;
+            }
+        }
         Ok(role)
     }
 
@@ -69,25 +74,29 @@ impl Role {
         let (addresses, name) = description.split_once("\0\0")?;
         let addresses: Vec<Address> =
             addresses.split('\0').take(ADDRESSES_MAX).map(|address| address.parse().ok()).collect::<Option<_>>()?;
-        Some(Self::shared(inner, addresses, name, None)).filter(|role| role.id == *id)
+        let role = Self::shared(inner, addresses, name, None);
+        if role.id == *id { Some(role) } else { None }
     }
 
     fn shared(inner: &Arc<Inner>, addresses: Vec<Address>, name: &str, expected: Option<ExpectedType>) -> Arc<Self> {
         let id = id_of(&describe(&addresses, name));
         let confirms_messages = false;
-        Services::of(inner).roles.get_or_add(id, || Self {
-            id,
-            inner: inner.clone(),
-            closure: addresses
-                .first()
-                .and_then(|address| inner.connector.closures.get(address))
-                .inspect(|closure| closure.add_service()),
-            is_at_aliases: inner.are_aliases(&addresses),
-            addresses,
-            name: name.into(),
-            expected: Mutex::new(expected),
-            holder: Mutex::default(),
-            forwarder: Forwarder::new(id, confirms_messages),
+        Services::of(inner).roles.get_or_add(id, || {
+            let closure = addresses.first().and_then(|address| inner.connector.closures.get(address));
+            if let Some(closure) = &closure {
+                closure.add_service();
+            }
+            Self {
+                id,
+                inner: inner.clone(),
+                closure,
+                is_at_aliases: inner.are_aliases(&addresses),
+                addresses,
+                name: name.into(),
+                expected: Mutex::new(expected),
+                holder: Mutex::default(),
+                forwarder: Forwarder::new(id, confirms_messages),
+            }
         })
     }
 

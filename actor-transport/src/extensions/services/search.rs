@@ -154,9 +154,8 @@ impl Role {
     /// Returns `true` while the former server shuts down. Its successor may start only after that.
     pub(super) fn awaits_successor(&self) -> bool {
         let holder = lock(&self.holder);
-        holder
-            .as_ref()
-            .is_some_and(|holder| holder.is_leaving && holder.link.as_ref().is_some_and(|link| !link.is_closed()))
+        let Some(holder) = &*holder else { return false };
+        holder.is_leaving && holder.link.as_ref().is_some_and(|link| !link.is_closed())
     }
 
     /// Dials a server again whose connection was lost. Earlier requests may still wait in its mailbox, so no other server

@@ -87,28 +87,25 @@ impl SpawnQuota {
         if taken >= limits.spawned_per_peer_max {
             let gone = self.accounts.get(account).and_then(|account| self.gone(account, is_connected));
 
-            let refused = || {
-                full(format!(
-                    "remote spawn limit reached ({taken} actors started by {account}; see \
-                     `Limits::spawned_per_peer_max`)"
-                ))
-            };
-            return gone.ok_or_else(refused).map(Some);
+            if gone.is_some() {
+                return Ok(gone);
+            }
+            return Err(full(format!(
+                "remote spawn limit reached ({taken} actors started by {account}; see `Limits::spawned_per_peer_max`)"
+            )));
         }
         if self.places < limits.spawned_max {
             return Ok(None);
         }
         // A peer never takes a place from one that has no more places than itself.
         let larger = self.accounts.values().filter(|account| account.places > taken);
-        let gone = larger
-            .filter_map(|account| Some((account.places, self.gone(account, is_connected)?)))
-            .max()
-            .map(|(_, gone)| gone);
-
-        gone.ok_or_else(|| {
-            full(format!("remote spawn limit reached ({} actors; see `Limits::spawned_max`)", self.places))
-        })
-        .map(Some)
+        let candidates = larger.filter_map(|account| Some((account.places, self.gone(account, is_connected)?)));
+        match candidates.max() {
+            Some((_, gone)) => Ok(Some(gone)),
+            None => {
+                Err(full(format!("remote spawn limit reached ({} actors; see `Limits::spawned_max`)", self.places)))
+            }
+        }
     }
 
     /// Returns the oldest actor of one of the account's nodes that is not connected.
@@ -131,7 +128,9 @@ impl SpawnQuota {
     pub(super) fn leave(&mut self, node: NodeId, instance: Option<u64>) {
         let Some(spawner) = self.spawners.get_mut(&node) else { return };
         // An actor that had to make way has left already.
-        if instance.is_some_and(|instance| spawner.actors.remove(&instance).is_none()) {
+        if let Some(instance) = instance
+            && spawner.actors.remove(&instance).is_none()
+        {
             return;
         }
         self.places -= 1;

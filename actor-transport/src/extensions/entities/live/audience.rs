@@ -59,7 +59,11 @@ impl Drop for Seat {
         let mut seats = lock(&self.audience.seats);
         let Some(count) = seats.users.get_mut(&self.user) else { return };
         *count -= 1;
-        if *count == 0 && seats.users.remove(&self.user).is_some() && seats.are_present {
+        if *count > 0 {
+            return;
+        }
+        seats.users.remove(&self.user);
+        if seats.are_present {
             self.audience.feed.count(&self.user, -1);
         }
     }

@@ -50,7 +50,7 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
         A: Callable<System = Node> + ?Sized + 'static,
     {
         Box::pin(async move {
-            let user = query.metadata().find_map(|(key, value)| (key == USER).then(|| Arc::from(value)));
+            let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| Arc::from(value));
             let visit = Visit::begin(&query.system().inner, *query.actor(), query.method())?;
             let time = query.timeout();
             let shifts = visit.feed.shifts.clone();

@@ -230,7 +230,8 @@ impl Evaluating {
     }
 
     fn publish(&self, value: LiveValue) {
-        if !matches!(&*self.values.borrow(), Some(Ok(known)) if known.bytes == value.bytes) {
+        let is_unchanged = matches!(&*self.values.borrow(), Some(Ok(known)) if known.bytes == value.bytes);
+        if !is_unchanged {
             self.values.send_replace(Some(Ok(Arc::new(value))));
         }
     }

@@ -95,7 +95,7 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
     if method.is_exclusive() || method.takes_stream() || method.result().contains("Streaming") {
         return refuse("a live method takes `&self`, and neither takes nor returns a stream");
     }
-    let user = query.metadata().find_map(|(key, value)| (key == USER).then(|| value.into()));
+    let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| value.into());
     if !LiveRequest::is_personal(method) {
         query.forget_caller();
     }

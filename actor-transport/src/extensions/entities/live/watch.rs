@@ -163,11 +163,17 @@ fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
     let name = || format!("a live method of {id}");
     let may_use = |method| link.may_use(method).map_err(|refusal| renamed(refusal, method, &name()));
     let mut known = methods.iter().take(METHODS_MAX).filter_map(|hash| entity.method(*hash));
-    // One permitted method is enough.
-    let allowed = match known.next() {
-        Some(first) => known.fold(may_use(first), |allowed, method| allowed.or_else(|_| may_use(method))),
-        None => may_use(&UNKNOWN_METHOD).and_then(|()| Err(SystemError::UnknownMethod { method: name().into() })),
+    let Some(first) = known.next() else {
+        may_use(&UNKNOWN_METHOD)?;
+        return Err(SystemError::UnknownMethod { method: name().into() });
     };
+    // One permitted method is enough.
+    let mut allowed = may_use(first);
+    for method in known {
+        if allowed.is_err() {
+            allowed = may_use(method);
+        }
+    }
     allowed?;
     let number = number(&link.inner, &id, &entity).instance();
     // The subscriber reads the entity by this number, and holds no reference. So a guest needs a pass, which the
