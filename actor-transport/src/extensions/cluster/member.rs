@@ -12,12 +12,12 @@ pub type Labels = BTreeMap<String, String>;
 /// A member of a cluster, as one node sees it. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Member {
-    about: Arc<About>,
+    about: Arc<MemberDetails>,
     state: MemberState,
 }
 
 #[derive(PartialEq, Eq)]
-struct About {
+struct MemberDetails {
     id: NodeId,
     name: String,
     addresses: Vec<Address>,
@@ -47,7 +47,7 @@ impl Member {
     /// Creates a member. For implementations of [`Membership`](crate::cluster::Membership).
     #[must_use]
     pub fn new(id: NodeId, name: String, addresses: Vec<Address>, labels: Labels, state: MemberState) -> Self {
-        Self { about: Arc::new(About { id, name, addresses, labels }), state }
+        Self { about: Arc::new(MemberDetails { id, name, addresses, labels }), state }
     }
 
     /// Returns this member in another state.

@@ -12,11 +12,11 @@ use super::member::{Member, MemberState};
 #[cfg_attr(not(doctest), doc = include_str!("../../examples/join.md"))]
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterView {
-    content: Arc<Content>,
+    content: Arc<ViewContent>,
 }
 
 #[derive(PartialEq, Eq)]
-struct Content {
+struct ViewContent {
     own: NodeId,
     /// Sorted by id.
     members: Vec<Member>,
@@ -30,12 +30,12 @@ impl ClusterView {
     pub(crate) fn new(own: NodeId, mut members: Vec<Member>, departed: Vec<Member>) -> Self {
         sort_by_key(&mut members, Member::id);
         members.dedup_by_key(|member| member.id());
-        Self { content: Arc::new(Content { own, members, departed, has_left: false }) }
+        Self { content: Arc::new(ViewContent { own, members, departed, has_left: false }) }
     }
 
     /// Creates the last view of a node that has left its cluster. It says nothing about the other members.
     pub(crate) fn of_leaver(own: Member, departed: Vec<Member>) -> Self {
-        Self { content: Arc::new(Content { own: own.id(), members: vec![own], departed, has_left: true }) }
+        Self { content: Arc::new(ViewContent { own: own.id(), members: vec![own], departed, has_left: true }) }
     }
 
     pub(crate) fn has_left(&self) -> bool {

@@ -115,11 +115,11 @@ pub(crate) struct HostRequest<A, R> {
     effect: Effect,
     /// Maximum length of the encoded request.
     length_max: usize,
-    run: Run<A, R>,
+    run: RunOnHost<A, R>,
 }
 
 /// Runs a request on the host, for the entity with this key.
-type Run<A, R> = for<'a> fn(&'a dyn AnyHost<Node>, &'a str, A) -> BoxFuture<'a, Result<R, SystemError>>;
+type RunOnHost<A, R> = for<'a> fn(&'a dyn AnyHost<Node>, &'a str, A) -> BoxFuture<'a, Result<R, SystemError>>;
 
 #[derive(PartialEq)]
 enum Effect {
@@ -143,7 +143,7 @@ where
     A: Clone + Serialize + DeserializeOwned + Send + Sync + 'static,
     R: Serialize + DeserializeOwned + Send + 'static,
 {
-    const fn new(permission: Permission, needs: Needs, effect: Effect, run: Run<A, R>) -> Self {
+    const fn new(permission: Permission, needs: Needs, effect: Effect, run: RunOnHost<A, R>) -> Self {
         Self { operation: Operation::new(permission, needs), effect, length_max: SHORT_LENGTH_MAX, run }
     }
 

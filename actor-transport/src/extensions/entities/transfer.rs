@@ -135,10 +135,10 @@ impl Part {
 
 /// The requests of a peer that are not whole yet, and the answers that it has not fetched yet.
 #[derive(Default)]
-struct Transfers(Mutex<HashMap<Key, Kept>>);
+struct Transfers(Mutex<HashMap<TransferKey, KeptBytes>>);
 
 /// The operation, the peer's number for the transfer, and the half of it.
-type Key = (&'static str, u64, Half);
+type TransferKey = (&'static str, u64, Half);
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Half {
@@ -147,14 +147,14 @@ enum Half {
 }
 
 /// The bytes, and a sender whose drop ends the task that would discard them after `PAUSE_MAX`.
-type Kept = (Vec<u8>, oneshot::Sender<()>);
+type KeptBytes = (Vec<u8>, oneshot::Sender<()>);
 
 impl Transfers {
-    fn take(&self, key: Key) -> Option<Vec<u8>> {
+    fn take(&self, key: TransferKey) -> Option<Vec<u8>> {
         lock(&self.0).remove(&key).map(|(bytes, _)| bytes)
     }
 
-    fn keep(self: Arc<Self>, link: &Link, key: Key, bytes: Vec<u8>) -> Result<(), SystemError> {
+    fn keep(self: Arc<Self>, link: &Link, key: TransferKey, bytes: Vec<u8>) -> Result<(), SystemError> {
         let (is_kept, is_taken) = oneshot::channel();
         {
             let mut all = lock(&self.0);

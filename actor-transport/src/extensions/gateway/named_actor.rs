@@ -26,13 +26,13 @@ use crate::node::{
 pub struct NamedActor {
     inner: Arc<Inner>,
     id: ActorId,
-    way: Way,
+    target: Target,
     /// Set by a gateway that reads results by their schema.
     wants_names: Option<bool>,
 }
 
 #[derive(Clone)]
-enum Way {
+enum Target {
     Local(AnyLocal<Node>),
     Reference(AnyRef<Node>),
 }
@@ -59,15 +59,15 @@ impl Node {
     #[must_use]
     pub fn referenced(&self, actor: &AnyRef<Self>) -> NamedActor {
         let id = *actor.id();
-        let way = Way::Reference(actor.clone());
-        NamedActor { inner: self.inner.clone(), wants_names: None, id, way }
+        let target = Target::Reference(actor.clone());
+        NamedActor { inner: self.inner.clone(), wants_names: None, id, target }
     }
 
     /// Returns an actor of this node. Calls of an entity do not follow it to another node.
     #[doc(hidden)]
     #[must_use]
     pub fn local_actor(&self, id: ActorId, actor: AnyLocal<Self>) -> NamedActor {
-        NamedActor { inner: self.inner.clone(), wants_names: None, id, way: Way::Local(actor) }
+        NamedActor { inner: self.inner.clone(), wants_names: None, id, target: Target::Local(actor) }
     }
 
     /// Returns the structure of a method's types in JSON.
@@ -99,9 +99,9 @@ impl NamedActor {
     /// Returns the actor's methods, and the types of their arguments and results.
     #[must_use]
     pub fn methods(&self) -> Vec<(&'static MethodInfo, MethodTypes)> {
-        match &self.way {
-            Way::Local(actor) => actor.methods(),
-            Way::Reference(actor) => actor.methods(),
+        match &self.target {
+            Target::Local(actor) => actor.methods(),
+            Target::Reference(actor) => actor.methods(),
         }
     }
 
@@ -135,7 +135,7 @@ impl NamedActor {
             handler.on_failure(SystemError::ShuttingDown);
             return encoded;
         }
-        if let Way::Reference(actor) = &self.way
+        if let Target::Reference(actor) = &self.target
             && let Some(forms) = json
             && takes_json(&self.inner, (&self.id, method), &arguments, &call)
         {
@@ -147,14 +147,14 @@ impl NamedActor {
             NodeDecoder::new(arguments.body, arguments.streams, self.inner.decode_context().with_json(json));
         decoder.set_written(written);
         let handler = NodeHandler::Encoded(handler);
-        encoded.running = match &self.way {
-            Way::Local(actor) => {
+        encoded.running = match &self.target {
+            Target::Local(actor) => {
                 // As for a local call, the caller's own task runs short methods.
                 call.inline = true;
                 call.trace = call.trace.map(|trace| trace.child(self.inner.mint_call()));
                 actor.execute(method, decoder, handler, call).map(RunningCall::Here)
             }
-            Way::Reference(actor) => Some(RunningCall::Elsewhere(actor.call(method, decoder, handler, call))),
+            Target::Reference(actor) => Some(RunningCall::Elsewhere(actor.call(method, decoder, handler, call))),
         };
         encoded
     }

@@ -137,7 +137,7 @@ fn describe(inner: &Inner, mut census: Census<'_>) -> NodeSnapshot {
 
 pub(crate) fn details(inner: &Inner, id: &ActorId) -> Result<ActorDetails, SystemError> {
     let actor = inner.local(id)?;
-    let clock = Clock::new();
+    let clock = SnapshotTime::new();
     let names = inner.kept.names();
     let state = actor.look(WAITING_MAX);
     let text = id.to_string();
@@ -181,7 +181,7 @@ fn types(inner: &Inner, running: &BTreeMap<&'static str, u64>) -> Vec<TypeSnapsh
     inner.actors.started().into_iter().map(describe).collect()
 }
 
-fn exits(inner: &Inner, clock: &Clock) -> Vec<ExitRecord> {
+fn exits(inner: &Inner, clock: &SnapshotTime) -> Vec<ExitRecord> {
     let mut exits = Vec::new();
     inner.statistics.exits(|exit| {
         exits.push(ExitRecord {
@@ -195,7 +195,7 @@ fn exits(inner: &Inner, clock: &Clock) -> Vec<ExitRecord> {
     exits
 }
 
-fn failures(inner: &Inner, clock: &Clock, is_wanted: impl Fn(&str) -> bool) -> Vec<FailureRecord> {
+fn failures(inner: &Inner, clock: &SnapshotTime, is_wanted: impl Fn(&str) -> bool) -> Vec<FailureRecord> {
     let mut failures = Vec::new();
     inner.statistics.failures(|failure| {
         let actor = failure.actor.to_string();
@@ -260,15 +260,15 @@ pub(crate) fn measure_round_trips(inner: &Inner) {
     }
 }
 
-/// Names by instance number.
-type Names = HashMap<u64, Vec<String>>;
+/// The registered names of actors, by instance number.
+type RegisteredNames = HashMap<u64, Vec<String>>;
 
 /// What was found so far among the node's actors.
 struct Census<'a> {
     node: NodeId,
     request: &'a SnapshotRequest,
-    names: Names,
-    clock: Clock,
+    names: RegisteredNames,
+    clock: SnapshotTime,
     /// By type, how many actors run.
     running: BTreeMap<&'static str, u64>,
     /// The type of the last actor, and how many there were of it in a row. Most actors have the type of the one before.
@@ -292,7 +292,7 @@ impl<'a> Census<'a> {
             node: inner.id,
             request,
             names: inner.kept.names(),
-            clock: Clock::new(),
+            clock: SnapshotTime::new(),
             running: BTreeMap::new(),
             latest: ("", 0),
             listed: Vec::new(),
@@ -377,8 +377,8 @@ fn summary(
     id: ActorId,
     actor: &AnyLocal<Node>,
     state: &ActorState<ActorId>,
-    names: &Names,
-    clock: &Clock,
+    names: &RegisteredNames,
+    clock: &SnapshotTime,
 ) -> ActorSummary {
     let running = state.running.iter().min_by_key(|call| call.since.unwrap_or(clock.now));
     ActorSummary {
@@ -395,12 +395,12 @@ fn summary(
 }
 
 /// The time of a snapshot, on both clocks.
-struct Clock {
+struct SnapshotTime {
     now: Instant,
     unix: f64,
 }
 
-impl Clock {
+impl SnapshotTime {
     fn new() -> Self {
         let unix = actor_wire::runtime::system_time().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
         Self { now: now(), unix }

@@ -65,8 +65,8 @@ pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Res
         },
         Packet::Data { route, tunnel } => {
             let position = route.iter().position(|node| *node == link.inner.id);
-            let before = position.and_then(|position| route.get(position.checked_sub(1)?));
-            if before != Some(&link.peer()) || route.len() > RELAYS_MAX + 2 {
+            let previous = position.and_then(|position| route.get(position.checked_sub(1)?));
+            if previous != Some(&link.peer()) || route.len() > RELAYS_MAX + 2 {
                 return reply.send(Err(RELAY.bad_arguments(&"the packet has left its route")));
             }
             let Some(&node) = position.and_then(|position| route.get(position + 1)) else {
@@ -87,9 +87,9 @@ struct PacketsInFlight;
 
 /// Sends a packet of a peer to the next node, and the answer back to the peer.
 fn pass_on(link: &Link, next: &Arc<Link>, packet: Packet, rest: Bytes, reply: Responder<Hops>) {
-    let place = link.state::<PacketsInFlight>();
+    let in_flight = link.state::<PacketsInFlight>();
     // The link's own clone is not a packet.
-    if Arc::strong_count(&place) - 1 > link.inner.limits.relayed_per_peer_max {
+    if Arc::strong_count(&in_flight) - 1 > link.inner.limits.relayed_per_peer_max {
         let what =
             format!("node {} relays too much through this node (see `Limits::relayed_per_peer_max`)", link.peer())
                 .into();
@@ -98,7 +98,7 @@ fn pass_on(link: &Link, next: &Arc<Link>, packet: Packet, rest: Bytes, reply: Re
     let answer = send_packet(next, packet, rest);
     link.inner.runtimes.serve(Box::pin(async move {
         let answer = answer.await;
-        drop(place);
+        drop(in_flight);
         reply.send(answer);
     }));
 }

@@ -47,9 +47,9 @@ impl Extension for Feeds {
 
 pub(super) struct Feed {
     wishes: Sender<Wishes>,
-    pub(super) state: Receiver<State>,
+    pub(super) state: Receiver<FeedState>,
     /// A copy of `state` that notifies only when followers have to act. Commits do not wake them.
-    pub(super) shifts: Receiver<State>,
+    pub(super) shifts: Receiver<FeedState>,
 }
 
 /// What the subscribers want the entity's node to know.
@@ -67,7 +67,7 @@ struct Wishes {
 }
 
 #[derive(Clone, Default)]
-pub(super) struct State {
+pub(super) struct FeedState {
     /// Rises when a watch ends. All reads of one session go to one node, so none sees an older state than one before.
     pub(super) session: u64,
     /// `None` while the entity is looked for, and until its node has done the first check.
@@ -94,8 +94,8 @@ impl Visit {
         let is_running = |feed: &Feed| feed.state.has_changed().is_ok();
         let feed = Feeds::of(inner).0.get_usable_or_add(entity, is_running, || {
             let wishes = Sender::default();
-            let (states, state) = channel(State::default());
-            let (shifted, shifts) = channel(State::default());
+            let (states, state) = channel(FeedState::default());
+            let (shifted, shifts) = channel(FeedState::default());
             task = Some(Watching { inner: inner.clone(), route, wishes: Sender::clone(&wishes), states, shifted });
             Feed { wishes, state, shifts }
         });
@@ -147,7 +147,7 @@ impl Wishes {
     }
 }
 
-impl State {
+impl FeedState {
     /// Returns `true` if the result of a method may depend on who is present.
     pub(super) fn is_reader(&self, method: &MethodInfo) -> bool {
         // The methods of a protocol and of its actor share only the end of their names.
@@ -180,8 +180,8 @@ struct Watching {
     inner: Arc<Inner>,
     route: Arc<Whereabouts>,
     wishes: Sender<Wishes>,
-    states: Sender<State>,
-    shifted: Sender<State>,
+    states: Sender<FeedState>,
+    shifted: Sender<FeedState>,
 }
 
 impl Watching {
@@ -200,7 +200,7 @@ impl Watching {
             // A stream that was open ends with many kinds of errors, and the next attempt shows whether they last.
             let error = if has_worked { None } else { error };
             let is_over = error.as_ref().is_some_and(|error| !is_transient(error));
-            self.publish(State { session, error, ..State::default() });
+            self.publish(FeedState { session, error, ..FeedState::default() });
             if is_over {
                 return;
             }
@@ -224,7 +224,7 @@ impl Watching {
                     if checked > 0 {
                         let place = Some(place.clone());
                         let readers = readers.map(Into::into);
-                        self.publish(State { session, place, progress, checked, readers, error: None });
+                        self.publish(FeedState { session, place, progress, checked, readers, error: None });
                     }
                 }
                 Either::Right((changed, _)) => {
@@ -240,9 +240,9 @@ impl Watching {
     }
 
     /// Stores the state in both channels. `shifted` notifies only if one of the fields in `outline` has changed.
-    fn publish(&self, state: State) {
+    fn publish(&self, state: FeedState) {
         let outline =
-            |state: &State| (state.session, state.place.is_some(), state.progress.doubts, state.progress.loads);
+            |state: &FeedState| (state.session, state.place.is_some(), state.progress.doubts, state.progress.loads);
         self.shifted.send_if_modified(|known| {
             let former = std::mem::replace(known, state.clone());
             outline(&former) != outline(&state)

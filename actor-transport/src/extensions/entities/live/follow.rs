@@ -16,7 +16,7 @@ use tokio::{
 
 use super::{
     audience::Audience,
-    feed::{State, Visit, is_transient},
+    feed::{FeedState, Visit, is_transient},
 };
 use crate::{
     Streaming,
@@ -59,8 +59,8 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
                     *argument = cursor.into();
                 }
             };
-            let opened_at = State::default();
-            let mut reader = Reader { query, set_cursor, visit, shifts, opened_at, accepted_at: 0, error: None };
+            let opened_at = FeedState::default();
+            let mut reader = LogReader { query, set_cursor, visit, shifts, opened_at, accepted_at: 0, error: None };
             let opening = async {
                 let entries = reader.open().await?;
                 let feed = &reader.visit.feed;
@@ -95,20 +95,20 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
 }
 
 /// One subscriber's position in a log, and the call that opens the stream again from there.
-struct Reader<M: Method<A>, A: Callable + ?Sized> {
+struct LogReader<M: Method<A>, A: Callable + ?Sized> {
     query: Query<M, A>,
     set_cursor: fn(&mut Query<M, A>, Cursor),
     visit: Visit,
-    shifts: Receiver<State>,
+    shifts: Receiver<FeedState>,
     /// What was known of the entity before the call that has returned the stream.
-    opened_at: State,
+    opened_at: FeedState,
     /// The number of commits before the latest call.
     accepted_at: u64,
     /// The latest transient error of a call, which is reported if the stream does not open in time.
     error: Option<SystemError>,
 }
 
-impl<T: Send + 'static, M, A> Reader<M, A>
+impl<T: Send + 'static, M, A> LogReader<M, A>
 where
     M: Method<A, Reply: Reply<Postcard, Value = Entries<T>>>,
     A: Callable<System = Node> + ?Sized + 'static,
@@ -142,10 +142,10 @@ where
         while accepted.is_empty() {
             let heeds_commits = true;
             match self.read(entries, heeds_commits).await {
-                Read::Line(Ok(line)) => accepted.push_back(Ok(line)),
-                Read::Line(error) => return Some(error),
-                Read::End => return None,
-                Read::Commit => {}
+                LogEvent::Line(Ok(line)) => accepted.push_back(Ok(line)),
+                LogEvent::Line(error) => return Some(error),
+                LogEvent::End => return None,
+                LogEvent::Commit => {}
             }
             while (1..LINES_TOGETHER).contains(&accepted.len())
                 && let Some(Some(line)) = entries.next().now_or_never()
@@ -171,19 +171,19 @@ where
 
     async fn next(&mut self, entries: &mut Entries<T>) -> Option<Line<T>> {
         let heeds_commits = false;
-        if let Read::Line(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
+        if let LogEvent::Line(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
     }
 
     /// Waits for the next line, and opens the stream again if it is stale or has failed transiently.
     /// With `heeds_commits`, a commit ends the wait, too.
-    async fn read(&mut self, entries: &mut Entries<T>, heeds_commits: bool) -> Read<T> {
+    async fn read(&mut self, entries: &mut Entries<T>, heeds_commits: bool) -> LogEvent<T> {
         loop {
             let session = self.opened_at.session;
             let progress = self.opened_at.progress;
             let accepted_at = self.accepted_at;
-            let is_stale = move |now: &State| now.session != session || now.progress.doubts != progress.doubts;
+            let is_stale = move |now: &FeedState| now.session != session || now.progress.doubts != progress.doubts;
             let mut changes = if heeds_commits { self.visit.feed.state.clone() } else { self.shifts.clone() };
-            let is_changed = |now: &State| is_stale(now) || (heeds_commits && now.progress.commits != accepted_at);
+            let is_changed = |now: &FeedState| is_stale(now) || (heeds_commits && now.progress.commits != accepted_at);
             let mut is_commit = false;
             let read = {
                 let changed = async { is_commit = changes.wait_for(is_changed).await.is_ok_and(|now| !is_stale(&now)) };
@@ -194,7 +194,7 @@ where
                 Some(Some(Err(error))) if error == UNLOADED => {
                     // `loads` is odd while the entity is loaded. `| 1` is the load that served this stream, `+ 2` the
                     // next.
-                    let is_loaded_again = |now: &State| now.progress.loads >= (progress.loads | 1) + 2;
+                    let is_loaded_again = |now: &FeedState| now.progress.loads >= (progress.loads | 1) + 2;
                     drop(self.shifts.wait_for(|now| is_stale(now) || is_loaded_again(now)).await);
                 }
                 Some(Some(Err(error))) if is_transient(&error) => sleep(Pauses::OF_CALLS.peek()).await,
@@ -202,15 +202,15 @@ where
                     if let Ok((cursor, _)) = &line {
                         (self.set_cursor)(&mut self.query, *cursor);
                     }
-                    return Read::Line(line);
+                    return LogEvent::Line(line);
                 }
-                Some(None) => return Read::End,
-                None if is_commit => return Read::Commit,
+                Some(None) => return LogEvent::End,
+                None if is_commit => return LogEvent::Commit,
                 None => {}
             }
             *entries = match self.reopen().await {
                 Ok(entries) => entries,
-                Err(error) => return Read::Line(Err(error)),
+                Err(error) => return LogEvent::Line(Err(error)),
             };
         }
     }
@@ -228,7 +228,7 @@ where
 
 type Line<T> = Result<(Cursor, T), SystemError>;
 
-enum Read<T> {
+enum LogEvent<T> {
     Line(Line<T>),
     End,
     /// The entity has changed, and there is no new line yet.

@@ -70,16 +70,16 @@ struct SharedQuery {
     /// Keeps the address in the key from being used again.
     _feed: Arc<Feed>,
     audience: Arc<Audience>,
-    latest: Receiver<Latest>,
+    latest: Receiver<LatestValue>,
     /// Apart from the value, so that a new subscriber wakes no others.
-    status: Receiver<Status>,
+    status: Receiver<QueryStatus>,
 }
 
 /// An error is the last thing that a query reports.
-type Latest = Option<Result<Arc<LiveValue>, SystemError>>;
+type LatestValue = Option<Result<Arc<LiveValue>, SystemError>>;
 
 #[derive(Default)]
-struct Status {
+struct QueryStatus {
     /// The value is as new as this check of the feed demands.
     checked: u64,
     /// Why the last evaluation has failed.
@@ -88,7 +88,7 @@ struct Status {
 
 /// The values of a live method after the first one.
 pub struct LiveSubscription {
-    latest: Receiver<Latest>,
+    latest: Receiver<LatestValue>,
     last: Arc<LiveValue>,
     _query: Arc<SharedQuery>,
     _seat: Option<Seat>,
@@ -115,7 +115,7 @@ impl Node {
             |query: &SharedQuery| query.latest.has_changed().is_ok() && !matches!(*query.latest.borrow(), Some(Err(_)));
         let query = Queries::of(&self.inner).0.get_usable_or_add(key, is_running, || {
             let (values, latest) = channel(None);
-            let (statuses, status) = channel(Status::default());
+            let (statuses, status) = channel(QueryStatus::default());
             let feed = visit.feed.clone();
             let are_present = false;
             let audience = Audience::new(visit.feed.clone(), are_present);
@@ -176,8 +176,8 @@ struct Evaluating {
     audience: Arc<Audience>,
     method: &'static MethodInfo,
     first_check: u64,
-    values: Sender<Latest>,
-    statuses: Sender<Status>,
+    values: Sender<LatestValue>,
+    statuses: Sender<QueryStatus>,
 }
 
 impl Evaluating {
@@ -223,7 +223,7 @@ impl Evaluating {
                 visits = state.progress.visits;
                 pauses = Pauses::OF_CALLS;
             }
-            self.statuses.send_replace(Status { checked: state.checked, error: None });
+            self.statuses.send_replace(QueryStatus { checked: state.checked, error: None });
             let _ = states.changed().await;
         }
         states.borrow().end()

@@ -118,7 +118,7 @@ fn encode<M: Method<A>, A: Callable<System = Node> + ?Sized>(
     };
     // The encoder overwrites this error, unless it panics.
     let encoded = Arc::new(Mutex::new(Err("a `Serialize` impl panicked".into())));
-    let _ = catch_panic(|| M::Reply::answer(result, Encoder(encoded.clone())));
+    let _ = catch_panic(|| M::Reply::answer(result, LiveEncoder(encoded.clone())));
     let encoded = std::mem::replace(&mut *lock(&encoded), Err(String::new()));
     encoded.map_err(|why| bad_result(M::INFO, format!("it could not be encoded: {why}")))
 }
@@ -139,9 +139,9 @@ fn bad_result(method: &MethodInfo, why: impl ToString) -> SystemError {
     SystemError::BadReply { method: method.name().into(), why: why.to_string().into() }
 }
 
-struct Encoder(Arc<Mutex<Result<LiveValue, String>>>);
+struct LiveEncoder(Arc<Mutex<Result<LiveValue, String>>>);
 
-impl Encoder {
+impl LiveEncoder {
     fn encode<T>(self, is_error: bool, value: &T)
     where
         Postcard: Codec<T>,
@@ -160,7 +160,7 @@ impl Encoder {
     }
 }
 
-impl ResultHandler for Encoder {
+impl ResultHandler for LiveEncoder {
     type Requirement = Postcard;
 
     fn on_return<T: 'static>(self, value: &T)
