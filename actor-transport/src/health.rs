@@ -92,6 +92,7 @@ impl ProblemKind {
         self.words().1
     }
 
+    /// Returns the name and the summary.
     fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::ShuttingDown => ("shutting_down", "the node is shutting down"),

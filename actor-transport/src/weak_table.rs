@@ -57,6 +57,7 @@ impl<K: Eq + Hash, V> WeakTable<K, V> {
         self.add(&mut lock(&self.values), key, value);
     }
 
+    /// Inserts a value. If the table would have to grow, the entries of dropped values are removed first.
     fn add(&self, values: &mut HashMap<K, Weak<V>>, key: K, value: &Arc<V>) {
         if values.len() == values.capacity() {
             values.retain(|_, value| value.strong_count() > 0);

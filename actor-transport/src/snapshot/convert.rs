@@ -30,6 +30,7 @@ impl From<DurationTotals> for DurationSnapshot {
     }
 }
 
+/// Returns the name of a method's actor type, with its module.
 fn actor_type(method: &MethodInfo) -> String {
     method.name().rsplit_once("::").map_or(method.name(), |(actor, _)| actor).into()
 }

@@ -80,6 +80,7 @@ impl Joining {
         Ok(Some(Joined { contacts, labels, discoveries, membership, shares_threads }))
     }
 
+    /// Checks that the labels together are short enough.
     pub(crate) fn check_labels(&self) -> Result<(), SystemError> {
         // The label with the format of entities is not counted, so that all labels of version 0.1.1 still fit.
         let counted = self.labels.iter().filter(|(key, value)| *key != "entities/" || value.len() > 3);
@@ -142,7 +143,7 @@ impl Extension for ClusterState {
     }
 
     fn system_message(&self, link: &Link, payload: &Bytes) {
-        // A peer that may not take part in the cluster is not notified.
+        // The message of a peer that may not take part in the cluster is dropped, without an answer.
         if GOSSIP.check(link).is_ok() {
             self.queue.message(link.peer(), payload.clone(), &link.inner.limits);
         }

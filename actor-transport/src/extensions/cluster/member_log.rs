@@ -15,11 +15,11 @@ use crate::{
 };
 
 const TARGET: &str = "distributed_actor::members";
-/// The longest pause between looks at what is due.
+/// The longest pause between two checks for lines that are due.
 const PERIOD: Duration = Duration::from_millis(500);
 /// The news that a member has left may come this long after the news that it is gone.
 const LATE_NEWS_TIME: Duration = Duration::from_millis(500);
-/// How long a member has to be unreachable for a warning. One that has died is declared dead before.
+/// How long a member has to be unreachable for a warning. A crashed member is declared dead sooner than that.
 const UNREACHABLE_TIME: Duration = Duration::from_secs(10);
 
 /// Logs that the node has started. Called before its membership starts, so that no member is missed.
@@ -40,6 +40,7 @@ pub(crate) fn start_log(inner: &Arc<Inner>, is_member: bool) {
     }
 }
 
+/// The task that logs the changes of a cluster.
 struct MemberLog {
     inner: Arc<Inner>,
     /// Members that seem to have died or cannot be reached, and when that is logged.
@@ -60,6 +61,7 @@ impl MemberLog {
         }
     }
 
+    /// Logs a join or an orderly leave at once. Bad news is delayed, because later news may correct it.
     fn note(&mut self, event: ClusterEvent) {
         match event {
             ClusterEvent::Snapshot(_) => {}
@@ -85,6 +87,7 @@ impl MemberLog {
         }
     }
 
+    /// Logs the delayed news whose time has come, and what keeps this node from joining.
     fn log_what_is_due(&mut self) {
         let now = now();
         let view = board(&self.inner).view();

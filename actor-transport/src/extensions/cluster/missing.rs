@@ -23,6 +23,7 @@ pub(super) struct Missing {
 }
 
 impl Missing {
+    /// Adds the members that have died between two views, and removes those that are back or have a successor.
     pub(super) fn update(&mut self, old: &ClusterView, new: &ClusterView, now: Instant) {
         let is_dead = |id| new.departure_of(id).is_none_or(|member| member.state() == MemberState::Dead);
         for gone in old.members().iter().filter(|member| new.get(member.id()).is_none()) {
@@ -48,6 +49,7 @@ impl Missing {
         }
     }
 
+    /// Returns the members that have died within `DEAD_TIME`.
     pub(super) fn dead(&self, now: Instant) -> Vec<Member> {
         let recent = self.dead.iter().filter(|(_, since)| now.saturating_duration_since(*since) < DEAD_TIME);
         recent.map(|(member, _)| member.clone()).collect()

@@ -49,6 +49,7 @@ pub(crate) struct MembershipQueue {
 struct QueueState {
     stage: QueueStage,
     messages: VecDeque<(NodeId, Bytes)>,
+    /// The number of `messages` from each peer.
     by_peer: HashMap<NodeId, usize>,
     /// `true` once a dropped message was logged.
     has_dropped: bool,
@@ -64,8 +65,11 @@ enum QueueStage {
     /// There is no reader.
     #[default]
     Unread,
+    /// The membership reads the queue.
     Read,
+    /// The node has left the cluster.
     Left,
+    /// The node has ended.
     Closed,
 }
 
@@ -112,6 +116,7 @@ impl MembershipQueue {
         }
     }
 
+    /// Waits for the next news. Returns `None` once the node has ended.
     pub(crate) async fn next(&self) -> Option<News> {
         let take = || {
             let mut state = lock(&self.state);
@@ -146,6 +151,7 @@ impl MembershipQueue {
         self.arrived.notify_one();
     }
 
+    /// Drops all that is queued, and wakes the callers of `leave`.
     fn end(&self, stage: QueueStage) {
         let mut state = lock(&self.state);
         if state.stage != QueueStage::Closed {

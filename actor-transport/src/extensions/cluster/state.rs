@@ -66,6 +66,7 @@ impl ClusterState {
         self.board.attempts.findings(inner, &self.contacts, !self.discoveries.is_empty(), &view, age)
     }
 
+    /// Has the membership notify the other members, for at most `LEAVE_TIME_MAX`. The node then has left in any case.
     pub(super) async fn leave(&self, inner: &Inner) {
         if inner.stage() != NodeStage::Closed {
             inner.runtimes.within(LEAVE_TIME_MAX, self.queue.leave()).await;

@@ -29,6 +29,7 @@ const ROUND_MAX: usize = 16;
 /// Maximum number of kinds whose hosts are remembered. When it is reached, all are forgotten.
 const KINDS_MAX: usize = 1024;
 
+/// Which peers to ask for entities.
 #[derive(Default)]
 pub(crate) struct Guesses {
     /// For each kind, a peer through which one of its entities was found.
@@ -61,7 +62,8 @@ impl Guesses {
             [only] => return Ok(only.id),
             [first, ..] => first.id,
         };
-        // A peer without a connection may be silent. It is dialed, and so is connected in a later round if it is there.
+        // A peer without a connection may be silent, so its answer is not awaited. Asking dials it, so a later round
+        // awaits it if it is there.
         let is_awaited = |peer: &PeerInfo| peer.id == first || peer.connected;
         let mut awaited = round.iter().filter(|peer| is_awaited(peer)).count();
         let sought = Sought(look_up_name(id), None);
@@ -105,6 +107,7 @@ impl Guesses {
         round
     }
 
+    /// Returns the peer through which an entity of this kind was last found.
     pub(super) fn host(&self, kind: &str) -> Option<NodeId> {
         lock(&self.hosts).get(kind).copied()
     }

@@ -30,7 +30,7 @@ pub(crate) fn concerns_moving_entity(inner: &Inner, instance: u64, request: &Nod
     }
     let is_served = request.is_one_way() && inner.actors.get(instance).is_some_and(|actor| actor.is_stored());
     if is_served {
-        // This makes the node wait for further ones.
+        // This extends the time for which the node waits for further messages of the peer.
         let is_arriving = true;
         request.link.is_promised(is_arriving);
     }

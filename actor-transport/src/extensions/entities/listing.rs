@@ -8,6 +8,7 @@ use crate::{
     snapshot::{EntitySnapshot, FailingPostSnapshot, Histogram, StoreSnapshot},
 };
 
+/// Describes the store of each type that this node hosts.
 pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
     let mut stores = Vec::new();
     for hosted in &*Entities::of(inner).hosts() {
@@ -24,7 +25,8 @@ pub(crate) fn stores(inner: &Inner) -> Vec<StoreSnapshot> {
     stores
 }
 
-/// Returns the loaded entities whose keys contain a text, and those with this key that would run here.
+/// Returns the loaded entities whose keys contain `text`. An entity with exactly that key comes first, and is listed
+/// even if it is not loaded, provided that it would run here.
 pub(crate) fn find_entities(inner: &Inner, text: &str, limit: usize) -> Vec<EntitySnapshot> {
     if limit == 0 {
         return Vec::new();

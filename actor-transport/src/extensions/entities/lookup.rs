@@ -39,12 +39,13 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
     true
 }
 
-/// Answers a peer that looks for an entity. The node answers for any other name.
+/// Answers a peer's look-up of an entity. Any other name is passed to the ordinary look-up.
 pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<ActorId>) {
     let name = &*sought.0;
     if !is_about_entities(name) {
         return serve(link, sought, reply);
     }
+    // A member's news about its store also travels as a look-up (see `stand_ins.rs`).
     if let Some(news) = StoreNews::from_name(name) {
         return reply.of_type().send(hear_of_store(&link.inner, link.peer(), news));
     }
@@ -94,6 +95,7 @@ async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyL
     }
 }
 
+/// Returns the id under which peers call an entity on this node, and enters it among the node's actors.
 pub(super) fn number(inner: &Inner, id: &EntityId, entity: &AnyLocal<Node>) -> ActorId {
     let number = Entities::of(inner).number(id, || inner.actors.mint());
     inner.actors.insert(number, entity.downgrade());

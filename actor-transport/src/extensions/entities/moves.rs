@@ -7,6 +7,7 @@ use actor_wire::{lock, now};
 
 type HostOfKind = (NodeId, Box<str>);
 
+/// The members whose entities run elsewhere, because they cannot reach their store.
 #[derive(Default)]
 pub(crate) struct Moves {
     /// Members that have lost the store of a kind, and when that report expires. This node's own entries do not expire.

@@ -17,7 +17,8 @@ use crate::{
 /// A peer with the default limits closes the connection after so many introductions in a second.
 const INTRODUCTIONS_MAX: usize = 10_000;
 
-/// Adds the names to those that follow the message. A peer that may not expect them there is sent introductions instead.
+/// Takes the references to entities out of `references`, and adds their names to `names`, which follow the message. A
+/// peer that may not expect them there is sent introductions instead.
 ///
 /// # Errors
 /// If the peer takes only introductions, and there are too many.
@@ -40,7 +41,8 @@ pub(crate) fn name_entities(
     }
     let appends = match link.features() {
         Some(features) => features & ENTITY_NAMES != 0,
-        // An older peer then refuses the message, instead of getting references that do not work.
+        // The peer's version is not known yet, so names are appended only if introductions cannot carry them. An older
+        // peer then refuses the message, instead of getting references that do not work.
         None => {
             entities.values().any(|id| look_up_name(id).len() > ADDRESS_LENGTH_MAX)
                 || !link.state::<Introduced>().has_early_room(entities.len())

@@ -60,6 +60,7 @@ fn owner_among<'a>(members: impl Iterator<Item = &'a Member>, id: &EntityId) -> 
 
 /// Returns an error text if several members host the kind, but cannot share a store.
 pub(crate) fn conflict(view: &ClusterView, kind: &str) -> Option<String> {
+    // A node that is alone has no conflict.
     view.others().next()?;
     let label = label(kind);
     let own = view.get(view.own_id())?;
@@ -85,7 +86,7 @@ pub(crate) fn conflict(view: &ClusterView, kind: &str) -> Option<String> {
 /// Returns the member that runs an entity, or that stands in for it. Returns `None` if no member hosts its type.
 pub(crate) fn owner_of(inner: &Inner, id: &EntityId) -> Option<NodeId> {
     let current = board(inner).view();
-    // A node that has left does not take entities from its former cluster, as long as it reaches that.
+    // A node that has left its cluster leaves the entities to the former members, as long as it is connected to them.
     let left = board(inner).left_view();
     let counts = |member: &&Member| left.is_none() || inner.peers.attached(member.id()).is_some();
     let members = || left.unwrap_or(&current).members().iter().filter(counts);

@@ -81,7 +81,10 @@ impl EntitySystem for Node {
     }
 }
 
-/// Sends posts of an entity of this node. Each way has a future of its own, because that of a local receiver is small.
+/// Sends posts of an entity of this node to their receiver: a registered actor, an entity on another member, one on
+/// this node, or one that has to be searched for.
+///
+/// Each case has a future of its own, so that the one for a local receiver stays small.
 pub(crate) fn deliver(
     inner: Arc<Inner>,
     to: PostAddress,
@@ -140,6 +143,7 @@ pub(crate) fn serve_posts(link: &Arc<Link>, request: (PostAddress, Delivery), re
     reply.later(receive_from(link.clone(), request));
 }
 
+/// Takes one step of a peer's delivery that travels in parts.
 pub(crate) fn serve_long_posts(link: &Arc<Link>, step: (u64, Step), reply: Responder<Part>) {
     let link = link.clone();
     reply.later(async move {
@@ -153,6 +157,7 @@ async fn receive_from(link: Arc<Link>, (to, delivery): (PostAddress, Delivery)) 
     receive(&link.inner, &EntityId::new(kind, to.name()), Some(&link), &delivery).await
 }
 
+/// Runs posts on an entity of this node. `link` leads to the sender, if that runs on another node.
 async fn receive(
     inner: &Arc<Inner>,
     id: &EntityId,

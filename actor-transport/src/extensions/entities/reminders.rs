@@ -25,7 +25,7 @@ const KEYS_MAX: usize = 1024;
 pub(crate) static REMIND: Operation<(String, Vec<String>), ()> =
     Operation::new(Permission::new("distributed_actor::Node::remind"), Needs::Own);
 
-/// Returns the member that reads the reminders of a kind.
+/// Returns the member that reads the reminders of a kind: the one that would run the entity with the empty key.
 fn reminder_reader(inner: &Inner, kind: &str) -> Option<NodeId> {
     owner_of(inner, &EntityId::new(kind, ""))
 }
@@ -75,7 +75,7 @@ pub(crate) fn remind(link: &Arc<Link>, (kind, keys): (String, Vec<String>), repl
     let kind = &*kind;
     let view = board(&link.inner).view();
     let is_host = view.get(link.peer()).is_some_and(|member| member.labels().contains_key(&label(kind)));
-    // If several members take the reader's place at once, one of them must go on.
+    // If several members believe that they are the reader, the one with the highest id goes on.
     let reads_for_all = link.peer() > link.inner.id || reminder_reader(&link.inner, kind) == Some(link.peer());
     let ids = keys.iter().map(|key| EntityId::new(kind, key));
     match Entities::of(&link.inner).host(kind) {

@@ -121,6 +121,7 @@ pub(crate) struct HostRequest<A, R> {
 /// Runs a request on the host, for the entity with this key.
 type RunOnHost<A, R> = for<'a> fn(&'a dyn AnyHost<Node>, &'a str, A) -> BoxFuture<'a, Result<R, SystemError>>;
 
+/// What a request does, which decides where it can be served and whether it may be repeated.
 #[derive(PartialEq)]
 enum Effect {
     /// Lists entities. Every host of the kind can serve the request, and it can always be repeated.
@@ -131,6 +132,7 @@ enum Effect {
     Changes,
 }
 
+/// The reply to a request: its result, or the node to ask instead.
 #[derive(Serialize, Deserialize)]
 enum Served<T> {
     Here(T),
@@ -147,6 +149,7 @@ where
         Self { operation: Operation::new(permission, needs), effect, length_max: SHORT_LENGTH_MAX, run }
     }
 
+    /// Returns what another request names in order to need the permission of this one.
     const fn permission(&'static self) -> Needs {
         Needs::Other(&self.operation.permission)
     }
@@ -184,6 +187,8 @@ where
         }
     }
 
+    /// Follows the request from this node to the one that serves it. `attempts` chooses the first peer to ask, if this
+    /// node knows no host.
     async fn attempt(
         &'static self,
         inner: &Arc<Inner>,
@@ -228,6 +233,7 @@ where
         transfer::serve(&self.operation, &link, step, self.length_max, run).await
     }
 
+    /// Runs the request if this node may serve it, and otherwise names the node that does. `operator` is for the log.
     async fn run_here(
         &self,
         inner: &Inner,
@@ -250,7 +256,7 @@ where
     }
 }
 
-/// Says why a node does not have an operation on entities.
+/// Replaces the error for an unknown operation with one that says why the node may lack it.
 fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
     if !is_unknown_operation(&error) {
         return error;
@@ -261,6 +267,7 @@ fn explain(error: SystemError, id: &EntityId, node: NodeId) -> SystemError {
     SystemError::Storage { actor: id.to_string().into(), why: why.into(), outcome: Outcome::NotExecuted }
 }
 
+/// The request for a page of keys.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Keys {
     pub(crate) prefix: String,
@@ -275,6 +282,7 @@ pub(crate) struct KeyPage {
 }
 
 impl Keys {
+    /// Reads a page from the store. It ends at `limit` keys, or once they have `PAGE_LENGTH_MAX` bytes.
     async fn read(self, host: &dyn AnyHost<Node>) -> Result<KeyPage, SystemError> {
         let limit = self.limit.clamp(1, PAGE_COUNT_MAX) as usize;
         let range = KeyRange { kind: host.kind().into(), prefix: self.prefix, after: self.after };

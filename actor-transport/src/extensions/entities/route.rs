@@ -29,8 +29,9 @@ use crate::node::{
     forwarder::{Locator, forward_call_with, forward_request},
 };
 
-/// How long an attempt of a call that takes effect once may wait for its entity. Its caller then has to check again that
-/// the entity still remembers the earlier attempts. It does so for two hours, and the caller repeats for one.
+/// How long one attempt of an `exactly_once` call may wait for its entity. Its caller then has to check again that the
+/// entity still remembers the earlier attempts. The entity remembers them for two hours, and the caller repeats for
+/// one.
 const ATTEMPT_WAIT_MAX: Duration = Duration::from_secs(30 * 60);
 
 impl Route for Entities {
@@ -68,7 +69,7 @@ impl Route for Entities {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
                 run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)
             } else {
-                // The call goes on as a local one.
+                // The entity runs here. The error has the call repeated, as a local one.
                 arrive(&node.inner, &id);
                 failed(moving(&id))
             };
@@ -96,7 +97,7 @@ impl Route for Entities {
     fn tie_to_user(&self, once: &mut OnceId, user: Option<&str>) {
         let has_key = [u8::from(once.has_key())];
         let caller = once.caller.to_be_bytes();
-        // The keys of trusted callers are hashes of two parts, so neither these four nor these three ever equal one.
+        // The key of a trusted caller is a hash of two parts. These have four and three, so a guest cannot produce it.
         once.caller = match user {
             Some(user) => stable_hash(&[b"user", user.as_bytes(), &has_key, &caller]),
             None => stable_hash(&[b"guests", &has_key, &caller]),

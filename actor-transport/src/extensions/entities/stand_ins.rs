@@ -28,6 +28,8 @@ pub(crate) fn stand_ins(inner: &Inner, kind: &str) -> Vec<NodeId> {
     board(inner).view().others().filter(|member| can_stand_in(member, kind)).map(|member| member.id()).collect()
 }
 
+/// Records whether this node reaches the store of a kind, and notifies the stand-ins. While it does not, that news is
+/// repeated, because it expires.
 pub(crate) fn set_has_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
     let moves = &Entities::of(inner).moves;
     if has_store {
@@ -46,6 +48,7 @@ pub(crate) fn set_has_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
     rebalance(inner, kind);
 }
 
+/// Sends the news to each stand-in, as a look-up of a special name.
 fn tell_of_store(inner: &Arc<Inner>, kind: &str, has_store: bool) {
     for link in stand_ins(inner, kind).into_iter().filter_map(|node| inner.link_by_id(node).ok()) {
         let news = StoreNews { kind, has_store }.to_name();
@@ -70,6 +73,7 @@ pub(crate) fn hear_of_store(inner: &Arc<Inner>, peer: NodeId, news: StoreNews<'_
     } else if moves.has_lost_store(peer, kind, Some(now() + NEWS_TIME_MAX)) {
         rebalance(inner, kind);
         let kind = kind.to_owned();
+        // The entities also have to move back if the news just expires.
         inner.clone().run_until_closed(|inner| async move {
             while Entities::of(&inner).moves.lacks_store(peer, &kind) {
                 sleep(REPEAT_PERIOD).await;
@@ -81,6 +85,7 @@ pub(crate) fn hear_of_store(inner: &Arc<Inner>, peer: NodeId, news: StoreNews<'_
     Ok(())
 }
 
+/// Has the host of a kind check which of its entities belong on another node now.
 fn rebalance(inner: &Inner, kind: &str) {
     if let Some(host) = Entities::of(inner).host(kind) {
         host.rebalance();

@@ -31,6 +31,7 @@ pub(super) async fn stop_entity(inner: Arc<Inner>, id: EntityId, time: StopTime)
     ask_at_entity(&inner, id, inner.settings.call_timeout, stop).await
 }
 
+/// Asks another node to stop an entity, which has the id `actor` there.
 async fn stop_there(inner: &Arc<Inner>, id: &EntityId, actor: ActorId, time: StopTime) -> Result<(), SystemError> {
     let link = inner.link_by_id(actor.node())?;
     let instance = actor.instance();

@@ -9,7 +9,7 @@ use futures_util::{TryStreamExt as _, stream};
 use super::requests::{DELETE, DROP_POSTS, EXPORT, IMPORT, KEYS, KeyPage, Keys, POSTS, RETRY_POSTS, SENDERS};
 use crate::node::{Inner, Node, streams::streaming::Streaming};
 
-/// Pages grow, because some stores go through all rows for each.
+/// The number of keys in the first page. Later pages grow, because some stores go through all rows for each.
 const FIRST_PAGE: u32 = 256;
 
 impl Node {

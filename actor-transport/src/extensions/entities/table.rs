@@ -46,6 +46,7 @@ pub(crate) struct HostedType {
 }
 
 impl Entities {
+    /// Sets the types that the node hosts, when it starts.
     pub(crate) fn host_types(&self, hosts: Vec<HostedType>) {
         *lock(&self.hosts) = hosts.into();
     }
@@ -163,11 +164,12 @@ pub(crate) struct Introduced {
 const INTRODUCED_MAX: usize = 4096;
 
 impl Introduced {
-    /// Returns `true` if a session without a connection can still introduce this many entities.
+    /// Counts entities that a session without a connection is to introduce. Returns `false` if they are too many.
     pub(crate) fn has_early_room(&self, count: usize) -> bool {
         self.early.fetch_add(count, std::sync::atomic::Ordering::Relaxed).saturating_add(count) <= INTRODUCED_MAX
     }
 
+    /// Keeps an entity that the peer has introduced. If there are too many, the oldest one makes way.
     pub(crate) fn add(&self, route: Arc<Whereabouts>) {
         let mut introduced = lock(&self.routes);
         let oldest = if introduced.len() >= INTRODUCED_MAX { introduced.pop_front() } else { None };

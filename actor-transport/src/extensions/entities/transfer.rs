@@ -28,6 +28,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Room in a message for the numbers of a part.
 const HEAD_LENGTH: usize = 64;
 
+/// An operation that takes one step of the transfer with this number.
 pub(crate) type Transfer = Operation<(u64, Step), Part>;
 
 #[derive(Serialize, Deserialize)]
@@ -38,6 +39,7 @@ pub(crate) enum Step {
     Fetch(u64),
 }
 
+/// A piece of an encoded request or answer that fits into one message.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Part {
     bytes: Vec<u8>,
@@ -124,6 +126,7 @@ fn encode(operation: &Transfer, value: &impl Payload) -> Result<Vec<u8>, SystemE
 }
 
 impl Part {
+    /// Returns the part of `whole` from `offset` on that fits into a message for this peer.
     fn of(link: &Link, whole: &[u8], offset: usize) -> Self {
         // Until there is a connection, the peer's limit is unknown.
         let limit = if link.is_attached() { link.session.peek(|it| it.agreed().message_length_max) } else { 1024 };
@@ -154,6 +157,7 @@ impl Transfers {
         lock(&self.0).remove(&key).map(|(bytes, _)| bytes)
     }
 
+    /// Keeps the bytes of a transfer until its next step, for at most `PAUSE_MAX`.
     fn keep(self: Arc<Self>, link: &Link, key: TransferKey, bytes: Vec<u8>) -> Result<(), SystemError> {
         let (is_kept, is_taken) = oneshot::channel();
         {

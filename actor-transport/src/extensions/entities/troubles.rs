@@ -24,6 +24,7 @@ const SETTLING_TIME: Duration = Duration::from_secs(10);
 const BLOCKS_READINESS: bool = true;
 const STAYS_READY: bool = false;
 
+/// Returns the problems of this node's stores and entities, for its health.
 pub(crate) fn store_problems(inner: &Inner) -> Vec<Problem> {
     let mut problems = unclaimed_states(inner);
     for hosted in &*Entities::of(inner).hosts() {
@@ -110,12 +111,14 @@ pub(crate) fn was_taken(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) {
     });
 }
 
+/// Returns `true` if a node is known to be neither a member nor a former one.
 fn is_stranger(inner: &Inner, node: NodeId) -> bool {
     let view = board(inner).view();
     // A node that has left does not know who has joined since.
     !view.has_left() && view.get(node).is_none() && view.departure_of(node).is_none()
 }
 
+/// Returns the problem that a node of another cluster takes entities of this kind.
 fn shared_store(kind: &str, owner: NodeId) -> Problem {
     let message = format!(
         "another cluster uses the same store: node {}, which is no member, takes entities of {kind} from this node, so \

@@ -50,7 +50,8 @@ pub(super) fn takes_json(
     call.repeat.is_none() && arguments.streams.is_empty() && target.node() != inner.id && !may_follow()
 }
 
-/// Calls an actor of another node, and passes the result to `handler`.
+/// Calls an actor of another node, and passes the result to `handler`. If that node does not take the JSON, the call is
+/// decoded here and made again with its types.
 pub(super) async fn call_in_json(
     actor: AnyRef<Node>,
     body: Bytes,
@@ -126,6 +127,8 @@ fn pass_on(
 }
 
 /// Returns `true` if a call that has failed in JSON was not executed, and may succeed as a typed call.
+///
+/// `may_have_come_here` is `true` if the actor can move to this node, and the call still has time.
 fn is_worth_types(error: &SystemError, may_have_come_here: bool) -> bool {
     // JSON has names and base64, so it is longer. A typed call through a protocol reports a missing method as a wrong type.
     let is_about_form = matches!(error, SystemError::MessageTooLarge { .. } | SystemError::UnknownMethod { .. });
@@ -177,6 +180,7 @@ fn read_error(
     Some(CallError::Actor(error))
 }
 
+/// Splits `count` items of a stream off `body`, without decoding them.
 fn take_items(body: &mut Bytes, count: usize, _: &DecodeContext, items: &mut Vec<Bytes>) -> Result<(), CodecError> {
     for _ in 0..count {
         items.push(take_value(body).ok_or_else(|| CodecError::new("it is not JSON"))?);
@@ -184,6 +188,7 @@ fn take_items(body: &mut Bytes, count: usize, _: &DecodeContext, items: &mut Vec
     Ok(())
 }
 
+/// Splits one value off the front of `body`, without decoding it.
 fn take_value(body: &mut Bytes) -> Option<Bytes> {
     let length = Piece::take_value(&mut &body[..])?.len();
     Some(body.split_to(length))

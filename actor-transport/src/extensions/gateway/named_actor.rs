@@ -31,6 +31,7 @@ pub struct NamedActor {
     wants_names: Option<bool>,
 }
 
+/// How calls reach the actor: directly on this node, or through a reference.
 #[derive(Clone)]
 enum Target {
     Local(AnyLocal<Node>),

@@ -19,7 +19,7 @@ use crate::{
     snapshot::{DeadMember, Diagnosis, SnapshotRequest},
 };
 
-/// How often a diagnosis looks for the first round trips of connections, and the pause before each look.
+/// How often a diagnosis checks whether each connection has measured a round trip, and the pause between checks.
 const ROUND_TRIP_LOOKS: usize = 40;
 const ROUND_TRIP_PAUSE: Duration = Duration::from_millis(5);
 

@@ -1,4 +1,4 @@
-//! Reports the figures of a node's gateways. They have an operation of their own, because a diagnosis cannot grow.
+//! Reports the figures of a node's gateways. They have an operation of their own, because the form of a diagnosis is released.
 
 use std::sync::Arc;
 

@@ -48,6 +48,7 @@ impl Node {
     }
 }
 
+/// Registers the unit and the description of each metric with the exporter.
 fn describe() {
     let calls = [Metric::SERVED, Metric::CALLED, Metric::SERVED_FAILED, Metric::CALLED_FAILED];
     let node = [Metric::RUNNING, Metric::DEAD_LETTERS, Metric::LATE_REPLIES, Metric::PROBLEMS, Metric::READY];
@@ -63,6 +64,7 @@ fn describe() {
 }
 
 async fn publish(inner: Arc<Inner>, period: Duration) {
+    // The node counts totals, and an exporter takes single latencies. So keep what each histogram has got already.
     let mut published = HashMap::<_, [u64; LATENCY_BUCKETS]>::new();
     loop {
         for totals in inner.statistics.methods() {

@@ -103,6 +103,7 @@ pub(crate) async fn snapshot_in_steps(inner: &Inner, request: &SnapshotRequest) 
     describe(inner, census)
 }
 
+/// Completes a snapshot from the census of the actors, and keeps what the next one compares with.
 fn describe(inner: &Inner, mut census: Census<'_>) -> NodeSnapshot {
     census.add_latest();
     let Census { running, listed, stuck, waiting, clock, .. } = census;
@@ -302,6 +303,7 @@ impl<'a> Census<'a> {
         }
     }
 
+    /// Counts an actor, and lists it if the request asks for it or if it is stuck.
     fn look(&mut self, instance: u64, actor: &WeakAnyLocal<Node>) {
         let Some(actor) = actor.upgrade() else { return };
         let id = ActorId::new(self.node, instance);
@@ -364,6 +366,7 @@ impl<'a> Census<'a> {
         }
     }
 
+    /// Returns `true` if the actor's type, one of its names or its id contains the request's search text.
     fn is_wanted(&self, id: ActorId, type_name: &str) -> bool {
         let text = &*self.request.search;
         text.is_empty()
@@ -394,7 +397,7 @@ fn summary(
     }
 }
 
-/// The time of a snapshot, on both clocks.
+/// The time of a snapshot, as an `Instant` and as UNIX time.
 struct SnapshotTime {
     now: Instant,
     unix: f64,
@@ -406,6 +409,7 @@ impl SnapshotTime {
         Self { now: now(), unix }
     }
 
+    /// Converts an earlier instant to UNIX time.
     fn unix_at(&self, at: Instant) -> f64 {
         self.unix - self.now.saturating_duration_since(at).as_secs_f64()
     }

@@ -53,7 +53,8 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
 
 /// Relays a packet, or processes it if this node is the last on its route.
 pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Responder<Hops>) {
-    // The peer of a tunnel that ends here is trusted. So only a peer that is trusted itself needs no permission for one.
+    // A tunnel that ends here would make its peer trusted. So an untrusted peer gets only the result of the permission
+    // check.
     if !link.is_trusted() {
         return reply.send(RELAY.permission.check(link).map(|()| Hops(None)));
     }
@@ -121,6 +122,7 @@ fn find_way(link: &Link, to: NodeId, mut route: Vec<NodeId>) -> Result<(Vec<Node
     Ok((route, Some(next)))
 }
 
+/// Opens this node's end of a tunnel that another node has asked for, and accepts a session over it.
 fn accept_tunnel(link: &Arc<Link>, route: Vec<NodeId>, number: u64, reply: Responder<Hops>) {
     // A peer that holds no reference from this node has none to pass on, so no node has a reason to connect through
     // it.

@@ -73,6 +73,7 @@ impl Receiver for TunnelReceiver {
         match ready!(self.incoming.poll_recv(cx)) {
             Some((bytes, reply)) => {
                 into.extend_from_slice(&bytes);
+                // Answered only now that it is read, so a slow reader holds the sender back.
                 reply.send(Ok(Hops(None)));
                 Poll::Ready(Ok(bytes.len()))
             }
@@ -97,6 +98,7 @@ impl TunnelSender {
         usize::try_from(limit.saturating_sub(PACKET_OVERHEAD)).unwrap_or(PACKET_LENGTH).clamp(1, PACKET_LENGTH)
     }
 
+    /// Sends one packet. A task awaits its answer, and fails the tunnel if that is an error.
     fn send(&mut self, bytes: Bytes) {
         let packet = Packet::Data { route: self.route.clone(), tunnel: self.end.number };
         let inner = self.link.inner.clone();

@@ -94,6 +94,7 @@ impl Tunnels {
         }
     }
 
+    /// Ends a tunnel with an error, which both of its halves report.
     pub(super) fn fail(&self, end: &TunnelEnd, why: String) {
         let _ = end.failure.set(why);
         self.remove(end);

@@ -75,6 +75,7 @@ impl<'a> AddressSearch<'a> {
     /// list.
     async fn try_address(&self, turn: u32, position: usize, address: &Address) -> Result<Option<Holder>, SystemError> {
         let mut failures = self.failed.subscribe();
+        // Wait until the address before this one has failed, or has had its head start.
         before(pin!(sleep(HEAD_START * turn)), async { failures.wait_for(|count| *count >= turn).await.is_ok() }).await;
         self.note(position, unanswered(address));
         let mut pauses = backoff::of_search(&self.role.inner.limits);
@@ -84,6 +85,7 @@ impl<'a> AddressSearch<'a> {
             if self.role.awaits_successor() {
                 self.role.forwarder.queue().reached_at = Some(now());
             }
+            // A miss lets the next address begin. In the first attempt, that happens as soon as one server has missed.
             let missed = |error: &SystemError| {
                 self.failed.send_modify(|count| *count = (*count).max(turn + 1));
                 self.note(position, error.clone());

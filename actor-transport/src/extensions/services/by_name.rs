@@ -53,6 +53,7 @@ impl Node {
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
         let expected = ExpectedType { name: type_name::<A>(), methods: methods_of::<A>() };
+        // The node holds the closure weakly, so this variable keeps it until the role does.
         let _closure = addresses.to_dial().map(|dial| dial.lend_to(&self.inner)).transpose()?;
         let role = Role::checked(&self.inner, addresses.into_addresses()?, name, expected)?;
         // The reference holds the role from now on.

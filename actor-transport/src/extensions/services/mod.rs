@@ -132,6 +132,7 @@ impl Route for Services {
     }
 }
 
+/// Sends a request to the actor that has the service's name, which may be on this node.
 fn send_to_holder(node: Node, request: Request) -> Sending<'static> {
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))

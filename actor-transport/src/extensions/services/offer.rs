@@ -14,7 +14,8 @@ use crate::node::{
     runtimes::before,
 };
 
-/// A name, the hashes of methods of which its actor has to have one, and `true` if the client sends one-way messages.
+/// The request of a client: the name, the hashes of methods of which the actor must have at least one, and whether the
+/// client sends one-way messages.
 type SoughtService = (String, Vec<u64>, bool);
 
 /// Returns an instance number that stands for whichever actor has a name.
@@ -30,6 +31,8 @@ pub(super) fn operations() -> Vec<Handler> {
     vec![LOOK_UP_SERVICE.handler(look_up), LEAVE_SERVICE.handler(leave)]
 }
 
+/// Serves `LOOK_UP_SERVICE`. A client with one-way messages is promised that the node accepts them for a while, even if
+/// it shuts down.
 fn look_up(link: &Arc<Link>, (name, methods, sends_messages): SoughtService, reply: Responder<u64>) {
     let inner = &link.inner;
     let number = find(inner, &name, &methods).map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
@@ -44,13 +47,14 @@ pub(super) fn find(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId
     registered(inner, name, methods).map_err(|error| inner.kept.ended.error_for(name).unwrap_or(error))
 }
 
+/// Serves `LEAVE_SERVICE`.
 fn leave(link: &Arc<Link>, number: u64, reply: Responder<()>) {
     let Some(actor) = link.inner.kept.by_name_number(number) else { return reply.send(Ok(())) };
     if link.inner.stage() == NodeStage::Running {
         drop(actor);
         return reply.send(Ok(()));
     }
-    // A caller that needs the effect of a call awaits it. It cannot await that of a message.
+    // A caller that needs the effect of a call awaits its reply, so calls only have to begin. Messages have to end.
     let has_messages = link.serves_casts();
     reply.later(async move {
         if has_messages {

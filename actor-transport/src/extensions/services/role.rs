@@ -78,6 +78,7 @@ impl Role {
         if role.id == *id { Some(role) } else { None }
     }
 
+    /// Returns the node's role for these addresses and this name, and adds it if there is none.
     fn shared(inner: &Arc<Inner>, addresses: Vec<Address>, name: &str, expected: Option<ExpectedType>) -> Arc<Self> {
         let id = id_of(&describe(&addresses, name));
         let confirms_messages = false;
@@ -123,6 +124,7 @@ impl Drop for Role {
     }
 }
 
+/// Joins the addresses and the name: a zero byte follows each address, and another one precedes the name.
 fn describe(addresses: &[Address], name: &str) -> String {
     addresses.iter().flat_map(|address| [address.as_str(), "\0"]).chain(["\0", name]).collect()
 }

@@ -102,7 +102,7 @@ impl Locator for Role {
     fn await_former<'a>(&'a self, inner: &'a Arc<Inner>, former: ActorId) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let Some(link) = inner.peers.attached(former.node()) else { return };
-            // An earlier release refuses this at once. Even that answer follows its other refusals.
+            // An earlier release refuses this at once. That still helps: its refusals of earlier requests arrive first.
             let number = former.instance();
             let header = Header::new(inner.settings.call_timeout_max);
             let _ = LEAVE_SERVICE.ask_behind(&link, Some(number), &number, &header).await;
@@ -123,7 +123,7 @@ impl Role {
         if is_lost && let Some(cause) = cause {
             self.lose(&cause);
         }
-        // A server that has the name may refuse its calls all the same.
+        // Ask the former server first, but not after repeated misses: it may have the name and still refuse the calls.
         if !is_lost || misses <= 1 {
             match self.ask(former.link.as_ref(), former.address).await {
                 Ok(found) => return Ok(Some(found)),
@@ -241,6 +241,7 @@ impl Role {
         })
     }
 
+    /// Asks a peer for the name. A peer that has no operation for services gets an ordinary look-up, from then on.
     async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
         let name = &self.name;
         let is_former = link.state::<KnowsNoServices>();

@@ -13,6 +13,7 @@ use actor_core::{NodeId, Orphan, SystemError};
 
 use crate::Limits;
 
+/// The places that other nodes have taken. Each actor that is running or being spawned takes one.
 #[derive(Default)]
 pub(super) struct SpawnQuota {
     /// The nodes that have spawned actors here.
@@ -114,6 +115,7 @@ impl SpawnQuota {
         gone.filter_map(|node| Some((*node, *self.spawners.get(node)?.actors.keys().next()?))).next()
     }
 
+    /// Counts one more place for a node and its account.
     fn enter(&mut self, node: NodeId, account: Arc<str>) {
         let spawner =
             self.spawners.entry(node).or_insert_with(|| Spawner { account, places: 0, actors: BTreeMap::new() });

@@ -9,6 +9,7 @@ use actor_wire::lock;
 
 use super::feed::Feed;
 
+/// The users who subscribe to one query. It reports them to the feed, but only while they count as present.
 pub(super) struct Audience {
     feed: Arc<Feed>,
     seats: Mutex<Seats>,
@@ -31,6 +32,7 @@ impl Audience {
         Arc::new(Self { feed, seats: Mutex::new(Seats { users: HashMap::new(), are_present }) })
     }
 
+    /// Adds a subscription of a user. Only the user's first one is reported to the feed.
     pub(super) fn join(self: &Arc<Self>, user: Arc<str>) -> Seat {
         let mut seats = lock(&self.seats);
         let count = seats.users.entry(user.clone()).or_default();

@@ -30,7 +30,7 @@ use crate::{
     weak_table::WeakTable,
 };
 
-/// The users in one update, which has to fit into a message.
+/// The maximum number of users in one update, which has to fit into a message.
 const USERS_TOGETHER: usize = 64;
 /// By default, nodes of version 0.1.2 and earlier end a stream that has stood still for this long.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(60 * 60);
@@ -45,6 +45,7 @@ impl Extension for Feeds {
     }
 }
 
+/// The channels between the subscribers of one entity and the task that watches it.
 pub(super) struct Feed {
     wishes: Sender<Wishes>,
     pub(super) state: Receiver<FeedState>,
@@ -66,6 +67,7 @@ struct Wishes {
     attempt: u64,
 }
 
+/// What a feed knows of its entity.
 #[derive(Clone, Default)]
 pub(super) struct FeedState {
     /// Rises when a watch ends. All reads of one session go to one node, so none sees an older state than one before.
@@ -73,6 +75,7 @@ pub(super) struct FeedState {
     /// `None` while the entity is looked for, and until its node has done the first check.
     pub(super) place: Option<Place<Node>>,
     pub(super) progress: Progress,
+    /// The number of the latest check that is done.
     pub(super) checked: u64,
     /// The methods that have asked who is present. `None` if any may have.
     readers: Option<Arc<[String]>>,
@@ -88,6 +91,7 @@ pub(super) struct Visit {
 }
 
 impl Visit {
+    /// Joins the entity's feed, and asks for a check. Starts the feed if there is none, or if its task has ended.
     pub(super) fn begin(inner: &Arc<Inner>, entity: ActorId, method: &MethodInfo) -> Result<Self, SystemError> {
         let route = Entities::of(inner).known(&entity)?;
         let mut task = None;
@@ -150,7 +154,8 @@ impl Wishes {
 impl FeedState {
     /// Returns `true` if the result of a method may depend on who is present.
     pub(super) fn is_reader(&self, method: &MethodInfo) -> bool {
-        // The methods of a protocol and of its actor share only the end of their names.
+        // An empty name stands for a task outside of any method, which only an async or a delegated result can wait
+        // for. The methods of a protocol and of its actor share only the end of their names.
         let is_its = |name: &String| match name.rsplit("::").next() {
             Some("") => method.is_async() || method.result().contains("Delegated"),
             last => name == method.name() || last == Some(method.method()),
@@ -185,6 +190,7 @@ struct Watching {
 }
 
 impl Watching {
+    /// Watches the entity, and again whenever a watch ends, until an attempt fails permanently.
     async fn run(&self) {
         let wishes = self.wishes.clone();
         let heartbeat = self.inner.limits.stream_idle_max.min(IDLE_TIME_MAX) / 3;
@@ -232,7 +238,7 @@ impl Watching {
                     if owner_of(&self.inner, &self.route.id).is_some_and(|owner| owner != host) {
                         return Ok(());
                     }
-                    // A member that was cut off may have had the entity.
+                    // The members have changed. One that was cut off may have had the entity, so ask for a check.
                     self.wishes.send_modify(|wishes| wishes.check += 1);
                 }
             }

@@ -23,7 +23,7 @@ use crate::{
     node::{Node, connect::login::USER, runtimes::before},
 };
 
-/// The lines that are passed on after one call of a method that may refuse its reader.
+/// The maximum number of lines that are passed on after one check that the method still accepts its reader.
 const LINES_TOGETHER: usize = 256;
 
 type Entries<T> = Streaming<(Cursor, T)>;
@@ -97,8 +97,10 @@ impl<T: Send + 'static, C: CursorParameter> Followed<Node, C> for Entries<T> {
 /// One subscriber's position in a log, and the call that opens the stream again from there.
 struct LogReader<M: Method<A>, A: Callable + ?Sized> {
     query: Query<M, A>,
+    /// Writes a cursor into the arguments of `query`, so that the next call resumes there.
     set_cursor: fn(&mut Query<M, A>, Cursor),
     visit: Visit,
+    /// Notifies when the entity moves, is loaded or unloaded, or may have changed on another node.
     shifts: Receiver<FeedState>,
     /// What was known of the entity before the call that has returned the stream.
     opened_at: FeedState,
@@ -169,6 +171,7 @@ where
         accepted.pop_front()
     }
 
+    /// Returns the next line, for a method that cannot refuse its reader.
     async fn next(&mut self, entries: &mut Entries<T>) -> Option<Line<T>> {
         let heeds_commits = false;
         if let LogEvent::Line(line) = self.read(entries, heeds_commits).await { Some(line) } else { None }
@@ -190,7 +193,7 @@ where
                 before(pin!(changed), entries.next()).await
             };
             match read {
-                // A call would load the entity. Nothing is added before another call has done so.
+                // Reopening would load the entity again. The log cannot grow before another call loads it, so wait.
                 Some(Some(Err(error))) if error == UNLOADED => {
                     // `loads` is odd while the entity is loaded. `| 1` is the load that served this stream, `+ 2` the
                     // next.
@@ -215,6 +218,7 @@ where
         }
     }
 
+    /// Calls the method again to resume the stream. An error of the method means that it refuses the reader now.
     async fn reopen(&mut self) -> Result<Entries<T>, SystemError> {
         Box::pin(self.open()).await.map_err(|error| match error {
             CallError::System(error) => error,
@@ -228,6 +232,7 @@ where
 
 type Line<T> = Result<(Cursor, T), SystemError>;
 
+/// What has ended the wait for a line.
 enum LogEvent<T> {
     Line(Line<T>),
     End,

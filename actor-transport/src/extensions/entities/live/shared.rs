@@ -66,8 +66,9 @@ pub(crate) struct Queries(WeakTable<(usize, u64, Vec<u8>), SharedQuery>);
 
 impl Extension for Queries {}
 
+/// A live method with its arguments, which one task evaluates for all equal subscriptions.
 struct SharedQuery {
-    /// Keeps the address in the key from being used again.
+    /// The query's key has the feed's address in memory. This keeps another feed from getting that address.
     _feed: Arc<Feed>,
     audience: Arc<Audience>,
     latest: Receiver<LatestValue>,
@@ -75,7 +76,7 @@ struct SharedQuery {
     status: Receiver<QueryStatus>,
 }
 
-/// An error is the last thing that a query reports.
+/// The latest value of a query, or `None` before the first. After an error, nothing follows.
 type LatestValue = Option<Result<Arc<LiveValue>, SystemError>>;
 
 #[derive(Default)]
@@ -146,6 +147,7 @@ impl Node {
         let late = |_| query.status.borrow().error.clone().unwrap_or_else(|| visit.feed.state.borrow().late(time));
         let is_checked = is_checked.map_err(late)?;
         let mut latest = query.latest.clone();
+        // If the query has ended before the check, only its error may be returned: its value may be too old.
         let first = latest.borrow_and_update().clone().filter(|first| is_checked || first.is_err());
         let first = first.unwrap_or(Err(SystemError::ShuttingDown))?;
         Ok((first.clone(), LiveSubscription { latest, last: first, _query: query, _seat: seat }))
@@ -229,6 +231,7 @@ impl Evaluating {
         states.borrow().end()
     }
 
+    /// Sends a value to the subscribers, unless it equals the last one.
     fn publish(&self, value: LiveValue) {
         let is_unchanged = matches!(&*self.values.borrow(), Some(Ok(known)) if known.bytes == value.bytes);
         if !is_unchanged {

@@ -123,6 +123,7 @@ fn encode<M: Method<A>, A: Callable<System = Node> + ?Sized>(
     encoded.map_err(|why| bad_result(M::INFO, format!("it could not be encoded: {why}")))
 }
 
+/// Decodes a subscriber's copy of what `encode` has written.
 fn decode<M: Method<A>, A: Callable<System = Node> + ?Sized>(
     value: &LiveValue,
     context: &DecodeContext,
@@ -139,6 +140,7 @@ fn bad_result(method: &MethodInfo, why: impl ToString) -> SystemError {
     SystemError::BadReply { method: method.name().into(), why: why.to_string().into() }
 }
 
+/// Takes the result of a method, and leaves it encoded in the shared slot.
 struct LiveEncoder(Arc<Mutex<Result<LiveValue, String>>>);
 
 impl LiveEncoder {

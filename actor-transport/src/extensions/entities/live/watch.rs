@@ -36,7 +36,7 @@ use crate::{
 
 /// A peer may watch an entity if it may call a method that it subscribes to.
 static WATCH: Permission = Permission::new("distributed_actor::Node::watch_entity");
-/// The same, with notices that say which methods depend on who is present. Version 0.1.1 does not have it.
+/// Like `WATCH`, but its notices also say which methods depend on who is present. Version 0.1.1 does not have it.
 static WATCH_READERS: Permission = Permission::new("distributed_actor::Node::watch_readers");
 
 /// The users that may be present at one entity through one node, and the bytes of each name.
@@ -45,6 +45,7 @@ const USER_LENGTH_MAX: usize = 4096;
 /// The methods that a request may name.
 const METHODS_MAX: usize = 64;
 
+/// The request to watch an entity.
 #[derive(Serialize, Deserialize)]
 struct Request {
     kind: String,
@@ -60,7 +61,7 @@ type Opened<N = Notice> = (u64, Streaming<N>);
 /// A notice without its readers.
 type ShortNotice = (Progress, u64);
 
-/// From the subscribers' node. Each is answered with a notice.
+/// An item from the subscribers' node to the entity's node. Each is answered with a notice.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Update {
     /// Users, and whether each is present now.
@@ -69,7 +70,7 @@ pub(super) struct Update {
     pub(super) check: u64,
 }
 
-/// From the entity's node.
+/// An item from the entity's node to the subscribers' node.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Notice {
     pub(super) progress: Progress,
@@ -119,6 +120,7 @@ pub(super) async fn open(
     ask_at_entity(inner, route.id.clone(), timeout, open).await
 }
 
+/// Sends the request to watch. Fails with `UnknownMethod` if the peer does not have the operation.
 async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
     node: &Node,
     (host, operation): (ActorId, &'static Permission),
@@ -152,6 +154,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
     ]
 }
 
+/// Begins a peer's watch of an entity of this node, if the peer may call one of the methods that it names.
 fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
     let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
     let Request { kind, key, methods, updates } =
