@@ -93,7 +93,7 @@ impl ExitReason {
         let mut next = match error.downcast_ref::<Self>() {
             Some(known) => {
                 reason.why = text(&known.why);
-                reason.add(known.links().skip(1));
+                reason.add(known.self_and_causes().skip(1));
                 None
             }
             None => error.source(),
@@ -101,7 +101,7 @@ impl ExitReason {
         while let Some(source) = next {
             match source.downcast_ref::<Self>() {
                 Some(known) => {
-                    reason.add(known.links());
+                    reason.add(known.self_and_causes());
                     break;
                 }
                 None => reason.add([Cause { exit, why: text(&source) }]),
@@ -114,7 +114,7 @@ impl ExitReason {
     /// Adds a cause, together with its own causes.
     #[must_use]
     pub fn caused_by(mut self, cause: &Self) -> Self {
-        self.add(cause.links());
+        self.add(cause.self_and_causes());
         self
     }
 
@@ -148,7 +148,7 @@ impl ExitReason {
         self.causes.last().cloned().unwrap_or_else(|| Cause { exit: self.exit, why: self.why.clone() })
     }
 
-    fn links(&self) -> impl Iterator<Item = Cause> {
+    fn self_and_causes(&self) -> impl Iterator<Item = Cause> {
         std::iter::once(Cause { exit: self.exit, why: self.why.clone() }).chain(self.causes.iter().cloned())
     }
 

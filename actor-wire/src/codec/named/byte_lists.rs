@@ -1,7 +1,7 @@
 //! Rewrites the long lists of bytes in a value, so that release 0.1.1 reads it.
 
 use super::{
-    Log, Writer,
+    ReadLog, Writer,
     piece::put_length,
     token::{Token, tag, take_end},
 };
@@ -16,7 +16,7 @@ pub(in crate::codec) struct Released {
 
 impl Released {
     /// Returns `None` if the value has no such list. `log` says how its type has read it.
-    pub(in crate::codec) fn of(value: &Writer, log: &Log) -> Option<Self> {
+    pub(in crate::codec) fn of(value: &Writer, log: &ReadLog) -> Option<Self> {
         if !value.has_byte_list {
             return None;
         }

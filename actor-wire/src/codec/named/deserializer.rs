@@ -6,7 +6,7 @@ use super::{
     fault_path::{KEY_LENGTH_MAX, refusal},
     json_input::Kept,
     packed::{packed, unpack},
-    read_log::Log,
+    read_log::ReadLog,
     reader::NamedReader,
     renamed::renamed,
     serializer::Writer,
@@ -30,7 +30,7 @@ pub(in crate::codec) fn deserialize(
     slot: &mut dyn Slot,
     input: &mut Bytes,
     context: &DecodeContext,
-    log: Option<&mut Log>,
+    log: Option<&mut ReadLog>,
 ) -> Result<(), CodecError> {
     let packed = if context.json().is_some() { None } else { packed(input) };
     let left = match packed {
@@ -56,7 +56,7 @@ fn read(
     input: &[u8],
     length: usize,
     context: &DecodeContext,
-    log: Option<&mut Log>,
+    log: Option<&mut ReadLog>,
 ) -> Result<usize, CodecError> {
     let kept = Kept::default();
     let size = slot.ty().size;

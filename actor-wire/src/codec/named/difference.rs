@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::{
-    Log,
+    ReadLog,
     token::{Token, take_end},
 };
 use crate::{codec::postcard::Reader, hash::hash_bytes};
@@ -26,7 +26,7 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
         let theirs = parts(arrived);
         let Some(lost) = only_in(&ours, &theirs).next().or_else(|| only_in(&theirs, &ours).next()) else { break };
         path.push_str(&lost.step);
-        let at_step = |parts: &[Child<'a>]| parts.iter().find(|part| part.step == lost.step).map(|part| part.value);
+        let at_step = |parts: &[ValuePart<'a>]| parts.iter().find(|part| part.step == lost.step).map(|part| part.value);
         let Some((sent_part, arrived_part)) = at_step(&ours).zip(at_step(&theirs)) else { break };
         sent = sent_part;
         arrived = arrived_part;
@@ -36,7 +36,7 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
 
 /// Returns `true` if a value differs from what has arrived only where its type has read all that was written, as what it
 /// was written. The type has then changed the value on purpose, as a `deserialize_with` may.
-pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) -> bool {
+pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &ReadLog) -> bool {
     // Checks whether a part that the log lists begins within `value`. The digest only serves to find where `value` ends.
     let has_untyped = |value: &[u8]| {
         let mut after = Reader::new(value);
@@ -81,7 +81,7 @@ pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &Log) ->
 }
 
 /// An element of a list, or an entry of a map.
-struct Child<'a> {
+struct ValuePart<'a> {
     /// Its piece of a path, such as `.price` or `[2]`.
     step: String,
     /// The hash of its key, or its position in a tuple.
@@ -91,13 +91,16 @@ struct Child<'a> {
 }
 
 /// Returns the parts among `these` that have no equal among `others`.
-fn only_in<'p, 'a>(these: &'p [Child<'a>], others: &[Child<'a>]) -> impl Iterator<Item = &'p Child<'a>> + use<'p, 'a> {
+fn only_in<'p, 'a>(
+    these: &'p [ValuePart<'a>],
+    others: &[ValuePart<'a>],
+) -> impl Iterator<Item = &'p ValuePart<'a>> + use<'p, 'a> {
     let others: HashSet<_> = others.iter().map(|part| part.digest).collect();
     these.iter().filter(move |part| !others.contains(&part.digest))
 }
 
 /// Returns the elements or entries of the value at the front of `value`. A number or a text has none.
-fn parts(value: &[u8]) -> Vec<Child<'_>> {
+fn parts(value: &[u8]) -> Vec<ValuePart<'_>> {
     let mut reader = Reader::new(value);
     let mut parts = Vec::new();
     let Ok(kind @ (Token::List | Token::Tuple | Token::Map)) = Token::read(&mut reader) else { return parts };
@@ -111,7 +114,7 @@ fn parts(value: &[u8]) -> Vec<Child<'_>> {
             (format!("[{}]", parts.len()), place)
         };
         let value = reader.rest();
-        parts.push(Child { step, place, value, digest: pair(place, digest(&mut reader)) });
+        parts.push(ValuePart { step, place, value, digest: pair(place, digest(&mut reader)) });
     }
     parts
 }

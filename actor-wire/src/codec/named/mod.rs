@@ -27,7 +27,7 @@ pub(super) use self::{
     deserializer::deserialize,
     difference::{difference, is_conversion},
     packed::pack,
-    read_log::Log,
+    read_log::ReadLog,
     reader::{JSON_VALUE, NamedReader},
     serializer::{Unwritable, Writer},
     token::{Dialect, MARK, Token},

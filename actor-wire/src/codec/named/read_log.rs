@@ -4,7 +4,7 @@
 ///
 /// A part is identified by the number of bytes that are left where it begins. So the lists are in falling order.
 #[derive(Default)]
-pub(in crate::codec) struct Log {
+pub(in crate::codec) struct ReadLog {
     /// The parts that it has passed over, or has read without saying as what.
     pub(super) untyped: Vec<usize>,
     /// The lists of bytes for which it would have taken a byte string.

@@ -5,7 +5,7 @@ use serde::de::Error as _;
 use super::{
     fault_path::{FaultPath, refusal},
     json_input::{JsonInput, Kept, Meaning, RAW_VALUE, integer},
-    read_log::Log,
+    read_log::ReadLog,
     token::{Dialect, MARK, Token, skip_value, tag, take_end},
 };
 use crate::codec::{
@@ -44,7 +44,7 @@ pub(in crate::codec) struct NamedReader<'de> {
     after_raw: Option<Reader<'de>>,
     path: FaultPath,
     pub(super) json: Option<JsonInput<'de>>,
-    pub(super) log: Option<&'de mut Log>,
+    pub(super) log: Option<&'de mut ReadLog>,
     /// The type of the value that was entered last.
     entered: &'static str,
     /// The number of bytes left where the latest name of a field or a variant began.

@@ -16,9 +16,9 @@ const RESERVED_FROM: usize = 64;
 /// Says why a value cannot be written.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-pub(in crate::codec) struct Refusal(Box<CodecError>);
+pub(in crate::codec) struct CompactError(Box<CodecError>);
 
-impl ser::Error for Refusal {
+impl ser::Error for CompactError {
     #[cold]
     fn custom<M: Display>(message: M) -> Self {
         Self(CodecError::new(format_args!("the value's `Serialize` has failed: {message}")).into())
@@ -43,10 +43,10 @@ fn doubt(out: &mut EncodeBuffer) {
 /// Notes an unexpected value that has parts. Every level of a value that is deeper than its plan is one.
 #[cold]
 #[inline(never)]
-fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), Refusal> {
+fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), CompactError> {
     doubt(out);
     if stack::is_used_up(out.doubted_at, stack::depth_allowed()) {
-        return Err(Refusal(CodecError::new(Fault::NoStack).into()));
+        return Err(CompactError(CodecError::new(Fault::NoStack).into()));
     }
     Ok(())
 }
@@ -54,7 +54,7 @@ fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), Refusal> {
 /// Checks a variant's name by its hash, after the comparison of addresses in `was_named` has failed.
 #[cold]
 #[inline(never)]
-fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static str) -> Result<(), Refusal> {
+fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static str) -> Result<(), CompactError> {
     if variant.is_named(name) { Ok(()) } else { doubt_parts(out) }
 }
 
@@ -76,7 +76,7 @@ pub(in crate::codec) struct Serializer<'a> {
     plan: &'static Plan,
 }
 
-pub(in crate::codec) type WrittenKind = Result<Kind, Refusal>;
+pub(in crate::codec) type WrittenKind = Result<Kind, CompactError>;
 
 impl<'a> Serializer<'a> {
     /// Returns the serializer for a whole value.
@@ -90,7 +90,7 @@ impl<'a> Serializer<'a> {
 
     /// Returns the serializer for the content of an option or a list.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn inside(self) -> Result<Self, Refusal> {
+    fn inside(self) -> Result<Self, CompactError> {
         let plan = match self.plan.parts.first() {
             Some(part) => part,
             None => doubt_parts(self.out).map(|()| &UNKNOWN)?,
@@ -102,7 +102,7 @@ impl<'a> Serializer<'a> {
     ///
     /// `Serialize` counts the variants that are skipped, and `Deserialize` does not. Then the names differ.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn variant(self, number: u32, name: &'static str) -> Result<Self, Refusal> {
+    fn variant(self, number: u32, name: &'static str) -> Result<Self, CompactError> {
         let plan = self.plan.part(number as usize);
         if !plan.was_named(name) {
             check_variant(self.out, plan, name)?;
@@ -142,7 +142,7 @@ impl<'a> Serializer<'a> {
 
     /// Begins a list with an iterator's size hint, and makes room for it if it has numbers.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn list(self, (least, most): (usize, Option<usize>)) -> Result<ElementWriter<'a>, Refusal> {
+    fn list(self, (least, most): (usize, Option<usize>)) -> Result<ElementWriter<'a>, CompactError> {
         let list = self.elements(most.filter(|most| *most == least))?;
         if least >= RESERVED_FROM {
             list.out.reserve(least.saturating_mul(kind::usual_length(list.plans[0].kind)));
@@ -152,7 +152,7 @@ impl<'a> Serializer<'a> {
 
     /// Begins a list or a map. The format needs the length first, so a value without a known one is doubted.
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn elements(self, length: Option<usize>) -> Result<ElementWriter<'a>, Refusal> {
+    fn elements(self, length: Option<usize>) -> Result<ElementWriter<'a>, CompactError> {
         let values = self.plan.part(1);
         let Self { out, plan } = self.inside()?;
         if length.is_none() {
@@ -187,7 +187,7 @@ macro_rules! signed {
 
 impl<'a> ser::Serializer for Serializer<'a> {
     type Ok = Kind;
-    type Error = Refusal;
+    type Error = CompactError;
     type SerializeSeq = ElementWriter<'a>;
     type SerializeMap = ElementWriter<'a>;
     type SerializeTuple = FieldWriter<'a>;
@@ -282,7 +282,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
     }
 
     #[inline]
-    fn serialize_seq(self, length: Option<usize>) -> Result<Self::SerializeSeq, Refusal> {
+    fn serialize_seq(self, length: Option<usize>) -> Result<Self::SerializeSeq, CompactError> {
         self.elements(length)
     }
 
@@ -304,22 +304,22 @@ impl<'a> ser::Serializer for Serializer<'a> {
     }
 
     #[inline]
-    fn serialize_map(self, length: Option<usize>) -> Result<Self::SerializeMap, Refusal> {
+    fn serialize_map(self, length: Option<usize>) -> Result<Self::SerializeMap, CompactError> {
         self.elements(length)
     }
 
     #[inline]
-    fn serialize_tuple(self, _length: usize) -> Result<Self::SerializeTuple, Refusal> {
+    fn serialize_tuple(self, _length: usize) -> Result<Self::SerializeTuple, CompactError> {
         Ok(self.fields(kind::TUPLE, kind::TUPLE))
     }
 
     #[inline]
-    fn serialize_tuple_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeTuple, Refusal> {
+    fn serialize_tuple_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeTuple, CompactError> {
         Ok(self.fields(kind::TUPLE, kind::TUPLE))
     }
 
     #[inline]
-    fn serialize_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeStruct, Refusal> {
+    fn serialize_struct(self, _name: &'static str, _length: usize) -> Result<Self::SerializeStruct, CompactError> {
         Ok(self.fields(kind::STRUCT, kind::STRUCT))
     }
 
@@ -330,7 +330,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         number: u32,
         variant: &'static str,
         _length: usize,
-    ) -> Result<Self::SerializeTuple, Refusal> {
+    ) -> Result<Self::SerializeTuple, CompactError> {
         Ok(self.variant(number, variant)?.fields(kind::TUPLE, kind::ENUM))
     }
 
@@ -341,7 +341,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         number: u32,
         variant: &'static str,
         _length: usize,
-    ) -> Result<Self::SerializeStruct, Refusal> {
+    ) -> Result<Self::SerializeStruct, CompactError> {
         Ok(self.variant(number, variant)?.fields(kind::STRUCT, kind::ENUM))
     }
 }
@@ -357,7 +357,7 @@ pub(in crate::codec) struct FieldWriter<'a> {
 
 impl FieldWriter<'_> {
     #[cfg_attr(not(debug_assertions), inline(always))]
-    fn end_field(&mut self, written: WrittenKind, name: u64) -> Result<(), Refusal> {
+    fn end_field(&mut self, written: WrittenKind, name: u64) -> Result<(), CompactError> {
         self.signature = sign(self.signature, name, written?);
         self.position = self.position.wrapping_add(1);
         Ok(())
@@ -368,10 +368,10 @@ macro_rules! fields {
     ($($kind:ident $serialize:ident($($name:ident)?))*) => {$(
         impl ser::$kind for FieldWriter<'_> {
             type Ok = Kind;
-            type Error = Refusal;
+            type Error = CompactError;
 
             #[cfg_attr(not(debug_assertions), inline(always))]
-            fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Result<(), Refusal> {
+            fn $serialize<T: ?Sized + Serialize>(&mut self, $($name: &'static str,)? part: &T) -> Result<(), CompactError> {
                 let written = part.serialize(Serializer { out: self.out, plan: self.plan.part(self.position) });
                 self.end_field(written, 0 $(| hash($name))?)
             }
@@ -421,10 +421,10 @@ impl ElementWriter<'_> {
 
 impl ser::SerializeSeq for ElementWriter<'_> {
     type Ok = Kind;
-    type Error = Refusal;
+    type Error = CompactError;
 
     #[inline]
-    fn serialize_element<T: ?Sized + Serialize>(&mut self, element: &T) -> Result<(), Refusal> {
+    fn serialize_element<T: ?Sized + Serialize>(&mut self, element: &T) -> Result<(), CompactError> {
         self.kinds[0] |= element.serialize(Serializer { out: self.out, plan: self.plans[0] })?;
         self.left = self.left.wrapping_sub(1);
         Ok(())
@@ -438,15 +438,15 @@ impl ser::SerializeSeq for ElementWriter<'_> {
 
 impl ser::SerializeMap for ElementWriter<'_> {
     type Ok = Kind;
-    type Error = Refusal;
+    type Error = CompactError;
 
     #[inline]
-    fn serialize_key<T: ?Sized + Serialize>(&mut self, key: &T) -> Result<(), Refusal> {
+    fn serialize_key<T: ?Sized + Serialize>(&mut self, key: &T) -> Result<(), CompactError> {
         ser::SerializeSeq::serialize_element(self, key)
     }
 
     #[inline]
-    fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Result<(), Refusal> {
+    fn serialize_value<T: ?Sized + Serialize>(&mut self, value: &T) -> Result<(), CompactError> {
         self.kinds[1] |= value.serialize(Serializer { out: self.out, plan: self.plans[1] })?;
         Ok(())
     }

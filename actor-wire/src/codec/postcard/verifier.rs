@@ -6,7 +6,7 @@ use super::{DecodeLimits, deserializer::deserialize_into, plan::Plan};
 use crate::codec::{
     DecodeContext,
     erased::{Slot, Subject, UserType},
-    named::{self, Dialect, Log, MARK, Released, Unwritable, Writer, difference, is_conversion},
+    named::{self, Dialect, MARK, ReadLog, Released, Unwritable, Writer, difference, is_conversion},
     stack,
     trial::Trial,
 };
@@ -119,7 +119,7 @@ impl<'a> Verifier<'a> {
     pub(super) fn incomplete(&self) -> Option<Named> {
         let (dialect, Ok(form)) = self.forms.first()? else { return None };
         let bytes = marked(*dialect, &form.bytes);
-        let mut log = Log::default();
+        let mut log = ReadLog::default();
         (self.ty.with_slot)(&mut |copy| {
             let _ = named::deserialize(copy, &mut bytes.clone(), &self.context, Some(&mut log));
         });
@@ -138,7 +138,7 @@ impl<'a> Verifier<'a> {
         };
         let form = form.as_ref().map_err(ToString::to_string)?;
         let bytes = marked(dialect, &form.bytes);
-        let mut log = Log::default();
+        let mut log = ReadLog::default();
         let mut is_converted = false;
         let verdict = self.with_copy(&mut |copy| {
             let mut input = bytes.clone();
@@ -176,7 +176,7 @@ impl<'a> Verifier<'a> {
     fn is_like_binary_copy(&self, copy: &dyn Slot) -> bool {
         let Some((dialect, Ok(form))) = self.forms.first() else { return true };
         let bytes = marked(*dialect, &form.bytes);
-        let mut log = Log::default();
+        let mut log = ReadLog::default();
         let mut is_like = true;
         (self.ty.with_slot)(&mut |other| {
             if named::deserialize(other, &mut bytes.clone(), &self.context, Some(&mut log)).is_ok()
@@ -239,7 +239,7 @@ impl<'a> Verifier<'a> {
 
 impl Named {
     /// `bytes` is the marked `form`, and `log` says how its type has read it.
-    fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &Log) -> Self {
+    fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &ReadLog) -> Self {
         let Some(released) = Released::of(form, log) else {
             return Self { bytes, with_byte_lists: None };
         };

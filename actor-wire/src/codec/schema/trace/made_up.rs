@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hasher};
 
-use super::{DEPTH_MAX, Given, Node, STEPS_MAX, Step, Tracer};
+use super::{DEPTH_MAX, Given, STEPS_MAX, Step, TracedNode, Tracer};
 use crate::codec::{
     named::Token,
     postcard::Fault,
@@ -341,8 +341,8 @@ impl Tracer {
             return Ok((Name::Text(name), node));
         }
         let variants = shape.members();
-        let find = |is_right: fn(&Node) -> bool| {
-            let is_free = |content: &Node| content.open == 0 && is_right(content);
+        let find = |is_right: fn(&TracedNode) -> bool| {
+            let is_free = |content: &TracedNode| content.open == 0 && is_right(content);
             variants.iter().position(|variant| is_free(&self.nodes[variant.node as usize]))
         };
         let new = find(|content| content.shape.is_none() && content.named.is_none());

@@ -113,7 +113,7 @@ fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
 /// What is known of a type so far. A *run* reads one made-up value, for which the tracer is the `Source` (`made_up.rs`).
 #[derive(Default)]
 struct Tracer {
-    nodes: Vec<Node>,
+    nodes: Vec<TracedNode>,
     /// The nodes of named types, by the type's path, its name and its number of members.
     types: HashMap<(&'static str, &'static str, usize), u32>,
     with_defaults: bool,
@@ -150,7 +150,7 @@ struct Tracer {
 
 /// One place in the type, or a named type.
 #[derive(Default)]
-struct Node {
+struct TracedNode {
     shape: Option<Shape>,
     /// The node of the named type that is at this place.
     named: Option<u32>,
@@ -313,13 +313,13 @@ impl Tracer {
 
     /// Returns the structs whose hand-written visitors read no names.
     fn nameless(&self) -> impl Iterator<Item = &'static str> {
-        let is_nameless = |node: &&Node| node.is_by_hand && !node.reads_names && !node.members.is_empty();
+        let is_nameless = |node: &&TracedNode| node.is_by_hand && !node.reads_names && !node.members.is_empty();
         self.nodes.iter().filter(is_nameless).map(|node| node.ty)
     }
 
     /// An adjacently tagged enum is read as a struct with a field of its own type. That place has another shape for each
     /// variant, and only the first was noted.
-    fn is_tagged_content(&self, whole: &Node, field: &Member) -> bool {
+    fn is_tagged_content(&self, whole: &TracedNode, field: &Member) -> bool {
         !whole.ty.is_empty() && self.nodes[field.node as usize].ty == whole.ty
     }
 
@@ -331,7 +331,7 @@ impl Tracer {
             if let Some(Shape::Struct(_, fields)) = &mut shape {
                 for field in fields {
                     if self.is_tagged_content(&self.nodes[at], field) {
-                        *self.at(field.node) = Node { ty, ..Node::default() };
+                        *self.at(field.node) = TracedNode { ty, ..TracedNode::default() };
                         field.default = HasDefault::Unknown;
                     }
                 }
@@ -380,7 +380,7 @@ impl Tracer {
     }
 
     /// Returns `true` if another run could show more of this node, or of one of its parts.
-    fn wants(&self, node: &Node, with_defaults: bool) -> bool {
+    fn wants(&self, node: &TracedNode, with_defaults: bool) -> bool {
         let is_wanted = |part: u32| self.nodes[part as usize].is_wanted;
         let is_untried = |field: &Member| with_defaults && field.default == HasDefault::Unknown;
         !node.is_given_up
@@ -464,11 +464,11 @@ impl Tracer {
 
     /// Adds a node of which nothing is known yet, and returns its number.
     fn node(&mut self) -> u32 {
-        self.nodes.push(Node { is_wanted: true, is_incomplete: true, ..Node::default() });
+        self.nodes.push(TracedNode { is_wanted: true, is_incomplete: true, ..TracedNode::default() });
         self.nodes.len() as u32 - 1
     }
 
-    fn at(&mut self, node: u32) -> &mut Node {
+    fn at(&mut self, node: u32) -> &mut TracedNode {
         &mut self.nodes[node as usize]
     }
 
@@ -492,7 +492,7 @@ impl Tracer {
             return *copy;
         }
         let position = schema.nodes.len();
-        let Node { shape, ty, .. } = &self.nodes[node as usize];
+        let TracedNode { shape, ty, .. } = &self.nodes[node as usize];
         schema.nodes.push(Shape::opaque(ty));
         known.insert(node, position as u32);
         // A part that was never reached has not even a name. Then only the name of the whole is known.
@@ -509,7 +509,7 @@ impl Tracer {
         if matches!(schema.nodes[position], Shape::Opaque(_)) && self.always_asks(node, DEPTH_MAX) {
             schema.quirks.push((position as u32, Quirk::AsksAlways));
         }
-        let Node { own_names, stranger, aliases, is_by_hand, .. } = &self.nodes[node as usize];
+        let TracedNode { own_names, stranger, aliases, is_by_hand, .. } = &self.nodes[node as usize];
         let mut quirks: Vec<_> = own_names.iter().map(|name| Quirk::OwnName(name)).collect();
         if self.is_json || self.with_defaults {
             quirks.push(Quirk::Type(ty));
