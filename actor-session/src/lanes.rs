@@ -24,7 +24,7 @@ pub(crate) enum LaneKey {
 /// A message in a lane. Credit for it was taken already.
 #[derive(Debug)]
 pub(crate) struct Message {
-    pub(crate) what: What,
+    pub(crate) what: MessageKind,
     /// The rest of the payload.
     pub(crate) payload: VecDeque<Bytes>,
     pub(crate) total: u64,
@@ -36,7 +36,7 @@ pub(crate) struct Message {
 
 /// The kind of a message, with the fields that its frames need besides the payload.
 #[derive(Debug)]
-pub(crate) enum What {
+pub(crate) enum MessageKind {
     Call { slot: u16, request: Box<Pending> },
     Cast { slot: u16, request: Box<Pending> },
     Reply { id: CallId, thrown: bool },
@@ -46,7 +46,7 @@ pub(crate) enum What {
     ItemsEnd { stream: u64 },
 }
 
-impl What {
+impl MessageKind {
     /// Returns `true` if a message of this length is sent in chunks. Errors never are, even if they are longer than a
     /// short chunk.
     pub(crate) fn is_cut(&self, total: u64, chunk: u32) -> bool {
@@ -125,7 +125,7 @@ impl Lanes {
     /// Returns `true` if a [delivery](Pending::is_delivery) waits, or if replies or items wait or are in flight on a stream for large messages.
     pub(crate) fn has_deliveries(&self) -> bool {
         let is_delivery = |message: &Message| match &message.what {
-            What::Call { request, .. } | What::Cast { request, .. } => request.is_delivery(),
+            MessageKind::Call { request, .. } | MessageKind::Cast { request, .. } => request.is_delivery(),
             _ => false,
         };
         self.lanes.iter().any(|(key, lane)| match key {
@@ -138,7 +138,9 @@ impl Lanes {
     pub(crate) fn casts(&self) -> Vec<&Pending> {
         let messages = self.turns.iter().filter_map(|key| self.lanes.get(key)).flat_map(|lane| &lane.messages);
         messages
-            .filter_map(|message| if let What::Cast { request, .. } = &message.what { Some(&**request) } else { None })
+            .filter_map(
+                |message| if let MessageKind::Cast { request, .. } = &message.what { Some(&**request) } else { None },
+            )
             .collect()
     }
 
@@ -200,7 +202,8 @@ impl Lanes {
     pub(crate) fn remove_call(&mut self, key: LaneKey, call: u16) -> Option<Message> {
         let lane = self.lanes.get_mut(&key)?;
         let mut messages = lane.messages.iter();
-        let position = messages.position(|message| matches!(message.what, What::Call { slot, .. } if slot == call))?;
+        let position =
+            messages.position(|message| matches!(message.what, MessageKind::Call { slot, .. } if slot == call))?;
         let message = lane.messages.remove(position);
         if lane.messages.is_empty() {
             self.turns.retain(|turn| *turn != key);
@@ -278,7 +281,7 @@ mod tests {
     #[test]
     fn nothing_is_left_of_a_lane_when_all_of_it_has_arrived() {
         let message = || Message {
-            what: What::Terminated { instance: 1, how: Terminated::Stopped },
+            what: MessageKind::Terminated { instance: 1, how: Terminated::Stopped },
             payload: VecDeque::new(),
             total: 0,
             begun: false,

@@ -37,7 +37,6 @@ mod items;
 mod keepalive;
 mod lanes;
 pub mod limits;
-mod links;
 mod loopback;
 #[doc(hidden)]
 pub mod message_buffer;
@@ -55,6 +54,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 mod unconfirmed;
+mod watches;
 mod window;
 mod wire;
 

@@ -294,23 +294,23 @@ impl Limits {
 
     /// Checks limits that have followed each other already: first ranges, then their order, then those that must not be zero.
     fn check(&self) -> Result<(), LimitsError> {
-        let most = |limit, value: u64, least: u64, most: u64| {
+        let in_range = |limit, value: u64, least: u64, most: u64| {
             if (least..=most).contains(&value) {
                 Ok(())
             } else {
                 Err(LimitsError::OutOfRange { limit, value, least, most })
             }
         };
-        most("message_length_max", self.message_length_max, 1, Self::MESSAGE_LENGTH_MOST)?;
+        in_range("message_length_max", self.message_length_max, 1, Self::MESSAGE_LENGTH_MOST)?;
         let chunk_least = u64::from(Self::CHUNK_LENGTH_LEAST);
         let chunk_most = u64::from(Self::CHUNK_LENGTH_MOST);
-        most("chunk_length_max", self.chunk_length_max.into(), chunk_least, chunk_most)?;
-        most("calls_in_flight_max", self.calls_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
-        most("casts_in_flight_max", self.casts_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
-        most("methods_max", self.methods_max.into(), 1, Self::SLOTS_MOST.into())?;
-        most("streams_max", self.streams_max.into(), 0, Self::SLOTS_MOST.into())?;
-        most("stream_items_max", self.stream_items_max.into(), Self::STREAM_ITEMS_LEAST.into(), u32::MAX.into())?;
-        most("stream_bytes_max", self.stream_bytes_max, Self::STREAM_BYTES_LEAST, u64::MAX)?;
+        in_range("chunk_length_max", self.chunk_length_max.into(), chunk_least, chunk_most)?;
+        in_range("calls_in_flight_max", self.calls_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
+        in_range("casts_in_flight_max", self.casts_in_flight_max.into(), 1, Self::SLOTS_MOST.into())?;
+        in_range("methods_max", self.methods_max.into(), 1, Self::SLOTS_MOST.into())?;
+        in_range("streams_max", self.streams_max.into(), 0, Self::SLOTS_MOST.into())?;
+        in_range("stream_items_max", self.stream_items_max.into(), Self::STREAM_ITEMS_LEAST.into(), u32::MAX.into())?;
+        in_range("stream_bytes_max", self.stream_bytes_max, Self::STREAM_BYTES_LEAST, u64::MAX)?;
         if self.inbound_bytes_max / 2 < self.message_length_max {
             return Err(LimitsError::WindowTooSmall {
                 window: self.inbound_bytes_max,
@@ -322,7 +322,7 @@ impl Limits {
         }
         // Beyond half of this limit, each connection gets only its share.
         let least = self.message_length_max.saturating_mul(2);
-        most("outbound_bytes_per_node_max", self.outbound_bytes_per_node_max, least, u64::MAX)?;
+        in_range("outbound_bytes_per_node_max", self.outbound_bytes_per_node_max, least, u64::MAX)?;
         for (less, more, holds) in [
             ("ping_interval", "silence_max", self.ping_interval < self.silence_max),
             ("backoff_min", "backoff_max", self.backoff_min <= self.backoff_max),

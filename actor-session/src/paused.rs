@@ -27,7 +27,7 @@ struct ActorQueue {
 }
 
 /// The first request in the queue of an actor.
-pub(crate) struct First {
+pub(crate) struct FirstRequest {
     pub(crate) instance: u64,
     pub(crate) key: CallKey,
     pub(crate) is_paused: bool,
@@ -95,12 +95,12 @@ impl PausedActors {
     }
 
     /// Returns the first request of the next actor after `instance` that has one.
-    pub(crate) fn first_after(&self, instance: Option<u64>) -> Option<First> {
+    pub(crate) fn first_after(&self, instance: Option<u64>) -> Option<FirstRequest> {
         let start = instance.map_or(Bound::Unbounded, Bound::Excluded);
         let mut queues = self.queues.range((start, Bound::Unbounded));
         queues.find_map(|(instance, queue)| {
             let (_, key) = queue.requests.first_key_value()?;
-            Some(First { instance: *instance, key: *key, is_paused: queue.is_paused })
+            Some(FirstRequest { instance: *instance, key: *key, is_paused: queue.is_paused })
         })
     }
 

@@ -8,7 +8,7 @@ use crate::{
     event::{InboundKey, Reply},
     frame::{CallId, Frame},
     inbound::InboundState,
-    lanes::{LaneKey, What},
+    lanes::{LaneKey, MessageKind},
     passing::Candidate,
 };
 
@@ -79,7 +79,7 @@ impl Session {
             self.inbound.release(id, self.wire.main.output.epoch());
             return;
         }
-        self.answer(instance, What::Reply { id, thrown }, std::mem::take(body));
+        self.answer(instance, MessageKind::Reply { id, thrown }, std::mem::take(body));
     }
 
     /// Returns `true` if the owner is processing this call, and the peer has not cancelled it.
@@ -103,8 +103,8 @@ impl Session {
     /// Tells the peer that an actor of this node has terminated, if the peer watches it. This is sent after all replies
     /// of the actor.
     pub fn terminated(&mut self, instance: u64, how: Terminated) {
-        if self.is_attached() && self.failed.is_none() && self.links.terminated(instance) {
-            let what = What::Terminated { instance, how };
+        if self.is_attached() && self.failed.is_none() && self.control.terminated(instance) {
+            let what = MessageKind::Terminated { instance, how };
             self.answer(instance, what, EncodeBuffer::new());
         }
     }
@@ -125,7 +125,7 @@ impl Session {
     pub(super) fn pump_answers(&mut self) {
         while let Some(answer) = self.answers.front() {
             let length = answer.body.len() as u64;
-            let cost = if matches!(answer.what, What::Reply { .. }) { self.replies_out.cost(length) } else { 0 };
+            let cost = if matches!(answer.what, MessageKind::Reply { .. }) { self.replies_out.cost(length) } else { 0 };
             if !self.replies_out.take(cost) {
                 if self.let_answer_pass() {
                     continue;
@@ -149,7 +149,7 @@ impl Session {
         let candidates = self.answers.iter().map(|WaitingMessage { instance, what, body, .. }| {
             // A `Terminated` frame may serve as a receipt, so it must keep its place. Instance 0 ensures that: such a
             // message neither passes nor is passed.
-            let instance = if matches!(what, What::Terminated { .. }) { 0 } else { *instance };
+            let instance = if matches!(what, MessageKind::Terminated { .. }) { 0 } else { *instance };
             let cost = body.len() as u64;
             Some(Candidate { instance, cost, is_large: what.is_cut(cost, self.agreed.chunk_length_max) })
         });
@@ -166,7 +166,7 @@ impl Session {
     }
 
     /// Queues a message of an actor behind the waiting replies, and sends those that have credit.
-    fn answer(&mut self, instance: u64, what: What, body: EncodeBuffer) {
+    fn answer(&mut self, instance: u64, what: MessageKind, body: EncodeBuffer) {
         let length = body.len() as u64;
         self.answers_bytes = self.answers_bytes.saturating_add(length);
         self.answers.push_back(WaitingMessage { instance, what, body, _counted: self.unsent.count(length) });
@@ -177,7 +177,7 @@ impl Session {
     fn answer_error(&mut self, id: CallId, instance: u64, error: &SystemError) {
         let mut body = EncodeBuffer::new();
         body.put_slice(&errors::encode(error));
-        self.answer(instance, What::Error { id }, body);
+        self.answer(instance, MessageKind::Error { id }, body);
     }
 
     /// Writes a message for which credit was taken. It goes to its actor's lane instead if it needs chunks, or if it
@@ -188,13 +188,18 @@ impl Session {
         if what.is_cut(body.len() as u64, self.agreed.chunk_length_max) || self.lanes.contains(lane) {
             return self.queue(lane, what, body);
         }
-        self.needs_receipt |= matches!(what, What::Reply { .. });
+        self.needs_receipt |= matches!(what, MessageKind::Reply { .. });
         let output = &mut self.wire.main.output;
         let (id, frame) = match what {
-            What::Reply { id, thrown } => (id, Frame::Reply { id, thrown, total: None, payload: &[] }),
-            What::Error { id } => (id, Frame::Error { id, error: &[] }),
-            What::Terminated { instance, how } => return output.unbounded_frame(&Frame::Terminated { instance, how }),
-            What::Call { .. } | What::Cast { .. } | What::Items { .. } | What::ItemsEnd { .. } => return,
+            MessageKind::Reply { id, thrown } => (id, Frame::Reply { id, thrown, total: None, payload: &[] }),
+            MessageKind::Error { id } => (id, Frame::Error { id, error: &[] }),
+            MessageKind::Terminated { instance, how } => {
+                return output.unbounded_frame(&Frame::Terminated { instance, how });
+            }
+            MessageKind::Call { .. }
+            | MessageKind::Cast { .. }
+            | MessageKind::Items { .. }
+            | MessageKind::ItemsEnd { .. } => return,
         };
         output.frame_of_pieces(&frame, &body.into_segments());
         self.inbound.release(id, output.epoch());

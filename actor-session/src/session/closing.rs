@@ -53,7 +53,7 @@ impl Session {
         self.events.clear();
         let running = self.inbound.running().into_iter().map(Event::Cancel);
         self.events.extend(running);
-        for instance in self.links.take_watching() {
+        for instance in self.control.take_watching() {
             self.events.push_back(Event::Terminated { instance, how: lost.clone() });
         }
         self.let_go();

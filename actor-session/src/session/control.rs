@@ -7,7 +7,7 @@ use super::Session;
 use crate::{
     close::{CloseReason, Goodbye},
     frame::{Frame, clip_addresses},
-    links::Verdict,
+    watches::Verdict,
 };
 
 /// Largest number of bytes of system messages that may wait for the transport.
@@ -19,7 +19,7 @@ impl Session {
     /// Each node is introduced once. Only the first sixteen addresses of at most 256 bytes are sent.
     pub fn introduce(&mut self, node: NodeId, addresses: &[String]) {
         let is_known = self.peer.as_ref().is_some_and(|peer| peer.node == node);
-        if !is_known && self.links.introduce(node, self.is_attached()) {
+        if !is_known && self.control.introduce(node, self.is_attached()) {
             self.send_control(&Frame::Introduce { node, addresses: clip_addresses(addresses) });
         }
     }
@@ -30,7 +30,7 @@ impl Session {
     /// `Overloaded` if too many actors are watched, or the error with which the session was closed.
     pub fn watch(&mut self, instance: u64) -> Result<(), SystemError> {
         self.check_open()?;
-        match self.links.watch(instance, self.limits.watches_max) {
+        match self.control.watch(instance, self.limits.watches_max) {
             Verdict::Tell => self.send_control(&Frame::Watch { instance }),
             Verdict::TooMany => {
                 return Err(SystemError::Overloaded {
@@ -45,7 +45,7 @@ impl Session {
     /// Stops watching an actor of the peer.
     pub fn unwatch(&mut self, instance: u64) {
         // The watch is removed even if the connection is ending, so that its end is not reported for this actor.
-        if self.links.unwatch(instance) {
+        if self.control.unwatch(instance) {
             self.send_control(&Frame::Unwatch { instance });
         }
     }
@@ -115,7 +115,7 @@ impl Session {
         if self.is_attached() {
             return self.wire.main.output.unbounded_frame(frame);
         }
-        // This queue is bounded: `Links` limits introductions and watches, and `system` limits system messages. A
+        // This queue is bounded: `control` limits introductions and watches, and `system` limits system messages. A
         // watch that is taken back is removed, so that repeated watches do not add up.
         if let &Frame::Unwatch { instance } = frame {
             self.early.retain(|body| Frame::parse(body) != Ok(Frame::Watch { instance }));

@@ -12,7 +12,7 @@ use crate::{
     frame::{Frame, FrameError, ITEMS_END},
     hello::feature,
     items::{GROWTH_MAX, InboundItems, IncomingStream, ItemsHead, ItemsRoom, OutgoingItems, OutgoingStream, cost},
-    lanes::{LaneKey, What},
+    lanes::{LaneKey, MessageKind},
     message_buffer,
 };
 
@@ -78,7 +78,7 @@ impl Session {
             let count = std::mem::take(&mut items.count);
             self.streams.queued = self.streams.queued.saturating_add(items.body.len() as u64);
             let body = std::mem::take(&mut items.body);
-            self.queue(LaneKey::Items(stream), What::Items { stream, count, needs_credit }, body);
+            self.queue(LaneKey::Items(stream), MessageKind::Items { stream, count, needs_credit }, body);
         }
         if let Some(end) = items.end.take() {
             self.end_items(stream, end);
@@ -96,7 +96,7 @@ impl Session {
         if let Err(error) = end {
             body.put_slice(&errors::encode(&error));
         }
-        self.queue(LaneKey::Items(stream), What::ItemsEnd { stream }, body);
+        self.queue(LaneKey::Items(stream), MessageKind::ItemsEnd { stream }, body);
     }
 
     /// Ends a stream to the peer whose call has ended, unless it has a reader there.

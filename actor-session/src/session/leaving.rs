@@ -12,7 +12,7 @@ use crate::{
     close::{CloseReason, Goodbye},
     frame::Frame,
     hello::feature,
-    lanes::{LaneKey, What},
+    lanes::{LaneKey, MessageKind},
     methods::MethodKey,
 };
 
@@ -85,7 +85,7 @@ impl Session {
         let was_known = std::mem::replace(&mut sending.is_endless, true);
         // The peer may pass the stream on, and would then wait for its end in a shutdown.
         if !was_known && sending.is_announced && !sending.is_over() && self.lacking & feature::ENDLESS == 0 {
-            let no_items = What::Items { stream, count: 0, needs_credit: false };
+            let no_items = MessageKind::Items { stream, count: 0, needs_credit: false };
             self.queue(LaneKey::Items(stream), no_items, EncodeBuffer::new());
         }
     }

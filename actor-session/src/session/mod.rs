@@ -34,9 +34,8 @@ use crate::{
     input::Framing,
     items::Streams,
     keepalive::{Keepalive, Rate},
-    lanes::{Lanes, What},
+    lanes::{Lanes, MessageKind},
     limits::Limits,
-    links::Links,
     methods::RemoteMethod,
     passing::Passing,
     paused::PausedActors,
@@ -44,6 +43,7 @@ use crate::{
     request::Calls,
     restart::IncompleteFrame,
     unconfirmed::Unconfirmed,
+    watches::WatchesAndIntroductions,
     window::{WindowIn, WindowOut},
 };
 
@@ -187,7 +187,7 @@ pub struct Session {
     expiry_next: Option<Instant>,
 
     streams: Streams,
-    links: Links,
+    control: WatchesAndIntroductions,
     /// The bodies of control frames that wait for the connection.
     early: Vec<Vec<u8>>,
 }
@@ -196,7 +196,7 @@ pub struct Session {
 #[derive(Debug)]
 struct WaitingMessage {
     instance: u64,
-    what: What,
+    what: MessageKind,
     body: EncodeBuffer,
     _counted: Counted,
 }

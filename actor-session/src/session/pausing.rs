@@ -8,7 +8,7 @@ use crate::{
     close::CloseReason,
     event::{Event, InboundCall, InboundCastKey},
     frame::Pause,
-    paused::First,
+    paused::FirstRequest,
 };
 
 impl Session {
@@ -70,7 +70,7 @@ impl Session {
     pub(super) fn begin_resumed(&mut self, now: Instant) -> bool {
         let mut after = None;
         let mut has_begun = false;
-        while let Some(First { instance, key, is_paused }) = self.paused.first_after(after) {
+        while let Some(FirstRequest { instance, key, is_paused }) = self.paused.first_after(after) {
             after = Some(instance);
             let Some(pending) = self.calls.waiting(key) else { continue };
             let place = pending.place;

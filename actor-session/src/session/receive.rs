@@ -12,10 +12,10 @@ use crate::{
     input::prefix_length,
     items::ItemsHead,
     keepalive::Keepalive,
-    links::Verdict,
     methods::MethodKey,
     reply_bytes::ReplyBytes,
     restart::{self, IncompleteFrame},
+    watches::Verdict,
 };
 
 /// Largest number of frames without a call, cast or reply that are processed at once. A read may contain thousands of
@@ -239,11 +239,11 @@ impl Session {
                 "system messages too often for `hearsay_per_second_max`",
             ),
             Frame::Watch { instance } => {
-                let verdict = self.links.receive_watch(instance, self.limits.watches_max);
+                let verdict = self.control.receive_watch(instance, self.limits.watches_max);
                 self.judge(verdict, Event::Watch { instance }, "a second watch of the same actor")
             }
             Frame::Unwatch { instance } => {
-                let verdict = self.links.receive_unwatch(instance);
+                let verdict = self.control.receive_unwatch(instance);
                 self.judge(verdict, Event::Unwatch { instance }, "the end of a watch that does not exist")
             }
             Frame::Terminated { instance: RECEIPT_INSTANCE, .. } if self.receipt_asked.is_some() => {
@@ -252,7 +252,7 @@ impl Session {
                 Ok(())
             }
             Frame::Terminated { instance, how } => {
-                let verdict = self.links.receive_terminated(instance);
+                let verdict = self.control.receive_terminated(instance);
                 self.judge(verdict, Event::Terminated { instance, how }, "the end of an actor that is not watched")
             }
             Frame::Goodbye { code, text } => {

@@ -11,7 +11,7 @@ use crate::{
     event::{CallKey, Delivery, ReplyBody},
     flights::{FlightStage, Flights},
     frame::{CallId, Frame, Request},
-    lanes::{LaneKey, Message, What},
+    lanes::{LaneKey, Message, MessageKind},
     methods::{Index, MethodKey},
     passing::Candidate,
     paused::PausedActors,
@@ -128,14 +128,14 @@ impl Session {
             return self.write_whole(now, id, &pending, body);
         }
         match id {
-            Some(CallId { slot, .. }) => self.queue(lane, What::Call { slot, request: pending }, body),
-            None => self.queue(lane, What::Cast { slot: 0, request: pending }, body),
+            Some(CallId { slot, .. }) => self.queue(lane, MessageKind::Call { slot, request: pending }, body),
+            None => self.queue(lane, MessageKind::Cast { slot: 0, request: pending }, body),
         }
     }
 
     /// Appends a message to a lane.
-    pub(super) fn queue(&mut self, lane: LaneKey, what: What, body: EncodeBuffer) {
-        self.needs_receipt |= !matches!(what, What::Call { .. });
+    pub(super) fn queue(&mut self, lane: LaneKey, what: MessageKind, body: EncodeBuffer) {
+        self.needs_receipt |= !matches!(what, MessageKind::Call { .. });
         let total = body.len() as u64;
         let payload = VecDeque::from(body.into_segments());
         self.lanes.push(lane, Message { what, payload, total, begun: false, _counted: self.unsent.count(total) });

@@ -11,7 +11,7 @@ use crate::{
     flights::FlightStage,
     frame::{CallId, ChunkOf, Frame},
     keepalive::Keepalive,
-    lanes::{LaneKey, Message, What},
+    lanes::{LaneKey, Message, MessageKind},
 };
 
 /// With this many bytes of small messages, a caller does not wait for others to add theirs. That is about 150 calls,
@@ -307,13 +307,13 @@ impl Session {
                 out.push_back(piece);
             }
             // The call's slot must not be reused before the stream has arrived up to here.
-            if let (Some(stream), What::Call { slot, .. }) = (bulk, &message.what)
+            if let (Some(stream), MessageKind::Call { slot, .. }) = (bulk, &message.what)
                 && let Some(flight) = self.flights.get_mut(*slot)
             {
                 let end = self.wire.bulk.get(stream).map_or(0, |bulk| bulk.end_after(moved));
                 flight.bulk_end = Some((stream, end));
             }
-            if is_done && let What::Cast { request, .. } = &message.what {
+            if is_done && let MessageKind::Cast { request, .. } = &message.what {
                 let method = request.method.key();
                 if let Some(stream) = bulk
                     && let Some(byte_stream) = self.wire.bulk.get(stream)
@@ -346,7 +346,7 @@ impl Session {
         let total = is_large.then_some(message.total);
         let chunk = |of| Frame::Chunk { of, payload: &[] };
         let frame = match &mut message.what {
-            What::Call { slot, request } => {
+            MessageKind::Call { slot, request } => {
                 let Some(flight) = self.flights.get_mut(*slot) else { return };
                 flight.stage = if is_done { FlightStage::Sent } else { FlightStage::Partly };
                 let id = CallId { slot: *slot, generation: flight.generation };
@@ -357,23 +357,23 @@ impl Session {
                     Frame::Call { id, request: request.request(now, method, total) }
                 }
             }
-            What::Cast { slot, .. } if message.begun => chunk(ChunkOf::Cast(*slot)),
-            What::Cast { slot, request } => {
+            MessageKind::Cast { slot, .. } if message.begun => chunk(ChunkOf::Cast(*slot)),
+            MessageKind::Cast { slot, request } => {
                 if is_large {
                     *slot = self.wire.get_mut(on).take_cast_slot();
                 }
                 let method = self.method_index(on, &request.method.key());
                 Frame::Cast { slot: *slot, request: request.request(now, method, total) }
             }
-            What::Reply { id, .. } if message.begun => chunk(ChunkOf::Reply(*id)),
-            &mut What::Reply { id, thrown } => Frame::Reply { id, thrown, total, payload: &[] },
-            &mut What::Error { id } => Frame::Error { id, error: &[] },
-            What::Items { stream, .. } if message.begun => chunk(ChunkOf::Items(*stream)),
-            &mut What::Items { stream, count, needs_credit } => {
+            MessageKind::Reply { id, .. } if message.begun => chunk(ChunkOf::Reply(*id)),
+            &mut MessageKind::Reply { id, thrown } => Frame::Reply { id, thrown, total, payload: &[] },
+            &mut MessageKind::Error { id } => Frame::Error { id, error: &[] },
+            MessageKind::Items { stream, .. } if message.begun => chunk(ChunkOf::Items(*stream)),
+            &mut MessageKind::Items { stream, count, needs_credit } => {
                 Frame::Items { stream, count, needs_credit, total, payload: &[] }
             }
-            &mut What::ItemsEnd { stream } => Frame::ItemsEnd { stream, error: &[] },
-            What::Terminated { instance, how } => {
+            &mut MessageKind::ItemsEnd { stream } => Frame::ItemsEnd { stream, error: &[] },
+            MessageKind::Terminated { instance, how } => {
                 let frame = Frame::Terminated { instance: *instance, how: how.clone() };
                 return self.wire.get_mut(on).output.unbounded_frame(&frame);
             }
@@ -384,11 +384,13 @@ impl Session {
             return;
         }
         match message.what {
-            What::Cast { slot, .. } if is_large => self.wire.get_mut(on).cast_slots.push_back(slot),
-            What::Reply { id, .. } | What::Error { id } => self.inbound.release(id, self.wire.main.output.epoch()),
-            What::Items { .. } => self.items_sent(message.total),
-            What::ItemsEnd { stream } => self.items_end_sent(stream),
-            What::Call { .. } | What::Cast { .. } | What::Terminated { .. } => {}
+            MessageKind::Cast { slot, .. } if is_large => self.wire.get_mut(on).cast_slots.push_back(slot),
+            MessageKind::Reply { id, .. } | MessageKind::Error { id } => {
+                self.inbound.release(id, self.wire.main.output.epoch())
+            }
+            MessageKind::Items { .. } => self.items_sent(message.total),
+            MessageKind::ItemsEnd { stream } => self.items_end_sent(stream),
+            MessageKind::Call { .. } | MessageKind::Cast { .. } | MessageKind::Terminated { .. } => {}
         }
     }
 }

@@ -11,7 +11,7 @@ const INTRODUCED_MAX: usize = 4096;
 ///
 /// Two frames *cross* if each was sent before the other arrived. The counters allow for the odd frames that follow from that.
 #[derive(Debug, Default)]
-pub(crate) struct Links {
+pub(crate) struct WatchesAndIntroductions {
     /// Nodes whose addresses the peer was sent.
     introduced: HashSet<NodeId>,
     /// Actors of the peer that this node watches.
@@ -40,7 +40,7 @@ pub(crate) enum Verdict {
     TooMany,
 }
 
-impl Links {
+impl WatchesAndIntroductions {
     /// Returns `true` if the node must be introduced to the peer. Before there is a connection nothing is forgotten:
     /// when the limit is reached, further nodes are not introduced.
     pub(crate) fn introduce(&mut self, node: NodeId, is_attached: bool) -> bool {
