@@ -262,7 +262,9 @@ struct ConstructorCall {
 
 impl ConstructorCall {
     fn new(name: &'static str, info: Option<&'static MethodInfo>, mut header: Header) -> Self {
-        header.deadline = header.deadline.or_else(|| Some(after(header.timeout)));
+        if header.deadline.is_none() {
+            header.deadline = Some(after(header.timeout));
+        }
         Self { name, info, parts: CallParts { header, ..CallParts::default() }, pace: None }
     }
 

@@ -57,7 +57,8 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// Asks the actor to stop when it has run all calls and messages that it has accepted so far.
     pub fn stop_after_queue(&self) {
         // A server goes on serving its clients, and an actor that returns runs later calls in its next state.
-        if !self.0.listeners.get().is_some_and(|it| it.link_state().links.has_clients()) {
+        let has_clients = self.0.listeners.get().is_some_and(|listeners| listeners.link_state().links.has_clients());
+        if !has_clients {
             self.0.mailbox.stop_input();
             if !self.0.may_return() {
                 self.0.mailbox.close();
@@ -208,12 +209,12 @@ pub(super) fn stop_parents_first<S: ActorSystem>(actors: &[AnyLocal<S>]) -> [Vec
         let follows_hook = false;
         stop_children_later(&families, &root.0.id, follows_hook);
     }
-    let stopped = [roots, later].map(|actors| Vec::from_iter(actors.into_iter().filter(is_stopped_by_system)));
-    let [stopped_at_once, _] = &stopped;
-    for actor in stopped_at_once {
+    let stopped_at_once: Vec<_> = roots.into_iter().filter(is_stopped_by_system).collect();
+    let stopped_later: Vec<_> = later.into_iter().filter(is_stopped_by_system).collect();
+    for actor in &stopped_at_once {
         actor.stop();
     }
-    stopped
+    [stopped_at_once, stopped_later]
 }
 
 /// A parent and its children, none of which this keeps alive.

@@ -81,7 +81,10 @@ pub(super) enum LinkedActor<S: ActorSystem> {
 
 impl<S: ActorSystem> LinkedActor<S> {
     pub(crate) fn new(local: Option<WeakAnyLocal<S>>, system: &S) -> Self {
-        local.map_or_else(|| Self::Elsewhere(CancelToken::new(), system.clone()), Self::Here)
+        match local {
+            Some(local) => Self::Here(local),
+            None => Self::Elsewhere(CancelToken::new(), system.clone()),
+        }
     }
 
     /// Stops waiting for the end of an actor on another node. Not to be called under a lock.
@@ -152,7 +155,10 @@ impl<S: ActorSystem> EndListeners<S> {
         if link_state.links.asked_clients {
             kind.client = false;
         }
-        Ok(if kind == LinkKind::default() { Added::Known } else { link_state.links.add(from, peer, kind, limit) })
+        if kind == LinkKind::default() {
+            return Ok(Added::Known);
+        }
+        Ok(link_state.links.add(from, peer, kind, limit))
     }
 
     /// Removes the link to another actor on this side, and the dependency of the given kind. Returns the other actor, if
@@ -166,7 +172,9 @@ impl<S: ActorSystem> EndListeners<S> {
         let removed = if is_empty { link_state.links.entries.remove(id) } else { None };
         let drained = link_state.links.drained();
         drop(link_state);
-        removed.inspect(|entry| entry.peer.stop_watching());
+        if let Some(entry) = removed {
+            entry.peer.stop_watching();
+        }
         wake(drained);
         Some(peer)
     }

@@ -195,8 +195,10 @@ pub(crate) fn stop_anyway<S: ActorSystem>(cell: Arc<ActorCell<S>>, mut state: Bo
         cell.refuse_waiting();
     }
     let outside = cell.listeners.get().and_then(|listeners| listeners.link_state().links.outside_reason());
-    if let Some(reason) = outside.or_else(|| (how != Terminated::Stopped).then(|| ExitReason::from(&how))) {
+    if let Some(reason) = outside {
         state.shared().note_exit(reason);
+    } else if how != Terminated::Stopped {
+        state.shared().note_exit(ExitReason::from(&how));
     }
     let mut ending = Ending(cell.clone(), Some(state), how);
     let mut stopping: BoxFuture<'static, ()> = Box::pin(async move {

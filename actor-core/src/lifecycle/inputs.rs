@@ -220,7 +220,8 @@ impl<S: ActorSystem> Input<S> {
         let actor = self.living()?;
         let has_ended = Arc::<Latch>::default();
         let (job, options) = job(&actor)?;
-        InputCaller { input: self.clone(), has_ended: has_ended.clone(), method }.send(&actor, job, &options);
+        let caller = InputCaller { input: self.clone(), has_ended: has_ended.clone(), method };
+        caller.send(&actor, job, &options);
         Some(has_ended)
     }
 

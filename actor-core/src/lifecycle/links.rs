@@ -108,7 +108,8 @@ impl<S: ActorSystem> CellCore<S> {
 
     /// Notifies the actors that were linked to a state of its end. The requests to kill it stay in `links`.
     pub(crate) fn tell_linked(&self, links: &mut Option<Links<S>>, end: &ActorEnd) {
-        for (id, entry) in links.iter_mut().flat_map(|links| mem::take(&mut links.entries)) {
+        let Some(links) = links else { return };
+        for (id, entry) in mem::take(&mut links.entries) {
             entry.peer.stop_watching();
             self.signal(&id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));
         }
@@ -160,7 +161,8 @@ impl<S: ActorSystem> ActorCell<S> {
             // The signal is sent all the same: the peer may have removed the link meanwhile.
             Added::Known => {}
         }
-        self.signal(&id, &peer, Some(self.weak()), if kind.linked { LinkSignal::Link } else { LinkSignal::Depend });
+        let signal = if kind.linked { LinkSignal::Link } else { LinkSignal::Depend };
+        self.signal(&id, &peer, Some(self.weak()), signal);
     }
 
     /// Removes the links that this actor has requested.
@@ -315,10 +317,10 @@ impl<S: ActorSystem> ActorCell<S> {
         if !kind.linked {
             return;
         }
-        let (traps, life) = {
-            let link_state = self.listeners().link_state();
-            (link_state.links.traps, link_state.life)
-        };
+        let link_state = self.listeners().link_state();
+        let traps = link_state.links.traps;
+        let life = link_state.life;
+        drop(link_state);
         if traps {
             return self.tell_of_end(life, id.clone(), Terminated::Failed(Box::new(reason)));
         }

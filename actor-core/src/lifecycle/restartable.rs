@@ -349,7 +349,7 @@ where
 
     /// Returns the job that starts a state at once. An actor without an `#[on_start]` method needs none.
     fn start_job(&mut self) -> Option<Box<Job<A::System>>> {
-        self.gate = A::HAS_ON_START.then(StartGate::opened);
+        self.gate = if A::HAS_ON_START { Some(StartGate::opened()) } else { None };
         self.gate.clone().map(StartGate::job::<A>)
     }
 

@@ -81,7 +81,9 @@ impl<S: ActorSystem> PlainSystem<S> {
         };
         if started.is_err() {
             // Without a task, no orderly shutdown is possible.
-            actors.iter().for_each(AnyLocal::stop_now);
+            for actor in &actors {
+                actor.stop_now();
+            }
         }
         // A method that waited for the shutdown would keep it from ending.
         if is_called_by(&actors) { None } else { Some(ended) }
@@ -98,7 +100,9 @@ impl<S: ActorSystem> PlainSystem<S> {
         }
         shutdown.run_hooks(self, deadline).await;
         let actors = self.actors();
-        actors.iter().for_each(AnyLocal::stop_now);
+        for actor in &actors {
+            actor.stop_now();
+        }
         let deadline = after(END_TIME_MAX);
         until(self, deadline, await_stopped(actors)).await;
         until(self, deadline, self.await_unreferenced()).await;
@@ -205,7 +209,9 @@ impl<S: ActorSystem> Shutdown<S> {
         if let Some(pool) = own_pool(&system) {
             pool.is_leaving.store(true, Relaxed);
         }
-        steps.actors().iter().for_each(AnyLocal::wake_running);
+        for actor in &steps.actors() {
+            actor.wake_running();
+        }
         Self(Drain::new(system))
     }
 
@@ -303,7 +309,8 @@ async fn stop_with_hooks<S: ActorSystem>(
     let has_hooks = !first.is_empty() || !children.is_empty();
     ends.extend([all_ended(&first), all_ended(&children)]);
     let children: Vec<_> = children.into_iter().map(|child| child.downgrade()).collect();
-    drop((actors, first));
+    drop(actors);
+    drop(first);
     steps.hooks_are_due();
     let ended = poll_fn(|cx| {
         ends.retain_mut(|end| end.as_mut().poll(cx).is_pending());
@@ -312,7 +319,9 @@ async fn stop_with_hooks<S: ActorSystem>(
     if until(steps, deadline.max(after(hook_time)), ended).await.is_none() {
         // A slow parent does not cost its children their hooks.
         let children: Vec<_> = children.iter().filter_map(WeakAnyLocal::upgrade).collect();
-        children.iter().for_each(AnyLocal::stop);
+        for child in &children {
+            child.stop();
+        }
         until(steps, after(hook_time), all_ended(&children)).await;
     }
     has_hooks

@@ -96,7 +96,8 @@ impl<A: DistributedActor> UnstartedActor<A> {
 
     /// Spawns the actor.
     pub(crate) fn spawn(self, actor: A, options: CellOptions<A::System>) -> ActorRef<A> {
-        ActorRef::from_target(Target::resident(Local(self.spawn_cell(actor, options, None), None)))
+        let cell = self.spawn_cell(actor, options, None);
+        ActorRef::from_target(Target::resident(Local(cell, None)))
     }
 
     /// Spawns the actor and returns its cell. An `owner` can replace its state, and has to start it.

@@ -95,7 +95,8 @@ impl<A: DistributedActor> Context<A> {
         period: Option<Duration>,
         mut tick: impl FnMut(&Arc<Input<A::System>>) -> Option<Arc<Latch>> + Send + 'static,
     ) -> Timer {
-        let input = self.input(period.is_some());
+        let repeats = period.is_some();
+        let input = self.input(repeats);
         let mut at = after(delay);
         Timer(self.spawn_task(input.clone().contain(Box::pin(async move {
             loop {

@@ -94,7 +94,10 @@ impl Statistics {
     /// Returns the counters of a method, and whether only this thread writes to them.
     #[inline]
     fn entry(&self, method: &'static MethodInfo, side: CallSide) -> (&MethodCounters, bool) {
-        self.known_entry(method, side).map_or_else(|| self.find_entry(method, side), |entry| (entry, true))
+        match self.known_entry(method, side) {
+            Some(entry) => (entry, true),
+            None => self.find_entry(method, side),
+        }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -235,7 +238,9 @@ impl Statistics {
         // A reader may look at this thread's flows. The call does not wait for it.
         let flows = own.and_then(|table| try_lock(&table.flows));
         let flow = FlowTotals { from, to, node, calls: 1 };
-        let is_due = flows.unwrap_or_else(|| lock(&self.shared.flows)).count(recording, flow);
+        let mut flows = flows.unwrap_or_else(|| lock(&self.shared.flows));
+        let is_due = flows.count(recording, flow);
+        drop(flows);
         if is_due && !self.is_watched() {
             self.recording.store(0, Ordering::Relaxed);
         }

@@ -61,8 +61,10 @@ impl<T> Recent<T> {
         drop(dropped);
     }
 
-    pub(super) fn for_each(&self, look: impl FnMut(&T)) {
-        lock(&self.0).iter().map(|(_, event)| event).for_each(look);
+    pub(super) fn for_each(&self, mut look: impl FnMut(&T)) {
+        for (_, event) in lock(&self.0).iter() {
+            look(event);
+        }
     }
 }
 

@@ -107,7 +107,8 @@ impl CounterTable {
     #[inline]
     pub(super) fn known(&self, method: &MethodInfo, side: CallSide) -> Option<&MethodCounters> {
         let key = key(method, side);
-        Some(self.at(key)).filter(|entry| entry.key.load(Relaxed) == key)
+        let entry = self.at(key);
+        if entry.key.load(Relaxed) == key { Some(entry) } else { None }
     }
 
     /// Returns the entry of a method, and creates it if necessary.

@@ -81,7 +81,10 @@ impl Loads {
     /// Changes the load of a worker, and keeps the index in step.
     pub(super) fn update<R>(&mut self, worker: usize, change: impl FnOnce(&mut Load) -> R) -> R {
         let load = &mut self.all[worker];
-        let key = |it: &Load| (it.life == Life::Started && it.claims == 0).then_some((it.running, it.coming, worker));
+        let key = |load: &Load| {
+            let is_available = load.life == Life::Started && load.claims == 0;
+            if is_available { Some((load.running, load.coming, worker)) } else { None }
+        };
         if let Some(before) = key(load) {
             self.available.remove(&before);
         }

@@ -130,7 +130,10 @@ impl<S: ActorSystem> Roster<S> {
     }
 
     pub(super) fn end_turn(&mut self, Assignment { worker, number, usage }: Assignment) {
-        let is_job = number.is_some_and(|number| self.running.remove(&(number, worker)));
+        let is_job = match number {
+            Some(number) => self.running.remove(&(number, worker)),
+            None => false,
+        };
         self.loads.update(worker, |load| {
             load.change(usage, WorkerUse::Nothing);
             if is_job {

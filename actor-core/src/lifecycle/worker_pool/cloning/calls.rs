@@ -104,7 +104,9 @@ impl<S: ActorSystem> Calls<S> {
     /// Returns how many more calls may begin.
     pub(super) fn room(&self) -> usize {
         let state = lock(&self.0);
-        RUNNING_MAX.saturating_sub(state.running.len()).min(BEGINNING_MAX.saturating_sub(state.beginning))
+        let room_to_run = RUNNING_MAX.saturating_sub(state.running.len());
+        let room_to_begin = BEGINNING_MAX.saturating_sub(state.beginning);
+        room_to_run.min(room_to_begin)
     }
 
     pub(super) fn workers(&self) -> Vec<Arc<ActorCell<S>>> {

@@ -115,7 +115,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
 
     /// Passes the request on to the running calls, and refuses all jobs but their own calls without a condition.
     fn stop(&mut self, stop: Stop, original: &mut CellState<S>) {
-        if mem::replace(&mut self.stop, stop) < stop {
+        let earlier = mem::replace(&mut self.stop, stop);
+        if earlier < stop {
             for worker in self.calls.workers() {
                 if stop == Stop::Now { worker.stop_itself(stop) } else { worker.mailbox.wake_running() }
             }
