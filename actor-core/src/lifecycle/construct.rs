@@ -170,6 +170,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     Some(cancel)
 }
 
+/// Passes the new actor to `keep`. Without that, it would end with the constructor's own reference.
 fn keep_made<A: DistributedActor>(actor: &ActorRef<A>, keep: Keep<A::System>) -> Result<(), SystemError> {
     match ActorRef::local(actor) {
         Some(local) => keep(local.erase(), actor.id()),
@@ -275,6 +276,7 @@ impl ConstructorCall {
         Self { parts: CallParts { header, cancel, ..CallParts::default() }, pace: None, ..*self }
     }
 
+    /// Creates the job in which the constructor runs, with its scope and span. Fails if the deadline has passed.
     fn begin<S: ActorSystem>(&self, system: &S, id: &S::ActorId) -> Result<RunningJob, SystemError> {
         let header = &self.parts.header;
         let settings = system.settings();

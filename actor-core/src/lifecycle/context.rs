@@ -266,6 +266,7 @@ impl<S: ActorSystem> CellCore<S> {
 impl<S: ActorSystem> SharedContext<S> {
     /// Keeps a child actor alive for as long as this one lives. Returns `true` if there is no other child.
     pub(super) fn keep_child(&self, child: AnyLocal<S>) -> bool {
+        // Marks the actor as a child.
         child.0.listeners().as_child();
         let mut children = lock(&self.children);
         push_and_tidy(&mut children, child, |child| !child.0.is_over());
@@ -288,6 +289,7 @@ impl<S: ActorSystem> SharedContext<S> {
         lock(&self.exit).clone()
     }
 
+    /// Cancels all tasks of the state. Taking the list also marks the state as ended, so that no further task starts.
     fn cancel_tasks(&self) {
         let tokens = lock(&self.tokens).take();
         for token in tokens.iter().flatten() {
@@ -295,6 +297,7 @@ impl<S: ActorSystem> SharedContext<S> {
         }
     }
 
+    /// Records why the actor ends, unless a reason is known already.
     pub(crate) fn note_exit(&self, reason: ExitReason) {
         lock(&self.exit).get_or_insert(reason);
     }

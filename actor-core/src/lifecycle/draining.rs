@@ -124,6 +124,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         Some(passed)
     }
 
+    /// Returns `true` if the actor is busy, and has a state that will go on taking jobs.
     fn has_work(&self) -> bool {
         self.0.is_busy() && !self.0.mailbox.is_stopping() && !self.0.owner().is_some_and(|owner| owner.is_vacant())
     }
@@ -158,6 +159,7 @@ impl<S: ActorSystem> Drain<S> {
             if pass >= PASSES_MAX && now() >= quick_until {
                 break;
             }
+            // Each pass puts a mark behind the work of each busy actor, and waits for the marks and for delegated replies.
             let mut marks = Vec::new();
             for actor in actors().into_iter().filter(|actor| !actor.is_stored()) {
                 marks.extend(actor.passed());
@@ -230,6 +232,7 @@ struct Family<S: ActorSystem> {
 type Families<S> = Arc<Mutex<HashMap<<S as ActorSystem>::ActorId, Family<S>>>>;
 
 impl<S: ActorSystem> Family<S> {
+    /// Returns the parent's id and its family, or `None` if it has no children.
     fn of(parent: &AnyLocal<S>) -> Option<(S::ActorId, Self)> {
         let children: Vec<_> =
             parent.0.children().iter().map(|child| (child.0.id.clone(), child.downgrade())).collect();
@@ -264,6 +267,7 @@ fn stop_children_later<S: ActorSystem>(families: &Families<S>, parent: &S::Actor
     drop(system.execute(stop));
 }
 
+/// Returns `true` if a shutdown has to stop this actor in order: it has a stop hook, and no supervisor stops it.
 fn is_stopped_by_system<S: ActorSystem>(actor: &AnyLocal<S>) -> bool {
     actor.has_on_stop() && !actor.is_supervised()
 }

@@ -38,6 +38,8 @@ pub(crate) struct EndListeners<S: ActorSystem> {
     link_state: Mutex<LinkState<S>>,
 }
 
+/// The links of an actor, and which of its states they belong to. They share a lock, so that a signal for one state cannot
+/// reach the next one.
 pub(crate) struct LinkState<S: ActorSystem> {
     /// Set once the actor has ended forever.
     pub(crate) over: Option<ActorEnd>,
@@ -199,6 +201,7 @@ impl<S: ActorSystem> Links<S> {
         self.asked.clone()
     }
 
+    /// Adds a link, or adds `kind` to an existing one. Only a new link counts towards `limit`.
     pub(super) fn add(&mut self, id: S::ActorId, peer: LinkedActor<S>, kind: LinkKind, limit: u32) -> Added {
         if let Some(known) = self.entries.get_mut(&id) {
             known.kind = known.kind.and(kind);

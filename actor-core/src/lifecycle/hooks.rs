@@ -143,6 +143,7 @@ pub(crate) async fn stop<S: ActorSystem>(
     given_up: &(dyn Fn(&Waker) -> bool + Sync),
 ) {
     let reason = state.exit_reason().unwrap_or_else(|| ExitReason::new(Exit::Stopped, "it was stopped"));
+    // A hook under `#[on_stop(always)]` gets its first poll even if the actor was killed.
     let mut has_to_begin = actor_type.stops_always;
     if has_to_begin {
         state.shared().stop_hook.get_or_init(|| ());
@@ -257,6 +258,7 @@ pub(crate) async fn named<A: DistributedActor, T>(
 ) -> T {
     let mut run = pin!(run);
     poll_fn(|cx| {
+        // The guard is dropped only if the poll panics.
         let unless_done = OnDrop(|| context.panics_in(hook));
         let polled = run.as_mut().poll(cx);
         mem::forget(unless_done);

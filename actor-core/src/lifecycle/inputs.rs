@@ -95,6 +95,7 @@ impl<A: DistributedActor> Context<A> {
         })))
     }
 
+    /// Creates an input that is tied to the actor's present state, and does not keep the actor alive.
     pub(super) fn input(&self, repeats: bool) -> Arc<Input<A::System>> {
         let core = CellCore::new(self.id.clone(), self.system.clone());
         let actor = WeakAnyLocal(self.me.0.clone());
@@ -241,6 +242,7 @@ struct InputCaller<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> InputCaller<S> {
+    /// Queues `job` with `self` as its caller, so that the input learns when the job has ended.
     fn send(self, AnyLocal(actor): &AnyLocal<S>, mut job: Box<Job<S>>, options: &CallOptions) {
         let header = match options.open_one_way(&actor.system) {
             Ok(header) => header,

@@ -53,7 +53,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         }
     }
 
-    /// Returns a token that is cancelled when the present state is gone.
+    /// Asks the present state to stop at its next await. Returns a token that is cancelled when that state is gone.
     fn begin_kill(&self) -> Result<CancelToken, SystemError> {
         let cell = &*self.0;
         let gone = CancelToken::new();

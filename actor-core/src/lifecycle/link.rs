@@ -35,6 +35,7 @@ impl LinkKind {
     pub(crate) const TO_CLIENT: Self = Self { linked: false, client: true, server: false };
     pub(crate) const TO_SERVER: Self = Self { linked: false, client: false, server: true };
 
+    /// Returns the union of both kinds.
     pub(crate) fn and(self, other: Self) -> Self {
         Self {
             linked: self.linked || other.linked,

@@ -60,6 +60,8 @@ impl<A: ?Sized + Callable> Context<A> {
         self.link_to(server, LinkKind::TO_SERVER);
     }
 
+    /// Adds a link of this kind, or refuses one that cannot work: from a standalone actor to another node, or to an entity
+    /// that runs elsewhere.
     fn link_to<B: Callable<System = A::System> + ?Sized>(&self, other: &ActorRef<B>, kind: LinkKind) {
         if let Some(me) = self.me.upgrade() {
             let local = ActorRef::local(other).map(|local| local.erase().downgrade());
@@ -192,6 +194,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
+    /// Removes the link to an actor that has ended. If this actor traps, it is notified. Otherwise a failure stops it.
     fn linked_has_ended(&self, from: &S::ActorId, end: &ActorEnd) {
         let Some(listeners) = self.listeners.get() else { return };
         let mut link_state = listeners.link_state();
@@ -327,6 +330,7 @@ impl<S: ActorSystem> ActorCell<S> {
         self.stop_because(reason);
     }
 
+    /// Returns the exit reason for a link beyond this actor's limit.
     fn too_many(&self) -> ExitReason {
         let limit = self.system.settings().links_max;
         ExitReason::new(

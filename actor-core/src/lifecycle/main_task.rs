@@ -144,12 +144,14 @@ impl<S: ActorSystem> SharedTask<S> {
         polled
     }
 
+    /// Records the time of a poll. The work counts as short after `SHORT_MIN` short polls in a row.
     fn judge(&self, work: &mut MainWork, elapsed: Duration) {
         let is_short = elapsed <= self.system.settings().inline_time_max;
         work.short_polls = if is_short { work.short_polls.saturating_add(1) } else { 0 };
         self.is_short.store(work.short_polls >= SHORT_MIN, Ordering::Relaxed);
     }
 
+    /// Has woken work polled: in this thread's round if it is short, and otherwise on its tokio task.
     fn schedule(self: Arc<Self>) {
         let is_elsewhere = || self.runtime.as_ref().is_some_and(|own| own.is_elsewhere(&self.system));
         if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) && !is_elsewhere() {

@@ -77,6 +77,7 @@ struct Reservation<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> Reservation<S> {
+    /// Creates the reservation, and a task that ends the cell if it is asked to stop before its actor is spawned.
     fn of(cell: &Arc<ActorCell<S>>) -> Arc<Self> {
         cell.mailbox.revive();
         let this = Arc::new(Self { cell: Mutex::new(Some(cell.clone())), is_taken: CancelToken::new() });
@@ -105,6 +106,7 @@ impl<S: ActorSystem> Reservation<S> {
         if is_stopped { Poll::Ready(()) } else { Poll::Pending }
     }
 
+    /// Takes the cell, and ends the watching task. Only the first call gets the cell.
     fn take(&self) -> Option<Arc<ActorCell<S>>> {
         self.is_taken.cancel();
         lock(&self.cell).take()

@@ -83,6 +83,7 @@ where
         Ok(this)
     }
 
+    /// Runs the constructor, and spawns its result without starting it.
     async fn made_by<E: Send + 'static>(
         system: &A::System,
         construction: Construction<A, E>,
@@ -157,6 +158,7 @@ where
         Ok(self.within_limit(self.vacant()).await.map_err(start_failed)?)
     }
 
+    /// Runs the constructor, gives its result to the vacant cell, and waits until that has started.
     async fn restart_by<E: Send + 'static>(
         &mut self,
         construction: Construction<A, E>,
@@ -391,6 +393,7 @@ where
     }
 }
 
+/// Wraps `make` as a constructor call with the system's default timeout.
 fn of_function<A: DistributedActor, E: Send + 'static>(
     system: &A::System,
     name: &'static str,

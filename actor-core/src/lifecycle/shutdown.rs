@@ -89,6 +89,7 @@ impl<S: ActorSystem> PlainSystem<S> {
         if is_called_by(&actors) { None } else { Some(ended) }
     }
 
+    /// Drains the actors, runs their stop hooks, and then stops the remaining ones at their next await.
     async fn end_all(&self, mut shutdown: Shutdown<S>, drain_time: Duration) {
         let deadline = after(drain_time);
         shutdown.drain(self, deadline).await;
@@ -335,6 +336,7 @@ pub fn await_stopped<S: ActorSystem>(mut actors: Vec<AnyLocal<S>>) -> BoxFuture<
     all_ended(&actors)
 }
 
+/// Waits for the ends of these actors, without keeping them alive.
 fn all_ended<S: ActorSystem>(actors: &[AnyLocal<S>]) -> BoxFuture<'static, ()> {
     let ends: Vec<_> = actors.iter().map(AnyLocal::terminated).collect();
     Box::pin(async {

@@ -111,6 +111,7 @@ impl<A: DistributedActor> Context<A> {
     }
 }
 
+/// Queues the closure of a timer. Returns a latch that is set when its job has ended, or `None` if the state has.
 fn run_on_state<A: DistributedActor>(
     input: &Arc<Input<A::System>>,
     run: impl FnOnce(&mut A, &Context<A>) + Send + 'static,

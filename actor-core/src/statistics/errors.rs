@@ -119,6 +119,7 @@ impl Errors {
 }
 
 impl ErrorSum {
+    /// Returns the sum for `key`, and adds an empty one if there is none.
     fn within<'a>(sums: &'a mut ErrorSums, key: (&'static str, CallSide, &'static str), is_own: bool) -> &'a mut Self {
         sums.entry(key).or_insert_with(|| Self { is_own, calls: 0, runs: 0, measured: [0; LATENCY_BUCKETS], nanos: 0 })
     }

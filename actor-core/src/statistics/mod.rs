@@ -105,6 +105,7 @@ impl Statistics {
         self.own_table()?.known(method, side)
     }
 
+    /// The slow path of `entry`: creates this thread's table and the method's counters if necessary.
     #[inline(never)]
     fn find_entry(&self, method: &'static MethodInfo, side: CallSide) -> (&MethodCounters, bool) {
         match self.own_table().or_else(|| self.make_own_table()) {
@@ -227,6 +228,7 @@ impl Statistics {
         if self.records_flows() { Some(Calling::from(CallOrigin::Peer)) } else { None }
     }
 
+    /// Counts a call between two methods. Ends the recording once no tool watches any more.
     #[inline(never)]
     fn record_flow(&self, recording: u64, to: &'static MethodInfo, node: Option<NodeId>) {
         let from = match CALLER.get() {
@@ -343,6 +345,7 @@ impl Statistics {
         &self.supervisors
     }
 
+    /// Returns the table of this thread, or else the shared one.
     fn table(&self) -> &CounterTable {
         self.make_own_table().unwrap_or(&self.shared)
     }

@@ -46,6 +46,7 @@ pub struct FailureEvent {
 pub(super) struct Recent<T>(Mutex<VecDeque<(Instant, T)>>);
 
 impl<T> Recent<T> {
+    /// Adds the event that `make` returns, unless `EVENTS_MAX` events were added within the last second.
     pub(super) fn push(&self, make: impl FnOnce(Instant) -> T) {
         let now = now();
         let oldest = lock(&self.0).get(EVENTS_MAX - 1).map(|(at, _)| *at);

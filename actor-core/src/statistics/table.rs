@@ -86,12 +86,14 @@ pub(super) struct Sum {
     samples: Spread,
 }
 
+/// The `Buckets` of all threads, added up.
 #[derive(Default)]
 struct Spread {
     counts: [u64; LATENCY_BUCKETS],
     nanos: u64,
 }
 
+/// Identifies a method and a side in one number. The side changes only the lowest bit of the hash.
 #[inline]
 fn key(method: &MethodInfo, side: CallSide) -> u64 {
     method.hash() ^ side as u64

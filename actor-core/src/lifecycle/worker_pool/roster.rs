@@ -113,6 +113,7 @@ impl<S: ActorSystem> Roster<S> {
         self.add_turn(Assignment { worker, number: None, usage: WorkerUse::Claim }, None);
     }
 
+    /// Counts a turn in its worker's load, and lists it to be handed over once the lock is released.
     fn add_turn(&mut self, assignment: Assignment, job: Option<Box<Job<S>>>) {
         let Assignment { worker, number, usage } = assignment;
         if let Some(number) = number {
@@ -129,6 +130,7 @@ impl<S: ActorSystem> Roster<S> {
         self.handovers.push((assignment, job));
     }
 
+    /// Removes a turn from its worker's load, and notes whether that worker is about to become idle.
     pub(super) fn end_turn(&mut self, Assignment { worker, number, usage }: Assignment) {
         let is_job = match number {
             Some(number) => self.running.remove(&(number, worker)),
@@ -209,6 +211,7 @@ impl<S: ActorSystem> Roster<S> {
         self.marks.drain(..passed).map(|(_, mark)| mark).collect()
     }
 
+    /// Returns `true` if no job of the queue runs, and no sweep for one is pending.
     pub(super) fn is_idle(&self) -> bool {
         self.oldest() == OWN_WORK
     }

@@ -111,7 +111,8 @@ impl<S: ActorSystem> Workers<S> {
         }));
     }
 
-    /// Returns the work of the new state, if there is one.
+    /// Makes a state for the worker, and returns the future that starts and runs it. `None` if the pool stops, or if the
+    /// factory has panicked.
     fn occupy(self: &Arc<Self>, worker: usize) -> Option<BoxFuture<'static, ()>> {
         let cell = &self.cells[worker];
         let mut state = self.state();
@@ -146,6 +147,7 @@ impl<S: ActorSystem> Workers<S> {
         Some(start)
     }
 
+    /// Makes a worker available for jobs. Notifies the gate once all workers have started.
     fn has_started(self: &Arc<Self>, worker: usize) {
         let mut state = self.state();
         state.roster.loads.update(worker, |load| load.life = Life::Started);

@@ -121,6 +121,7 @@ impl<S: ActorSystem> Calls<S> {
         lock(&self.0).has_failed
     }
 
+    /// Returns `true` if only the server's own inputs have running calls, or none runs.
     pub(super) fn are_all_inputs(&self) -> bool {
         let state = lock(&self.0);
         state.inputs == state.running.len()

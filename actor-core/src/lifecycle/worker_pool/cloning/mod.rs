@@ -109,6 +109,7 @@ impl<S: ActorSystem> StateOwner<S> for Cloner<S> {
         self.calls.is_open(call)
     }
 
+    /// Lets the start hook run on the original. Any later job starts the activity that hands jobs out to clones.
     fn prepare(
         &self,
         cell: &Arc<ActorCell<S>>,

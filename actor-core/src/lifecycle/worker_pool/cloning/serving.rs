@@ -24,6 +24,7 @@ use crate::{
     cell::{ActorCell, ActorType, AnyActor, CellState, Envelope, Job, JobEnd, input_calls::pause_if_abandoned},
 };
 
+/// The future that holds the original while calls run on its clones. To the cell, it is one pending method.
 pub(super) struct ClonerActivity<S: ActorSystem> {
     front: Arc<ActorCell<S>>,
     /// `None` once the state was returned.
@@ -103,6 +104,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         }
     }
 
+    /// Returns how urgently the server has to stop. A failed server stops like one that was killed.
     fn wanted_stop(&self, has_failed: bool, cx: &Context<'_>) -> Stop {
         if has_failed || self.front.mailbox.poll_stop_now(cx.waker()) {
             Stop::Now
@@ -131,6 +133,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         }
     }
 
+    /// Takes a job from wherever jobs wait, without checking its condition.
     fn any_waiting_job(&mut self) -> Option<Envelope<S>> {
         let mailbox = &self.front.mailbox;
         mailbox.take_aside(|_| true).or_else(|| self.unchecked.pop_front()).or_else(|| mailbox.displace())
@@ -184,6 +187,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
         None
     }
 
+    /// Clones the original, and queues the job with that clone at a worker. A mark is kept until earlier calls have ended.
     fn hand_out(&mut self, job: Box<Job<S>>, original: &mut CellState<S>) {
         let front = &*self.front;
         let method = job.head.method;
