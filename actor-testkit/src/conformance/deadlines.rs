@@ -43,8 +43,8 @@ pub async fn a_large_call_can_be_given_up_half_sent(ground: &Ground) {
     let (client, faults) = ground.plan("client").start().await;
     let (_kept, remote) = ground.worker(&server, &client);
     remote.nothing().await.unwrap();
-    let sent = faults.passed(Way::Out);
     for _ in 0..3 {
+        let sent = faults.passed(Way::Out);
         faults.set(Way::Out, sent + 100_000, Fault::Stall);
         let error = failure(remote.mark(1, pattern(3 << 20, 1)).timeout(SHORT).await);
         assert!(matches!(error, SystemError::Deadline { .. }), "{error:?}");

@@ -126,8 +126,8 @@ pub async fn vacant_rows_are_found_until_they_are_released(store: Arc<dyn StateS
     let found = find().await;
     assert!(found.is_empty() || found == rows[..2], "{found:?}");
     store.release(rows.iter().map(|(id, epoch, _)| (id.clone(), *epoch)).collect()).await.unwrap();
-    let found = find().await;
-    assert!(found.is_empty(), "{found:?}");
+    let left = find().await;
+    assert!(left.is_empty(), "{left:?}");
     for ((id, ..), record) in rows[2..].iter().zip(kept) {
         assert_eq!(won(claim(&*store, B, id, None).await).1, Some(record));
     }
