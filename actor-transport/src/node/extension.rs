@@ -34,9 +34,9 @@ pub(crate) trait Extension: Any + Send + Sync {
     where
         Self: Sized,
     {
-        let all = inner.extensions.all.iter().map(|extension| &**extension as &dyn Any);
-        let found =
-            all.chain(inner.extensions.passive.iter().map(|state| &**state as _)).find_map(<dyn Any>::downcast_ref);
+        let active = inner.extensions.all.iter().map(|extension| &**extension as &dyn Any);
+        let passive = inner.extensions.passive.iter().map(|state| &**state as &dyn Any);
+        let found = active.chain(passive).find_map(<dyn Any>::downcast_ref);
         #[allow(clippy::expect_used, reason = "every node has all extensions")]
         found.expect("the builder lists every extension")
     }

@@ -16,7 +16,8 @@ use crate::{Address, IntoAddress};
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        self.inner.was_dropped.store(self.inner.stage() != NodeStage::Closed, Ordering::Relaxed);
+        let was_open = self.inner.stage() != NodeStage::Closed;
+        self.inner.was_dropped.store(was_open, Ordering::Relaxed);
         self.inner.close();
     }
 }
@@ -271,9 +272,9 @@ impl Node {
         address: impl IntoAddress,
         name: &str,
     ) -> Result<ActorRef<A>, SystemError> {
-        // Keeps the actor alive until there is a reference to it.
-        let found =
-            lookup::lookup(&self.inner, &address.into_address()?, name, actor_core::__macro::methods_of::<A>()).await;
+        let methods = actor_core::__macro::methods_of::<A>();
+        let found = lookup::lookup(&self.inner, &address.into_address()?, name, methods).await;
+        // `held` keeps the actor alive until there is a reference to it.
         let (id, held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
         let handle = held.as_ref().and_then(|(link, _)| link.own_handle());
         handle.as_ref().unwrap_or(self).resolve(&id)

@@ -160,7 +160,8 @@ impl Inner {
     pub(crate) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
-        hello.addresses = self.addresses_for(false).iter().map(Address::to_string).collect();
+        let is_guest = false;
+        hello.addresses = self.addresses_for(is_guest).iter().map(Address::to_string).collect();
         hello.cluster.clone_from(&self.connector.cluster_name);
         hello.features = feature::of(&self.limits);
         hello.expected = expected;
@@ -227,7 +228,8 @@ impl Inner {
     /// Keeps an actor of this node alive, together with `permit`. Returns `false` if the node has ended.
     pub(crate) fn retain(&self, id: &ActorId, permit: Option<Permit>) -> Result<bool, SystemError> {
         let is_kept = self.kept.retain(id.instance(), &self.own(id)?, permit);
-        self.unless_ended(id).map(|()| is_kept)
+        self.unless_ended(id)?;
+        Ok(is_kept)
     }
 
     pub(crate) fn register(&self, name: &str, id: &ActorId) -> Result<(), SystemError> {
@@ -246,7 +248,11 @@ impl Inner {
     /// Returns an error if the actor has ended. If it ended while its entry was being added, its cleanup came too early
     /// to remove the entry, so this method does.
     fn unless_ended(&self, id: &ActorId) -> Result<(), SystemError> {
-        self.local(id).map(drop).inspect_err(|_| drop(self.kept.forget(id)))
+        if let Err(error) = self.local(id) {
+            drop(self.kept.forget(id));
+            return Err(error);
+        }
+        Ok(())
     }
 
     /// Returns the error for a reference that is not of its actor's type.

@@ -41,12 +41,13 @@ impl OwnRuntime {
     /// Starts a runtime that only keeps time. Returns `None` if that fails.
     pub(crate) fn for_timers() -> Option<Self> {
         let runtime = Builder::new_multi_thread().worker_threads(1).thread_name("node timers").enable_time().build();
-        runtime
-            .inspect_err(
-                |error| tracing::warn!(%error, "no thread for timers: call `enable_time` on the runtime's builder"),
-            )
-            .ok()
-            .map(Self::of)
+        match runtime {
+            Ok(runtime) => Some(Self::of(runtime)),
+            Err(error) => {
+                tracing::warn!(%error, "no thread for timers: call `enable_time` on the runtime's builder");
+                None
+            }
+        }
     }
 
     pub(crate) fn of(runtime: Runtime) -> Self {

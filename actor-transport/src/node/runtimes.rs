@@ -89,7 +89,7 @@ impl Runtimes {
     /// Enters the user's runtime, if the node has its own. While the guard is held, tasks that user code spawns on the
     /// node's threads run on the user's runtime.
     pub(crate) fn enter_users_runtime(&self) -> Option<EnterGuard<'_>> {
-        self.own.as_ref().map(|_| self.actors.enter())
+        if self.own.is_some() { Some(self.actors.enter()) } else { None }
     }
 
     /// Returns the output of `work`, or `None` if `time` passes first.

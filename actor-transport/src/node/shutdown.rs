@@ -189,8 +189,8 @@ impl Inner {
     }
 
     async fn take_step(self: &Arc<Self>, step: ShutdownStep) {
-        let work: Vec<_> = self.extensions.iter().filter_map(|extension| extension.shut_down(self, step)).collect();
-        for work in work {
+        let all_work: Vec<_> = self.extensions.iter().filter_map(|extension| extension.shut_down(self, step)).collect();
+        for work in all_work {
             work.await;
         }
     }
@@ -291,7 +291,8 @@ impl ShutdownSteps<Node> for NodeSteps<'_> {
         if self.is_saved {
             return Vec::new();
         }
-        self.inner.extensions.iter().filter_map(|it| it.shut_down(self.inner, ShutdownStep::Stop)).collect()
+        let extensions = self.inner.extensions.iter();
+        extensions.filter_map(|extension| extension.shut_down(self.inner, ShutdownStep::Stop)).collect()
     }
 
     fn hooks_are_due(&self) {

@@ -232,7 +232,7 @@ impl Internals<Self> for Node {
     }
 
     fn only_way_to(&self, id: &ActorId) -> Option<&Self> {
-        self.guest_at(id.node()).map(|_| self)
+        if self.guest_at(id.node()).is_some() { Some(self) } else { None }
     }
 
     fn for_reference(&self, id: &mut ActorId) -> Self {
@@ -269,7 +269,9 @@ impl Internals<Self> for Node {
     }
 
     fn hold_name(&self, id: &ActorId) -> Option<Hold> {
-        self.inner.extensions.route(id).filter(|route| route.description(id).is_some())?.hold(&self.inner, id)
+        let route = self.inner.extensions.route(id)?;
+        let is_name = route.description(id).is_some();
+        if is_name { route.hold(&self.inner, id) } else { None }
     }
 }
 
@@ -288,7 +290,10 @@ impl NodeHandler {
         match self {
             Self::Peer(reply) => reply.returned(value),
             Self::Encoded(reply) => reply.returned(value),
-            Self::Recorded(method, once) => once.encode(method.name(), true, &|out| value.encode(out)),
+            Self::Recorded(method, once) => {
+                let is_value = true;
+                once.encode(method.name(), is_value, &|out| value.encode(out));
+            }
         }
     }
 
@@ -296,7 +301,10 @@ impl NodeHandler {
         match self {
             Self::Peer(reply) => reply.threw(thrown),
             Self::Encoded(reply) => reply.threw(thrown),
-            Self::Recorded(method, once) => once.encode(method.name(), false, &|out| thrown.encodable.encode(out)),
+            Self::Recorded(method, once) => {
+                let is_value = false;
+                once.encode(method.name(), is_value, &|out| thrown.encodable.encode(out));
+            }
         }
     }
 }

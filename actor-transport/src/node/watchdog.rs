@@ -73,10 +73,10 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
         }
     }
     // A peer that misses pings closes its connection. A simulation misses them on purpose, and has to repeat exactly.
-    let missed = now().checked_sub(inner.limits.ping_interval);
-    if !has_spare
+    if let Some(one_ping_ago) = now().checked_sub(inner.limits.ping_interval)
+        && !has_spare
         && inner.runtimes.wrap_task.is_none()
-        && links.iter().any(|link| link.is_attached() && link.next_timeout().is_some_and(|at| Some(at) <= missed))
+        && links.iter().any(|link| link.is_attached() && link.next_timeout().is_some_and(|at| at <= one_ping_ago))
     {
         inner.fall_behind();
     }

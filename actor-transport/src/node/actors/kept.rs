@@ -56,12 +56,15 @@ impl KeptActors {
     /// Keeps an actor, and its permit, until it is released. Returns `false` if the node has ended.
     pub(crate) fn retain(&self, instance: u64, actor: &AnyLocal<Node>, mut permit: Option<Permit>) -> bool {
         self.change(|table| {
-            if !table.closed {
-                let kept = table.entry(instance, actor);
-                kept.is_retained = true;
-                kept.permit = kept.permit.take().or_else(|| permit.take());
+            if table.closed {
+                return false;
             }
-            !table.closed
+            let kept = table.entry(instance, actor);
+            kept.is_retained = true;
+            if kept.permit.is_none() {
+                kept.permit = permit.take();
+            }
+            true
         })
     }
 
@@ -91,16 +94,15 @@ impl KeptActors {
 
     /// Registers the actor for which a name was reserved. Fails if the node was closed in the meantime.
     pub(crate) fn redeem(&self, name: &str, id: ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
-        let redeemed = self.change(|table| {
+        self.change(|table| {
             let is_reserved = table.names.get(name) == Some(&None);
             if !is_reserved {
-                return None;
+                return Err(SystemError::ShuttingDown);
             }
             table.name(name, id, actor);
             self.ended.remove(name);
-            Some(())
-        });
-        redeemed.ok_or(SystemError::ShuttingDown)
+            Ok(())
+        })
     }
 
     /// Frees a reserved name, unless an actor was registered under it.
@@ -174,7 +176,8 @@ impl KeptActors {
     /// Returns the actor that has the name with this number.
     pub(crate) fn by_name_number(&self, number: u64) -> Option<AnyLocal<Node>> {
         let table = lock(&self.table);
-        let id = (*table.names.get(table.numbered.get(&number)?)?)?;
+        let name = table.numbered.get(&number)?;
+        let id = (*table.names.get(name)?)?;
         Some(table.actors.get(&id.instance())?.actor.clone())
     }
 
@@ -240,7 +243,8 @@ impl KeptTable {
     fn name(&mut self, name: &str, id: ActorId, actor: &AnyLocal<Node>) {
         self.names.insert(name.into(), Some(id));
         let names = &mut self.entry(id.instance(), actor).names;
-        names.insert(names.partition_point(|known| **known < *name), name.into());
+        let position = names.partition_point(|known| **known < *name);
+        names.insert(position, name.into());
     }
 
     /// Removes an actor that is neither retained nor named any more. The caller drops it after unlocking the table.

@@ -87,9 +87,13 @@ async fn named_at(
 
 /// Answers a peer's look-up.
 pub(crate) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
-    let found = registered(&link.inner, &name, &methods.unwrap_or_default());
+    let id = match registered(&link.inner, &name, &methods.unwrap_or_default()) {
+        Ok(id) => id,
+        Err(error) => return reply.send(Err(error)),
+    };
     // The peer holds a reference from now on.
-    reply.send(found.and_then(|id| link.lend_own([&id]).map(|()| id)));
+    let lent = link.lend_own([&id]);
+    reply.send(lent.map(|()| id));
 }
 
 /// Returns the actor of this node that has the name, and one of the methods with these hashes unless there are none.

@@ -179,8 +179,10 @@ impl Inner {
 
     /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
     fn hold_at_their_nodes(self: &Arc<Self>, peer: NodeId, held: &[Arc<HeldActor>]) {
-        let is_unheld =
-            |held: &&Arc<HeldActor>| ![peer, self.id].contains(&held.id().node()) && !held.is_from(held.id().node());
+        let is_unheld = |held: &&Arc<HeldActor>| {
+            let own_node = held.id().node();
+            own_node != peer && own_node != self.id && !held.is_from(own_node)
+        };
         let unheld: Vec<_> = held.iter().filter(is_unheld).cloned().collect();
         // The actors are sorted by id, and so by node.
         for held in unheld.chunk_by(|one, other| one.id().node() == other.id().node()) {
@@ -221,7 +223,9 @@ impl Inner {
             }
             runtime::sleep(RETURN_PAUSE).await;
             // If a step has taken longer than it can, this node was not running. That does not count against the peer.
-            left = left.saturating_sub(now().saturating_duration_since(began).min(RETURN_STEP + 2 * RETURN_PAUSE));
+            let elapsed = now().saturating_duration_since(began);
+            let step_max = RETURN_STEP + 2 * RETURN_PAUSE;
+            left = left.saturating_sub(elapsed.min(step_max));
         }
         false
     }
@@ -240,7 +244,7 @@ impl Inner {
         let kept = |id: &ActorId| self.passed(id).kept();
         // Entries are checked from the end, so that many loans cost little.
         while let Some(id) = lent.last()
-            && (self.addresses_for(false).is_empty() || self.peers.is_server(peer))
+            && self.may_be_unreachable_from(peer)
         {
             if kept(id).is_none() {
                 lent.pop();
@@ -261,6 +265,11 @@ impl Inner {
             runtime::sleep(if is_balanced { BALANCED_CALLBACK_PAUSE } else { CALLBACK_PAUSE }).await;
         }
         false
+    }
+
+    fn may_be_unreachable_from(&self, peer: NodeId) -> bool {
+        let is_guest = false;
+        self.addresses_for(is_guest).is_empty() || self.peers.is_server(peer)
     }
 }
 
@@ -292,7 +301,9 @@ impl Link {
         for route in self.inner.extensions.routes() {
             route.send_references(self, &mut references, &mut names)?;
         }
-        names.to_table().inspect(|table| body.put_slice(table.bytes()));
+        if let Some(table) = names.to_table() {
+            body.put_slice(table.bytes());
+        }
         references.extend(entities);
         self.lend(references)
     }
@@ -309,7 +320,8 @@ impl Link {
         encode: &dyn Fn(&mut EncodeBuffer) -> Result<(), CodecError>,
     ) -> Result<(), Box<str>> {
         let mut unsent = EncodeBuffer::new();
-        let (_, Some(mut references)) = noting(|| encode(&mut unsent)) else { return Ok(()) };
+        let (_, references) = noting(|| encode(&mut unsent));
+        let Some(mut references) = references else { return Ok(()) };
         // A result for a guest has the ids that guests have claimed. Others may have those by now.
         references.retain(|passed| match passed {
             Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => !held.is_of_guest.load(Ordering::Relaxed),
@@ -322,7 +334,8 @@ impl Link {
     /// Keeps actors of this node alive for the peer, which is sent their plain ids.
     pub(crate) fn lend_own<'a>(&self, ids: impl IntoIterator<Item = &'a ActorId>) -> Result<(), SystemError> {
         let own = ids.into_iter().filter(|id| id.node() == self.inner.id);
-        self.lend(own.map(|id| self.inner.passed(id)).collect()).map_err(|what| SystemError::Overloaded { what })
+        let references = own.map(|id| self.inner.passed(id)).collect();
+        self.lend(references).map_err(|what| SystemError::Overloaded { what })
     }
 
     /// Keeps the actors of these references alive for the peer.
@@ -343,9 +356,12 @@ impl Link {
         if let Some(guest) = &self.guest
             && self.is_closed()
         {
-            guest.lost(&self.inner, false);
+            let has_ended = false;
+            guest.lost(&self.inner, has_ended);
         }
-        lent.inspect(|()| self.inner.check_loans())
+        lent?;
+        self.inner.check_loans();
+        Ok(())
     }
 
     /// Tells the peer the addresses of nodes that a message refers to. Guests learn none.
@@ -431,18 +447,24 @@ fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
 /// Returns the handlers for a peer's messages about references.
 pub(super) fn operations() -> [Handler; 3] {
     [
-        HOLD.handler(|link, actors, reply| reply.send(batch(&HOLD, actors).and_then(|actors| link.lend_own(&actors)))),
+        HOLD.handler(|link, actors, reply| match batch(&HOLD, actors) {
+            Ok(actors) => reply.send(link.lend_own(&actors)),
+            Err(error) => reply.send(Err(error)),
+        }),
         HOLDS.handler(|link, actors, reply| match batch(&HOLDS, actors) {
             Ok(actors) => answer_holds(link, &actors, reply),
             Err(error) => reply.send(Err(error)),
         }),
         RELEASE.handler(|link, released, reply| {
-            let rights = batch(&RELEASE, released).map(|released| link.inner.lent.release(link, released));
-            reply.send(rights.map(|rights| {
-                if !rights.is_empty() {
-                    confirm_release(link, rights);
-                }
-            }));
+            let released = match batch(&RELEASE, released) {
+                Ok(released) => released,
+                Err(error) => return reply.send(Err(error)),
+            };
+            let rights = link.inner.lent.release(link, released);
+            if !rights.is_empty() {
+                confirm_release(link, rights);
+            }
+            reply.send(Ok(()));
         }),
     ]
 }
@@ -490,7 +512,8 @@ async fn check(inner: Arc<Inner>) {
         for (peer, loans) in due {
             let Some(link) = inner.peers.attached_or_guest(peer) else { continue };
             // Each peer has a task, so that none waits for the answers of others.
-            if !link.state::<IsChecked>().0.swap(true, Ordering::AcqRel) {
+            let is_being_checked = link.state::<IsChecked>().0.swap(true, Ordering::AcqRel);
+            if !is_being_checked {
                 inner.clone().run_until_closed(|_| check_peer(link, loans));
             }
         }

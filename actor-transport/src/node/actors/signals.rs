@@ -153,7 +153,14 @@ pub(crate) fn kill(node: &Node, target: &ActorId) -> BoxFuture<'static, Result<(
 /// Lets a request go on if its result is dropped.
 fn detach(inner: &Inner, request: Result<Killing, SystemError>) -> BoxFuture<'static, Result<(), SystemError>> {
     let (tell, told) = oneshot::channel();
-    begin(inner, Box::pin(async move { drop(tell.send(async { request?.await }.await)) }));
+    let task = Box::pin(async move {
+        let result = match request {
+            Ok(ending) => ending.await,
+            Err(error) => Err(error),
+        };
+        drop(tell.send(result));
+    });
+    begin(inner, task);
     Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
 }
 
@@ -164,8 +171,12 @@ fn begin_kill(node: &Node, target: &ActorId) -> Result<Killing, SystemError> {
             return route.kill(inner, target).ok_or_else(cannot_kill);
         };
         let sending = forward_signal(inner, locator?, |node, actor| kill(node, &actor));
-        return Ok(Box::pin(async { sending.await?.await }));
-    } else if target.node() == inner.id {
+        return Ok(Box::pin(async {
+            let killing = sending.await?;
+            killing.await
+        }));
+    }
+    if target.node() == inner.id {
         return Ok(Box::pin(inner.local(target)?.kill()));
     }
     let link = node.link_to(target.node())?;
@@ -207,7 +218,9 @@ pub(super) fn link_signal(
     if is_new && let Err(error) = admit(link) {
         return reply.send(Err(error));
     }
-    if let Some(actor) = link.inner.actors.get(instance).filter(|actor| !is_new || !actor.is_local_only()) {
+    if let Some(actor) = link.inner.actors.get(instance)
+        && (!is_new || !actor.is_local_only())
+    {
         actor.link_signal(from, signal);
     }
     // Each actor link has a task. This answer, which gives the peer room for more casts, is sent by a task that
@@ -220,7 +233,9 @@ pub(super) fn link_signal(
 /// Linked actors are notified of each other's end, and can end each other. So a peer that may not watch or stop
 /// actors may not link to them either.
 fn admit(link: &Link) -> Result<(), SystemError> {
-    [&LINK.permission, &STOP.permission, &WATCH].into_iter().try_for_each(|needed| needed.check(link))?;
+    LINK.permission.check(link)?;
+    STOP.permission.check(link)?;
+    WATCH.check(link)?;
     if link.watches.waiting() >= link.inner.limits.watches_max {
         return Err(SystemError::Overloaded {
             what: "too many actors of the node are linked (see `Limits::watches_max`)".into(),

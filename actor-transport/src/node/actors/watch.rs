@@ -81,7 +81,11 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
     let inner = &node.inner;
     if let Some(route) = inner.extensions.route(&target) {
         if let Some(locator) = route.signals_through(&target) {
-            return match async { forward_signal(inner, locator?, begin_watch).await }.await {
+            let begun = match locator {
+                Ok(locator) => forward_signal(inner, locator, begin_watch).await,
+                Err(error) => Err(error),
+            };
+            return match begun {
                 Ok(ended) => ended.await,
                 Err(SystemError::UnknownName { .. } | SystemError::UnknownActor { .. }) => Terminated::NoSuchActor,
                 Err(error) => not_reached(target.node(), &error),
@@ -124,7 +128,10 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
 pub(super) fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
     let node = node.clone();
     let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&node, target).await });
-    now_or_never(ended.as_mut()).map_or(ended, |how| Box::pin(std::future::ready(how)))
+    if let Some(how) = now_or_never(ended.as_mut()) {
+        return Box::pin(std::future::ready(how));
+    }
+    ended
 }
 
 fn not_reached(node: NodeId, error: &SystemError) -> Terminated {

@@ -184,8 +184,8 @@ impl Watches {
 
     /// Ends all watches, because the link is lost.
     pub(crate) fn lose(&self, how: &Terminated) {
-        let WatchTable { ours, .. } =
-            std::mem::replace(&mut *lock(&self.state), WatchTable { lost: Some(how.clone()), ..WatchTable::default() });
+        let closed = WatchTable { lost: Some(how.clone()), ..WatchTable::default() };
+        let WatchTable { ours, .. } = std::mem::replace(&mut *lock(&self.state), closed);
         for waiting in ours.into_values().flat_map(|watchers| watchers.senders) {
             let _ = waiting.send(how.clone());
         }

@@ -151,14 +151,13 @@ fn ask(
     caller: Option<&CallScope>,
 ) -> Result<PeerValues, SystemError> {
     let Some(hook) = &link.inner.admit else { return Ok(Vec::new()) };
-    let asked = link.identity.get().map(|peer| {
+    let reason = match link.identity.get() {
         // A panic must not end the task that serves all calls of this peer.
-        catch_panic(|| hook(Admission { peer, method, credential, caller, values: Vec::new() }))
-    });
-    let reason = match asked {
-        Some(Ok(Ok(values))) => return Ok(values),
-        Some(Ok(Err(reason))) => reason,
-        Some(Err(_)) => "the `admit` hook of the node asked has panicked".into(),
+        Some(peer) => match catch_panic(|| hook(Admission { peer, method, credential, caller, values: Vec::new() })) {
+            Ok(Ok(values)) => return Ok(values),
+            Ok(Err(reason)) => reason,
+            Err(_) => "the `admit` hook of the node asked has panicked".into(),
+        },
         None => "the peer is not connected".into(),
     };
     Err(SystemError::Unauthorized { why: format!("{}: {reason}", method.name()).into() })

@@ -121,10 +121,9 @@ impl Future for EncodedCall {
         {
             self.running = None;
         }
-        Pin::new(&mut self.reply).poll(cx).map(|reply| {
-            self.running = None;
-            reply.unwrap_or(Err(CallError::System(SystemError::Cancelled)))
-        })
+        let Poll::Ready(reply) = Pin::new(&mut self.reply).poll(cx) else { return Poll::Pending };
+        self.running = None;
+        Poll::Ready(reply.unwrap_or(Err(CallError::System(SystemError::Cancelled))))
     }
 }
 

@@ -123,8 +123,11 @@ impl ItemBatch {
         }
         let item_max = usize::try_from(self.room.item_bytes_max).unwrap_or(usize::MAX);
         self.unchecked = bytes_max.min(self.length.saturating_add(item_max));
-        if let Some(each @ ..SHORT) = self.length.checked_div(*count as usize) {
-            body.reserve(each * (self.next_look - *count) as usize);
+        if let Some(average_length) = self.length.checked_div(*count as usize)
+            && average_length < SHORT
+        {
+            let items_left = (self.next_look - *count) as usize;
+            body.reserve(average_length * items_left);
         }
         true
     }
@@ -154,7 +157,11 @@ impl ItemBatch {
             self.length = end;
             self.next_look = 0;
         } else {
-            self.finish(encoded.and(Err(SystemError::MessageTooLarge { length, limit })));
+            let error = match encoded {
+                Ok(()) => SystemError::MessageTooLarge { length, limit },
+                Err(error) => error,
+            };
+            self.finish(Err(error));
         }
     }
 
@@ -207,12 +214,15 @@ pub(crate) fn noting<R>(run: impl FnOnce() -> R) -> (R, Option<Vec<Passed>>) {
 #[inline]
 pub(crate) fn noting_into<R>(noted: &mut Option<Vec<Passed>>, run: impl FnOnce() -> R) -> R {
     /// Ends the message, even if `run` panics.
-    struct Restore<'a>(&'a mut Option<Vec<Passed>>, Noting);
+    struct Restore<'a> {
+        noted: &'a mut Option<Vec<Passed>>,
+        outer: Noting,
+    }
     impl Drop for Restore<'_> {
         #[inline]
         fn drop(&mut self) {
-            if NOTING.replace(self.1) == Noting::Some {
-                end_list(self.0);
+            if NOTING.replace(self.outer) == Noting::Some {
+                end_list(self.noted);
             }
         }
     }
@@ -220,7 +230,7 @@ pub(crate) fn noting_into<R>(noted: &mut Option<Vec<Passed>>, run: impl FnOnce()
     if let Some(earlier) = noted {
         continue_list(earlier);
     }
-    let _restore = Restore(noted, outer);
+    let _restore = Restore { noted, outer };
     run()
 }
 
@@ -229,7 +239,7 @@ pub(crate) fn noting_into<R>(noted: &mut Option<Vec<Passed>>, run: impl FnOnce()
 fn with_list<R>(change: impl FnOnce(&mut Vec<Passed>) -> R) -> R {
     LISTS.with_borrow_mut(|lists| {
         let has_list = NOTING.replace(Noting::Some) == Noting::Some;
-        let mut list = lists.pop_if(|_| has_list).unwrap_or_default();
+        let mut list = if has_list { lists.pop().unwrap_or_default() } else { Vec::new() };
         let result = change(&mut list);
         lists.push(list);
         result

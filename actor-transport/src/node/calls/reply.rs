@@ -106,7 +106,8 @@ impl NodeReply {
     /// Answers with the method's value.
     #[inline]
     pub(crate) fn returned(mut self, value: &dyn Encodable) {
-        self.answer(false, |body| value.encode(body));
+        let thrown = false;
+        self.answer(thrown, |body| value.encode(body));
     }
 
     /// Answers with the method's own error.
@@ -115,7 +116,8 @@ impl NodeReply {
         // The call is counted once, even if its error cannot be sent.
         self.info = None;
         if self.link.inner.errors.allows_type(error.type_id()) {
-            self.answer(true, |body| encodable.encode(body));
+            let thrown = true;
+            self.answer(thrown, |body| encodable.encode(body));
         } else {
             self.failed(SystemError::Opaque { text: opaque_text_of(error, class.name()) });
         }
@@ -128,7 +130,8 @@ impl NodeReply {
         }
         let mut buffer = EncodeBuffer::new();
         let mut noted = self.link.first_notes();
-        match (noting_into(&mut noted, || encode(&mut buffer)), noted) {
+        let encoded = noting_into(&mut noted, || encode(&mut buffer));
+        match (encoded, noted) {
             (Ok(()), None) => self.send(thrown, &mut buffer),
             (encoded, references) => self.pass_and_send(thrown, &mut buffer, encoded, references),
         }
@@ -199,8 +202,8 @@ impl NodeReply {
             }
             if let Err(error) = session.check_readable(body) {
                 let why = format!("it could not be encoded: {error}").into();
-                return session
-                    .reply(key, Reply::System(SystemError::BadReply { method: self.method.name.clone(), why }));
+                let error = SystemError::BadReply { method: self.method.name.clone(), why };
+                return session.reply(key, Reply::System(error));
             }
             session.reply_with(key, thrown, body)
         });

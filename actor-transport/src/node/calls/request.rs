@@ -64,7 +64,7 @@ impl Request<KeptArguments> {
         let mut references: Vec<_> =
             actors.iter().map(|(id, keep)| Passed::Actor { id: *id, keep: keep.clone() }).collect();
         references.append(&mut lock(streams));
-        let references = (!references.is_empty()).then_some(references);
+        let references = if references.is_empty() { None } else { Some(references) };
         let arguments = NodeEncoder { body: body.copy(), references, failed: None };
         Request { target, method, types, header: self.header.clone(), arguments, is_one_way, is_new, is_attempt }
     }

@@ -153,14 +153,15 @@ impl ReaderTurn<'_> {
         }
         let mut header = Header::begun(arrived, remaining);
         header.parent = self.link.caller().cloned();
-        if let Some(ancestry) = ancestry
-            && let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes)
-            && let Err(why) =
-                header.decode_chain(&ancestry.chain, trace, |links, rare| self.link.correct_claims(links, rare))
-        {
-            let method = "the chain of calls".into();
-            let why = why.to_string().into();
-            return reply.fail(SystemError::BadArguments { method, why });
+        if let Some(ancestry) = ancestry {
+            let trace = ancestry.trace.as_ref().and_then(TraceParent::from_bytes);
+            let decoded =
+                header.decode_chain(&ancestry.chain, trace, |links, rare| self.link.correct_claims(links, rare));
+            if let Err(why) = decoded {
+                let method = "the chain of calls".into();
+                let why = why.to_string().into();
+                return reply.fail(SystemError::BadArguments { method, why });
+            }
         }
         self.run(Arrived { instance, header, body, reply, inline, is_admitted: false });
     }
@@ -170,7 +171,8 @@ impl ReaderTurn<'_> {
     #[inline(always)]
     fn run(&mut self, mut call: Arrived) {
         let Some(reader) = &mut self.reader else { return };
-        match (prepare(self.link, &mut reader.serving, &mut self.last, &mut call), &self.last) {
+        let prepared = prepare(self.link, &mut reader.serving, &mut self.last, &mut call);
+        match (prepared, &self.last) {
             (Ok(()), Some(callee)) => execute(self.link, &mut self.reader, callee, call),
             (Ok(()), None) => reader.serving.waiting = Some(call),
             (Err(error), _) => call.reply.fail(error),
@@ -209,7 +211,10 @@ fn prepare(
     let method = call.reply.method();
     let is_admitted = call.is_admitted;
     let mut admit = |info| if is_admitted { Ok(()) } else { admit_call(link, info, &mut call.header) };
-    if let Some(last) = callee.as_ref().filter(|last| last.instance == instance && Arc::ptr_eq(&last.method, method)) {
+    if let Some(last) = callee.as_ref()
+        && last.instance == instance
+        && Arc::ptr_eq(&last.method, method)
+    {
         return admit(last.info);
     }
     let (runner, info, types) = match find(link, serving, callee.take(), instance, method) {
@@ -231,11 +236,10 @@ fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
     let is_for_node = call.instance == NODE_INSTANCE;
     let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
     // A later release has to learn that it must do without one of its operations.
-    Some(if is_for_node && name.starts_with(OPERATION_PREFIX) {
-        unknown_operation(name, link.inner.id)
-    } else {
-        refusal
-    })
+    if is_for_node && name.starts_with(OPERATION_PREFIX) {
+        return Some(unknown_operation(name, link.inner.id));
+    }
+    Some(refusal)
 }
 
 /// Finds a method, and what runs it. `last` is what was called before.
@@ -257,7 +261,8 @@ fn find(
             (Runner::Actor(actor), info, types)
         }
         Err(error) => {
-            let ExtensionMethod { info, types, begin } = of_extension(link, instance, method).ok_or(error)??;
+            let Some(found) = of_extension(link, instance, method) else { return Err(error) };
+            let ExtensionMethod { info, types, begin } = found?;
             (Runner::Extension(begin), info, types)
         }
     };
@@ -277,16 +282,18 @@ fn of_extension(link: &Link, instance: u64, method: &RemoteMethod) -> Option<Fou
 /// Begins a call that is admitted.
 #[inline(always)]
 fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
-    let (Callee { runner, info, written, .. }, Arrived { instance, header, body, mut reply, inline, .. }) =
-        (callee, call);
-    let (is_json, once) = header.rare.as_ref().map_or((false, None), |rare| (rare.is_json, rare.once));
-    let once = match once {
+    let Callee { runner, info, written, .. } = callee;
+    let Arrived { instance, header, body, mut reply, inline, .. } = call;
+    let is_json = header.rare.as_ref().is_some_and(|rare| rare.is_json);
+    let once_id = header.rare.as_ref().and_then(|rare| rare.once);
+    let once = match once_id {
         Some(id) if instance != NODE_INSTANCE => Some(reply.record(id)),
         _ => None,
     };
     let key = reply.key();
     // Other versions of a method, extensions and stored results all need values with their types.
-    if is_json && (IN_PAGE || !matches!((runner, written, key), (Runner::Actor(_), None, Some(_)))) {
+    let takes_json = !IN_PAGE && matches!(runner, Runner::Actor(_)) && written.is_none() && key.is_some();
+    if is_json && !takes_json {
         return reply.fail(Refusal::NeedsTypes.error(info.name()));
     }
     // Flat arguments are quick to decode, however long they are.

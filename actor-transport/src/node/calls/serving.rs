@@ -144,7 +144,8 @@ impl PeerRequests {
 
     /// Reserves memory for a call that has to wait. Returns `false` if there is too little.
     fn has_room_for(&mut self, call: &InboundCall) -> bool {
-        let length = (call.body.len() + call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len())) as u64;
+        let chain_length = call.ancestry.as_ref().map_or(0, |ancestry| ancestry.chain.len());
+        let length = (call.body.len() + chain_length) as u64;
         let has_room = self.link.session.inbound.take(length);
         if has_room {
             self.held_back += length;

@@ -57,15 +57,19 @@ impl CallerVersions {
                 return Some(Err(bad_arguments(method, "the types are too large to compare")));
             }
             self.asked = Some((method.structure, None));
-            link.with(|session| session.schema(now(), method.structure, false, &schema));
+            let is_answer = false;
+            link.with(|session| session.schema(now(), method.structure, is_answer, &schema));
             return None;
         };
         self.length += schema.len();
-        let written = match MethodSchema::from_bytes(schema) {
-            Ok(theirs) => ours
-                .accept_with(&theirs, link.with(|session| session.may_send_names()))
-                .map(|written| Some(written.into()))
-                .map_err(|mismatch| refusal(method, info, &mismatch)),
+        let written: Result<Option<WrittenArguments>, SystemError> = match MethodSchema::from_bytes(schema) {
+            Ok(theirs) => {
+                let may_send_names = link.with(|session| session.may_send_names());
+                match ours.accept_with(&theirs, may_send_names) {
+                    Ok(written) => Ok(Some(written.into())),
+                    Err(mismatch) => Err(refusal(method, info, &mismatch)),
+                }
+            }
             Err(error) => Err(bad_arguments(method, &format!("the peer's types are not known: {error}"))),
         };
         self.compared.insert(versions, written.clone());
@@ -128,10 +132,12 @@ impl Link {
             && let Ok(theirs) = MethodSchema::from_bytes(schema.clone())
         {
             // If the results cannot be read, the callee refuses the call. Should it not, they are not misread.
-            self.callee_versions.insert(structure, ours.results_of(&theirs).unwrap_or_else(|_| Results::unknown()));
+            let results = ours.results_of(&theirs).unwrap_or_else(|_| Results::unknown());
+            self.callee_versions.insert(structure, results);
         }
         let schema = ours.map(|ours| ours.to_bytes()).filter(|schema| schema.len() <= SCHEMA_LENGTH_MAX);
-        self.with(|session| session.schema(now(), structure, true, &schema.unwrap_or_default()));
+        let is_answer = true;
+        self.with(|session| session.schema(now(), structure, is_answer, &schema.unwrap_or_default()));
     }
 
     /// Returns the context for decoding a reply. `structure` is this node's structure of the method.

@@ -81,7 +81,8 @@ async fn confirm(link: Arc<Link>, released: Arc<Released>) {
             let Some(waiting) = &mut *waiting else { return };
             std::iter::from_fn(|| waiting.pop_first()).take(length).collect()
         };
-        if let Ok(holds) = HOLDS.ask(&link, &asked.iter().map(|(id, _)| *id).collect()).await {
+        let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
+        if let Ok(holds) = HOLDS.ask(&link, &ids).await {
             link.inner.lent.checked(&link, &asked, &holds);
         }
     }

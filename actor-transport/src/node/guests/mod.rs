@@ -82,7 +82,9 @@ impl Guest {
     /// Ends the guest's references and its connection. Returns `false` if it had no connection.
     fn dismiss(self: &Arc<Self>, inner: &Inner) -> bool {
         self.leave(inner);
-        self.latest_link(inner).inspect(|link| link.hang_up()).is_some()
+        let Some(link) = self.latest_link(inner) else { return false };
+        link.hang_up();
+        true
     }
 
     /// Returns the guest's link, if it is connected.
@@ -112,10 +114,13 @@ impl Link {
 
     /// Returns an actor of this node that the peer [may reach](Self::may_reach). Any other one counts as unknown.
     pub(crate) fn given_actor(&self, instance: u64) -> Result<AnyLocal<Node>, SystemError> {
-        let actor = self.inner.actors.open_to_peers(instance).filter(|_| self.may_reach(instance));
-        actor.ok_or_else(|| SystemError::UnknownActor {
-            actor: ActorId::new(self.inner.id, instance).to_string().into(),
-        })
+        if let Some(actor) = self.inner.actors.open_to_peers(instance)
+            && self.may_reach(instance)
+        {
+            return Ok(actor);
+        }
+        let id = ActorId::new(self.inner.id, instance);
+        Err(SystemError::UnknownActor { actor: id.to_string().into() })
     }
 
     /// Lets the peer call an actor without a reference, until the result is dropped. Returns `None` if it needs no pass.
@@ -211,7 +216,10 @@ impl Link {
         // The addresses are left out while the report is encoded for a guest, which the session does too late.
         let mut encoded = EncodeBuffer::new();
         let written = noting_into(&mut notes, || report.write(&mut encoded));
-        written.and_then(|()| T::read(&encoded.into_bytes())).unwrap_or(report)
+        if written.is_err() {
+            return report;
+        }
+        T::read(&encoded.into_bytes()).unwrap_or(report)
     }
 }
 
@@ -270,7 +278,8 @@ impl Inner {
 
     fn new_guest(&self, node: NodeId, user: Option<Arc<str>>) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
-        let alias = NodeId::from_bits(self.id.to_bits() ^ u128::from(split_mix(self.mint_call())) << 64 ^ 1);
+        let upper_half = u128::from(split_mix(self.mint_call())) << 64;
+        let alias = NodeId::from_bits(self.id.to_bits() ^ upper_half ^ 1);
         let guest = Arc::new(Guest {
             node,
             user,
@@ -287,7 +296,10 @@ impl Inner {
 
     /// Returns `false` if no guest has this id.
     pub(crate) fn dismiss_guest(&self, node: NodeId) -> bool {
-        let guest = self.guest(node).inspect(|guest| guest.leave(self));
+        let guest = self.guest(node);
+        if let Some(guest) = &guest {
+            guest.leave(self);
+        }
         if let Some(link) = self.peers.any_link(node).filter(|link| link.guest.is_some()) {
             link.dismiss();
         }

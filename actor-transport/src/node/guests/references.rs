@@ -36,7 +36,12 @@ impl Node {
 
     /// Returns a handle for the node that the program means by an id: one that it can dial, rather than a guest with the same id.
     pub(crate) fn towards_node(inner: &Arc<Inner>, node: NodeId) -> Self {
-        Self::towards(inner, inner.guest(node).filter(|_| inner.peers.addresses(node).is_empty()))
+        if let Some(guest) = inner.guest(node)
+            && inner.peers.addresses(node).is_empty()
+        {
+            return Self::towards(inner, Some(guest));
+        }
+        Self::towards(inner, None)
     }
 
     /// Returns the guest to which this handle leads, if it has this id.
@@ -77,7 +82,8 @@ impl Node {
 
     /// Describes a reference that is being encoded, if its actor belongs to a guest.
     pub(crate) fn passed_of_guest(&self, id: &ActorId) -> Option<Passed> {
-        let keep = KeepAlive::OfGuest(self.guest_at(id.node())?.clone(), self.inner.held.get(id));
+        let guest = self.guest_at(id.node())?;
+        let keep = KeepAlive::OfGuest(guest.clone(), self.inner.held.get(id));
         Some(Passed::Actor { id: self.alias_of(id).unwrap_or(*id), keep: Some(keep) })
     }
 
@@ -85,20 +91,16 @@ impl Node {
     /// actor has, so that the reference is not even equal to one of the real actor.
     pub(crate) fn handle_for(&self, id: &mut ActorId) -> Self {
         let inner = &self.inner;
-        let owner = match self.role.as_deref() {
-            Some(HandleRole::ReadsGuest(guest)) => passed_by_guest(inner, guest, id).unwrap_or_else(|| {
+        if let Some(HandleRole::ReadsGuest(sender)) = self.role.as_deref() {
+            let Some(owner) = passed_by_guest(inner, sender, id) else {
                 *id = ActorId::new(inner.id, NO_INSTANCE);
-                None
-            }),
-            _ => match inner.guests.by_alias.get(&id.node()) {
-                Some(guest) => {
-                    *id = ActorId::new(guest.node, id.instance());
-                    Some(guest)
-                }
-                None => return self.clone(),
-            },
-        };
-        Self::towards(inner, owner)
+                return Self::towards(inner, None);
+            };
+            return Self::towards(inner, owner);
+        }
+        let Some(owner) = inner.guests.by_alias.get(&id.node()) else { return self.clone() };
+        *id = ActorId::new(owner.node, id.instance());
+        Self::towards(inner, Some(owner))
     }
 }
 
@@ -117,7 +119,8 @@ impl Inner {
 impl Link {
     /// Returns the handle for references to the peer's actors, if a plain one does not lead to them.
     pub(crate) fn own_handle(&self) -> Option<Node> {
-        Some(Node::towards(&self.inner, Some(self.guest.clone()?)))
+        let guest = self.guest.clone()?;
+        Some(Node::towards(&self.inner, Some(guest)))
     }
 
     /// Has a guest's references checked also where a method decodes them later, as a dynamic supervisor does.
@@ -157,10 +160,10 @@ impl Link {
 /// Returns `None` unless the guest may pass this id. Otherwise returns the guest that the actor belongs to, if any does.
 fn passed_by_guest(inner: &Inner, guest: &Arc<Guest>, id: &ActorId) -> Option<Option<Arc<Guest>>> {
     if id.node() == inner.id {
-        guest.may_reach(inner, id.instance()).then_some(None)
+        if guest.may_reach(inner, id.instance()) { Some(None) } else { None }
     } else if let Some(route) = inner.extensions.route(id) {
         let is_lent = || !guest.has_left() && inner.lent.get(guest.node, id).is_some();
-        (route.is_open_to_guests(id) || is_lent()).then_some(None)
+        if route.is_open_to_guests(id) || is_lent() { Some(None) } else { None }
     } else if id.node() == guest.node {
         Some(Some(guest.clone()))
     } else {

@@ -140,7 +140,8 @@ impl Link {
 
     /// Returns this node's end of the connection, once there is one.
     pub(crate) fn side(&self) -> Option<Side> {
-        Some(self.origin.get()?.1)
+        let (_, side, _) = self.origin.get()?;
+        Some(*side)
     }
 
     /// Returns the user that the program has given to the connection.
@@ -150,7 +151,8 @@ impl Link {
 
     /// Returns the peer's token for the session. An earlier release has none.
     pub(crate) fn token_of_peer(&self) -> Option<SessionToken> {
-        self.origin.get()?.2
+        let (_, _, token) = self.origin.get()?;
+        *token
     }
 
     pub(crate) fn caller(&self) -> Option<&CallScope> {
@@ -234,25 +236,24 @@ impl Link {
     ) -> bool {
         let identity = PeerIdentity::new(&agreed, proof, remote, carries.process, self.guest.is_some());
         let attached = self.with(|session| {
-            let free = !session.is_attached() && !session.is_closed();
-            if free {
-                if let Some(limits) = terms.limits(&self.inner.limits) {
-                    session.set_limits(limits);
-                }
-                let _ = self.origin.set((terms.made_by, terms.side, agreed.peer().connection.token));
-                *lock(&self.token) = Some(token);
-                let peer =
-                    Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
-                        .with_values(terms.values);
-                let peer = self.with_check_of_references(peer);
-                let metadata = terms.user.iter().map(|user| compat::metadata_link(USER, &user.name)).collect();
-                let of_user = CallScope::from_links(metadata, Some(peer.clone()));
-                let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));
-                let _ = self.identity.set(identity);
-                session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
-                session.set_costly_writes(carries.has_costly_writes);
+            if session.is_attached() || session.is_closed() {
+                return false;
             }
-            free
+            if let Some(limits) = terms.limits(&self.inner.limits) {
+                session.set_limits(limits);
+            }
+            let _ = self.origin.set((terms.made_by, terms.side, agreed.peer().connection.token));
+            *lock(&self.token) = Some(token);
+            let peer = Peer::of_process(identity.node(), identity.proven_name(), identity.remote(), carries.process)
+                .with_values(terms.values);
+            let peer = self.with_check_of_references(peer);
+            let metadata = terms.user.iter().map(|user| compat::metadata_link(USER, &user.name)).collect();
+            let of_user = CallScope::from_links(metadata, Some(peer.clone()));
+            let _ = self.caller.set(of_user.unwrap_or_else(|| CallScope::of_peer(peer)));
+            let _ = self.identity.set(identity);
+            session.attach_to(now(), agreed, carries.checksum, carries.bulk_streams);
+            session.set_costly_writes(carries.has_costly_writes);
+            true
         });
         self.changed.notify_waiters();
         if attached && self.is_trusted() {
@@ -363,7 +364,7 @@ impl Link {
     /// Returns the notes with which a message for the peer begins.
     #[inline]
     pub(crate) fn first_notes(&self) -> Option<Vec<Passed>> {
-        self.guest.as_ref().map(|_| for_guest())
+        if self.guest.is_some() { Some(for_guest()) } else { None }
     }
 
     /// Checks that the peer may call a method or constructor.
@@ -371,12 +372,14 @@ impl Link {
     /// # Errors
     /// [`SystemError::Unauthorized`] if it may not, or if the hook panicked.
     pub(crate) fn may_call(&self, method: &MethodInfo) -> Result<(), SystemError> {
-        self.authorize(method, !method.constructs())
+        let public = !method.constructs();
+        self.authorize(method, public)
     }
 
     /// Checks that the peer may use a method without calling it, by a post or a subscription.
     pub(crate) fn may_use(&self, method: &MethodInfo) -> Result<(), SystemError> {
-        self.may_call(method).and_then(|()| super::calls::admission::admit_request(self, method))
+        self.may_call(method)?;
+        super::calls::admission::admit_request(self, method)
     }
 
     /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates
@@ -400,11 +403,12 @@ impl Link {
     /// Returns what an extension keeps for this link. It is created on first use.
     pub(crate) fn state<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
         let mut all = lock(&self.state);
-        all.iter().find_map(|state| state.clone().downcast().ok()).unwrap_or_else(|| {
-            let state = Arc::<T>::default();
-            all.push(state.clone());
-            state
-        })
+        if let Some(state) = all.iter().find_map(|state| state.clone().downcast::<T>().ok()) {
+            return state;
+        }
+        let state = Arc::<T>::default();
+        all.push(state.clone());
+        state
     }
 
     /// Returns the features that both nodes have, once there is a connection.

@@ -85,7 +85,8 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
                     link.session.send_chunks(news);
                     has_woken = true;
                 }
-                wake(link, link.session.deliver(news, || link.inner.statistics.late_reply())).await;
+                let callers = link.session.deliver(news, || link.inner.statistics.late_reply());
+                wake(link, callers).await;
             }
             while taken.is_ok() && !reader.serving.has_nothing() {
                 yield_now().await;

@@ -39,10 +39,15 @@ pub(crate) fn start(link: &Arc<Link>) {
 /// thread that has woken it, even while that thread is blocked.
 pub(crate) fn remind(link: &Arc<Link>) {
     let has_work = |session: &Session| session.wants_transmit() || session.next_timeout().is_some_and(|at| at <= now());
-    if link.is_closed() || !(link.writer_turns.is_awaited() || link.session.peek(has_work)) {
+    if link.is_closed() {
         return;
     }
-    if link.writer_turns.remind() < REMINDERS_MAX { link.session.writer.notify_one() } else { start(link) }
+    let should_run = link.writer_turns.is_awaited() || link.session.peek(has_work);
+    if !should_run {
+        return;
+    }
+    let earlier_reminders = link.writer_turns.remind();
+    if earlier_reminders < REMINDERS_MAX { link.session.writer.notify_one() } else { start(link) }
 }
 
 /// Sends data and handles timeouts until the link ends, or until this writer is replaced. `number` identifies it.

@@ -123,8 +123,13 @@ impl<T> Publisher<T> {
         let mut subscribers = lock(&self.subscribers);
         let change = if subscribers.is_empty() { None } else { PendingChange::current() };
         let mut has_woken = false;
-        subscribers
-            .retain(|queue| is_subscribed(queue) && self.push(queue, (item.clone(), change.clone()), &mut has_woken));
+        subscribers.retain(|queue| {
+            if !is_subscribed(queue) {
+                return false;
+            }
+            let queued = (item.clone(), change.clone());
+            self.push(queue, queued, &mut has_woken)
+        });
         if has_woken {
             release_woken_task();
         }

@@ -98,22 +98,26 @@ impl Drop for Ticket {
 
 /// Returns `true` if the rest of a message is a list of streams, which follows the last value.
 pub(crate) fn is_list(rest: &[u8]) -> bool {
-    let count = rest.last_chunk::<NUMBER_LENGTH>().map(|count| u64::from_le_bytes(*count));
-    count.is_some_and(|count| count > 0 && count.checked_add(1) == Some((rest.len() / NUMBER_LENGTH) as u64))
-        && rest.len().is_multiple_of(NUMBER_LENGTH)
+    let Some(count) = rest.last_chunk::<NUMBER_LENGTH>() else { return false };
+    let count = u64::from_le_bytes(*count);
+    let numbers = (rest.len() / NUMBER_LENGTH) as u64;
+    count > 0 && count.checked_add(1) == Some(numbers) && rest.len().is_multiple_of(NUMBER_LENGTH)
 }
 
 /// Returns the number of streams in the rest of a message, if that is a list of them.
 pub(crate) fn list_length(rest: &[u8]) -> Option<usize> {
-    is_list(rest).then(|| rest.len() / NUMBER_LENGTH - 1)
+    if is_list(rest) { Some(rest.len() / NUMBER_LENGTH - 1) } else { None }
 }
 
 /// Returns the number of the stream at this position in the list at the end of a message.
 fn in_list(message: &[u8], position: usize) -> Option<u64> {
     let (message, count) = message.split_last_chunk::<NUMBER_LENGTH>()?;
-    let before_end = usize::try_from(u64::from_le_bytes(*count)).ok()?.checked_sub(position)?;
-    let start = message.len().checked_sub(before_end.checked_mul(NUMBER_LENGTH)?)?;
-    message.get(start..)?.first_chunk::<NUMBER_LENGTH>().map(|number| u64::from_le_bytes(*number))
+    let count = usize::try_from(u64::from_le_bytes(*count)).ok()?;
+    let numbers_to_end = count.checked_sub(position)?;
+    let bytes_to_end = numbers_to_end.checked_mul(NUMBER_LENGTH)?;
+    let start = message.len().checked_sub(bytes_to_end)?;
+    let number = message.get(start..)?.first_chunk::<NUMBER_LENGTH>()?;
+    Some(u64::from_le_bytes(*number))
 }
 
 /// Begins to send the streams of a message, and appends the list of their numbers to it.
@@ -123,7 +127,9 @@ fn in_list(message: &[u8], position: usize) -> Option<u64> {
 pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
     let mut count = 0_u64;
     for passed in streams {
-        if let (Passed::Departing(stream), Some(this)) = (passed, link.this()) {
+        if let Passed::Departing(stream) = passed
+            && let Some(this) = link.this()
+        {
             let Departing { source, sent } = *stream;
             let number = link.with(|session| session.open_items(now())).map_err(|error| error.to_string())?;
             // Without its ticket, nothing would end the count.
@@ -153,7 +159,8 @@ pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeB
 
 /// Begins to read a stream from a message that was just decoded. `rest` is what is left of the message.
 pub(crate) fn claim_stream(link: &Link, stream: &Arc<Arriving>, rest: &[u8]) {
-    let (Some(this), Some(number)) = (link.this(), in_list(rest, stream.position)) else { return };
+    let Some(this) = link.this() else { return };
+    let Some(number) = in_list(rest, stream.position) else { return };
     let claimed = link.with(|session| session.claim_items(now(), number));
     let is_claimed = claimed.is_ok();
     let _ = stream.from.set(claimed.map(|()| Feed::Peer(this, number)));
@@ -196,7 +203,8 @@ impl Future for ItemSender {
                     cx.waker().wake_by_ref();
                     return Poll::Pending;
                 }
-                ended => return ended.map(drop),
+                Poll::Ready(false) => return Poll::Ready(()),
+                Poll::Pending => return Poll::Pending,
             }
         }
     }
@@ -224,7 +232,8 @@ impl ItemSender {
                 break;
             }
             IS_ENDLESS.set(false);
-            self.is_dry = self.fill(cx, room, now).is_pending() && self.items.count == 0;
+            let filled = self.fill(cx, room, now);
+            self.is_dry = filled.is_pending() && self.items.count == 0;
             if IS_ENDLESS.get() {
                 self.is_endless = true;
             }
@@ -380,9 +389,8 @@ impl Reading {
     }
 
     fn close(&mut self) {
-        if !mem::replace(&mut self.is_over, true)
-            && let Some(Ok(Feed::Peer(link, number))) = self.stream.from.get()
-        {
+        let was_over = mem::replace(&mut self.is_over, true);
+        if !was_over && let Some(Ok(Feed::Peer(link, number))) = self.stream.from.get() {
             self.items = None;
             link.with(|session| session.close_items(*number));
         }

@@ -255,7 +255,8 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
             _ => {}
         }
         let is_named = Arc::new(AtomicBool::new(false));
-        let source = Box::new(Encoding(mem::replace(&mut *items, Items::Ended), is_named.clone()));
+        let taken = mem::replace(&mut *items, Items::Ended);
+        let source = Box::new(Encoding { items: taken, is_named: is_named.clone() });
         let (position, ticket) = Departing::depart(source).ok_or_else(only_sent)?;
         *items = Items::Sent(Box::new(Sent { position, is_named, _ticket: Some(ticket) }));
         (position, Follows::<T>::new()).serialize(serializer)
@@ -283,21 +284,30 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
 }
 
 /// Encodes the items of a stream, all with names if the flag is set.
-struct Encoding<T>(Items<T>, Arc<AtomicBool>);
+struct Encoding<T> {
+    items: Items<T>,
+    is_named: Arc<AtomicBool>,
+}
 
 impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
     /// Keeps references that the source serializes for itself apart from those in its items. A guest may use only the latter.
     #[cold]
     fn poll_slowly(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
         while batch.has_room() {
-            let item = match ready!(noting(|| self.0.poll_next(cx)).0) {
+            let (polled, _) = noting(|| self.items.poll_next(cx));
+            let item = match ready!(polled) {
                 Some(Ok(item)) => item,
-                end => return self.end(end.transpose().map(drop), batch),
+                Some(Err(error)) => return self.end(Err(error), batch),
+                None => return self.end(Ok(()), batch),
             };
             batch.add(|out| {
-                let is_named = self.1.load(Ordering::Relaxed);
-                if is_named { Postcard::encode_named(&item, out) } else { Postcard::encoder::<T>().encode(&item, out) }
-                    .map_err(unencodable::<T>)
+                let is_named = self.is_named.load(Ordering::Relaxed);
+                let encoded = if is_named {
+                    Postcard::encode_named(&item, out)
+                } else {
+                    Postcard::encoder::<T>().encode(&item, out)
+                };
+                encoded.map_err(unencodable::<T>)
             });
         }
         Poll::Ready(())
@@ -305,7 +315,7 @@ impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
 
     #[cold]
     fn end(&mut self, how: Result<(), SystemError>, batch: &mut ItemBatch) -> Poll<()> {
-        self.0 = Items::Ended;
+        self.items = Items::Ended;
         batch.finish(how);
         Poll::Ready(())
     }
@@ -313,12 +323,12 @@ impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
 
 impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T> {
     fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
-        if self.1.load(Ordering::Relaxed) || is_for_guest() {
+        if self.is_named.load(Ordering::Relaxed) || is_for_guest() {
             return self.poll_slowly(cx, batch);
         }
         let encoder = Postcard::encoder::<T>();
         while batch.has_room() {
-            let item = match &mut self.0 {
+            let item = match &mut self.items {
                 // Most items come from here.
                 Items::Plain(stream) => match ready!(stream.as_mut().poll_next(cx)) {
                     Some(item) => item,
