@@ -18,11 +18,11 @@ use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, Tr
 
 /// A running call, with the chain of calls that led to it.
 #[derive(Clone)]
-pub struct CallScope(pub(crate) Arc<CallFrame>);
+pub struct CallScope(pub(crate) Arc<ScopeData>);
 
 /// The data of a [`CallScope`]. `header.parent` is the scope of the caller, so the scopes form a list up to the first call.
 #[derive(Clone)]
-pub(crate) struct CallFrame {
+pub(crate) struct ScopeData {
     call: u64,
     actor: ActorName,
     method: Cow<'static, str>,
@@ -73,7 +73,7 @@ impl CallScope {
     fn enter(call: u64, actor: ActorName, method: Cow<'static, str>, header: Header, peer: Option<Peer>) -> Self {
         let depth = header.parent.as_ref().map_or(0, Self::depth) + 1;
         let metadata = header.parent.as_ref().and_then(|parent| parent.0.metadata.clone());
-        Self(Arc::new(CallFrame {
+        Self(Arc::new(ScopeData {
             call,
             actor,
             method,
@@ -115,7 +115,7 @@ impl CallScope {
 
     /// Creates a scope of depth zero, which carries a peer and metadata, but appears in no chain.
     fn without_call(actor: ActorName, peer: Option<Peer>, metadata: Option<Arc<Metadata>>) -> Self {
-        Self(Arc::new(CallFrame {
+        Self(Arc::new(ScopeData {
             call: 0,
             actor,
             method: "".into(),
@@ -153,9 +153,9 @@ impl CallScope {
     #[doc(hidden)]
     #[must_use]
     pub fn with_peer_values(&self, values: Vec<Box<dyn std::any::Any + Send + Sync>>) -> Self {
-        let mut frame = CallFrame::clone(&self.0);
-        frame.peer = frame.peer.take().map(|peer| peer.with_values(values));
-        Self(Arc::new(frame))
+        let mut data = ScopeData::clone(&self.0);
+        data.peer = data.peer.take().map(|peer| peer.with_values(values));
+        Self(Arc::new(data))
     }
 
     /// Lets this call descend from its caller only until `given_up` is cancelled.
@@ -171,11 +171,11 @@ impl CallScope {
 
     /// Returns a copy with this number and metadata. It remembers its original, to learn when the caller gives up.
     fn changed(&self, call: u64, metadata: Option<Arc<Metadata>>) -> Self {
-        let mut frame = CallFrame::clone(&self.0);
-        frame.call = call;
-        frame.metadata = metadata;
-        frame.original.get_or_insert_with(|| self.clone());
-        Self(Arc::new(frame))
+        let mut data = ScopeData::clone(&self.0);
+        data.call = call;
+        data.metadata = metadata;
+        data.original.get_or_insert_with(|| self.clone());
+        Self(Arc::new(data))
     }
 
     /// Runs the rest of this call, which no longer needs the state of its actor.
@@ -353,7 +353,7 @@ impl CallScope {
 
 /// Drops the chain in a loop. Recursion could overflow the stack: a peer chooses the length of the chain until the
 /// limit is checked.
-impl Drop for CallFrame {
+impl Drop for ScopeData {
     fn drop(&mut self) {
         let mut next = self.header.parent.take();
         while let Some(scope) = next {

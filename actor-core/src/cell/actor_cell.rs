@@ -25,7 +25,7 @@ use crate::{
         scope::Named,
     },
     lifecycle::{
-        end_listeners::{EndListeners, Links},
+        end_listeners::{EndListeners, LinkTable},
         hooks,
         link::ActorEnd,
         options::CellOptions,
@@ -363,7 +363,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Lets the owner give the actor another state.
-    fn vacate(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
+    fn vacate(&self, end: &ActorEnd, links: &mut Option<LinkTable<S>>) {
         let Some(owner) = self.owner() else { return };
         // The mailbox outlives the state, but the items and closures of its inputs must not.
         let calls = self.listeners.get().and_then(|listeners| listeners.input_calls.get());
@@ -382,7 +382,7 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 
     /// Completes the end of an actor that gets no further state: gives its id back, and notifies its listeners.
-    fn gone(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
+    fn gone(&self, end: &ActorEnd, links: &mut Option<LinkTable<S>>) {
         // A worker of a pool may have put calls back that wait for their condition.
         self.refuse_waiting();
         self.resign_id();

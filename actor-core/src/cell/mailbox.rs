@@ -26,7 +26,7 @@ pub(crate) use self::{
     batch::Batch,
     shared::NextShared,
 };
-use super::sync::{AtomicBool, Mutex, MutexGuard, Ordering, Slot, lock};
+use super::sync::{AtomicBool, AtomicSlot, Mutex, MutexGuard, Ordering, lock};
 use crate::{
     call::enqueue::Stop,
     scheduler::{
@@ -54,7 +54,7 @@ const PAUSES_MIN: u32 = 32;
 /// Invariant: a thread that has taken the state gives it back with [`restore`](Self::restore) or [`next`](Self::next),
 /// or ends the actor. While jobs wait, a thread has the state.
 pub(crate) struct Mailbox<S, J> {
-    state: Slot<S>,
+    state: AtomicSlot<S>,
     /// `true` if jobs wait, or the actor has to stop or has ended. Written under the lock.
     attention: AtomicBool,
     /// `true` if an activity has the state and is likely to keep it for long. A hint.
@@ -114,7 +114,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
 
     fn of(state: Option<S>, capacity: u32) -> Self {
         Self {
-            state: Slot::new(state),
+            state: AtomicSlot::new(state),
             attention: AtomicBool::new(false),
             busy: std::sync::atomic::AtomicBool::new(false),
             stopping: std::sync::atomic::AtomicBool::new(false),

@@ -21,14 +21,14 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Holds at most one value. The thread that takes it out owns it alone. A boxed value is exchanged by one atomic
 /// instruction. Each exchange synchronizes with the next one.
-pub(crate) struct Slot<T>(Exchange<T>);
+pub(crate) struct AtomicSlot<T>(Exchange<T>);
 
 #[cfg(not(loom))]
 type Exchange<T> = crossbeam_utils::atomic::AtomicCell<Option<T>>;
 #[cfg(loom)]
 type Exchange<T> = Mutex<Option<T>>;
 
-impl<T> Slot<T> {
+impl<T> AtomicSlot<T> {
     pub(crate) fn new(value: Option<T>) -> Self {
         Self(Exchange::new(value))
     }

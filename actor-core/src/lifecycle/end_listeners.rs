@@ -47,13 +47,13 @@ pub(crate) struct LinkState<S: ActorSystem> {
     pub(crate) life: u64,
     /// `true` while the start hook of that state runs, if the actor may be restarted.
     pub(crate) is_starting: bool,
-    pub(crate) links: Links<S>,
+    pub(crate) links: LinkTable<S>,
     /// The shared part of the context, if that has children.
     pub(crate) context: Weak<SharedContext<S>>,
 }
 
 /// The links of an actor's current state.
-pub(crate) struct Links<S: ActorSystem> {
+pub(crate) struct LinkTable<S: ActorSystem> {
     pub(crate) entries: BTreeMap<S::ActorId, LinkEntry<S>>,
     /// `true` if the actor is notified when linked actors end, and goes on.
     pub(crate) traps: bool,
@@ -118,7 +118,7 @@ impl<S: ActorSystem> EndListeners<S> {
     }
 
     /// Removes and returns the links of a state that has ended. `for_ever` is set if it was the last one.
-    pub(crate) fn end(&self, for_ever: Option<&ActorEnd>) -> Links<S> {
+    pub(crate) fn end(&self, for_ever: Option<&ActorEnd>) -> LinkTable<S> {
         let mut link_state = self.link_state();
         link_state.life += 1;
         link_state.is_starting = false;
@@ -192,7 +192,7 @@ impl<S: ActorSystem> EndListeners<S> {
     }
 }
 
-impl<S: ActorSystem> Links<S> {
+impl<S: ActorSystem> LinkTable<S> {
     /// Returns the exit reason if something outside the actor has ended it.
     pub(crate) fn outside_reason(&self) -> Option<ExitReason> {
         if self.asked.is_none() && !self.kills.is_empty() {
@@ -235,7 +235,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
             over: None,
             life: 0,
             is_starting: false,
-            links: Links::default(),
+            links: LinkTable::default(),
             context: Weak::new(),
         });
         Self {
@@ -252,7 +252,7 @@ impl<S: ActorSystem> Default for EndListeners<S> {
     }
 }
 
-impl<S: ActorSystem> Default for Links<S> {
+impl<S: ActorSystem> Default for LinkTable<S> {
     fn default() -> Self {
         Self {
             entries: BTreeMap::new(),

@@ -182,8 +182,8 @@ pub(crate) async fn stop<S: ActorSystem>(
 #[cold]
 pub(crate) fn stop_anyway<S: ActorSystem>(cell: Arc<ActorCell<S>>, mut state: Box<CellState<S>>, how: Terminated) {
     /// Ends the actor, also if its runtime ends before the hook does.
-    struct Ending<S: ActorSystem>(Arc<ActorCell<S>>, Option<Box<CellState<S>>>, Terminated);
-    impl<S: ActorSystem> Drop for Ending<S> {
+    struct FinishOnDrop<S: ActorSystem>(Arc<ActorCell<S>>, Option<Box<CellState<S>>>, Terminated);
+    impl<S: ActorSystem> Drop for FinishOnDrop<S> {
         fn drop(&mut self) {
             self.0.finish(self.1.take(), self.2.clone());
         }
@@ -201,9 +201,9 @@ pub(crate) fn stop_anyway<S: ActorSystem>(cell: Arc<ActorCell<S>>, mut state: Bo
     } else if how != Terminated::Stopped {
         state.shared().note_exit(ExitReason::from(&how));
     }
-    let mut ending = Ending(cell.clone(), Some(state), how);
+    let mut ending = FinishOnDrop(cell.clone(), Some(state), how);
     let mut stopping: BoxFuture<'static, ()> = Box::pin(async move {
-        if let Ending(cell, Some(state), _) = &mut ending {
+        if let FinishOnDrop(cell, Some(state), _) = &mut ending {
             stop(cell, cell.actor_type, state, &|waker| cell.mailbox.poll_stop_now(waker)).await;
         }
     });

@@ -7,7 +7,7 @@ use std::{fmt::Display, future::poll_fn, mem, sync::MutexGuard, task::Poll};
 use actor_wire::{after, wake};
 
 use super::{
-    end_listeners::{Added, LinkState, LinkedActor, Links},
+    end_listeners::{Added, LinkState, LinkTable, LinkedActor},
     hooks::despite_panic,
     link::{ActorEnd, LinkKind},
 };
@@ -98,7 +98,7 @@ impl<S: ActorSystem> AnyLocal<S> {
 
 impl<S: ActorSystem> CellCore<S> {
     /// Notifies all listeners that the actor has ended forever. `links` are those of its last state.
-    pub(crate) fn announce(&self, end: &ActorEnd, links: &mut Option<Links<S>>) {
+    pub(crate) fn announce(&self, end: &ActorEnd, links: &mut Option<LinkTable<S>>) {
         // Other tasks may begin to wait for the end at any time. From here on, they find listeners that know it.
         let listeners = self.listeners();
         let late = &mut Some(listeners.end(Some(end)));
@@ -109,7 +109,7 @@ impl<S: ActorSystem> CellCore<S> {
     }
 
     /// Notifies the actors that were linked to a state of its end. The requests to kill it stay in `links`.
-    pub(crate) fn tell_linked(&self, links: &mut Option<Links<S>>, end: &ActorEnd) {
+    pub(crate) fn tell_linked(&self, links: &mut Option<LinkTable<S>>, end: &ActorEnd) {
         let Some(links) = links else { return };
         for (id, entry) in mem::take(&mut links.entries) {
             entry.peer.stop_watching();
@@ -118,7 +118,7 @@ impl<S: ActorSystem> CellCore<S> {
     }
 
     /// Notifies the linked actors among `children` ahead of the others, because the end waits for those that it stops.
-    pub(crate) fn tell_linked_children(&self, links: &mut Links<S>, children: &[AnyLocal<S>], end: &ActorEnd) {
+    pub(crate) fn tell_linked_children(&self, links: &mut LinkTable<S>, children: &[AnyLocal<S>], end: &ActorEnd) {
         for AnyLocal(child) in children {
             if let Some(entry) = links.entries.remove(&child.id) {
                 self.signal(&child.id, &entry.peer, None, LinkSignal::Ended(end.reason.clone()));

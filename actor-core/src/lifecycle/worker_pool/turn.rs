@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// A part of the load of a worker. Dropping this frees the worker, however its job has ended.
-pub(super) struct Turn<S: ActorSystem> {
+pub(super) struct WorkerTurn<S: ActorSystem> {
     workers: Arc<Workers<S>>,
     /// What the worker's load counts already. `None` for a job that needs no turn of its own.
     assignment: Option<Assignment>,
@@ -28,7 +28,7 @@ pub(super) struct Turn<S: ActorSystem> {
     is_open: bool,
 }
 
-impl<S: ActorSystem> Turn<S> {
+impl<S: ActorSystem> WorkerTurn<S> {
     pub(super) fn new(workers: &Arc<Workers<S>>, assignment: Option<Assignment>) -> Self {
         Self { workers: workers.clone(), assignment, is_shared: false, is_open: false }
     }
@@ -59,7 +59,7 @@ impl<S: ActorSystem> Turn<S> {
     }
 }
 
-impl<S: ActorSystem> Drop for Turn<S> {
+impl<S: ActorSystem> Drop for WorkerTurn<S> {
     fn drop(&mut self) {
         let Some(assignment) = self.assignment else { return };
         self.workers.change(|roster| {
@@ -85,7 +85,7 @@ pub(super) fn compute<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
 /// The work of a job that was handed to a worker, together with its turn.
 struct Handed<S: ActorSystem> {
     job: Box<Job<S>>,
-    turn: Option<Turn<S>>,
+    turn: Option<WorkerTurn<S>>,
 }
 
 impl<S: ActorSystem> AnyWork<S> for Handed<S> {

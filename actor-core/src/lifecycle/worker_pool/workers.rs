@@ -12,7 +12,7 @@ use actor_wire::{after, lock, store_waker, try_lock, wake};
 use super::{
     load::{Assignment, Life},
     roster::Roster,
-    turn::Turn,
+    turn::WorkerTurn,
 };
 use crate::{
     ActorSystem, AnyLocal, BoxFuture, Dispatcher, Exit, ExitReason, Terminated, WeakAnyLocal,
@@ -125,7 +125,7 @@ impl<S: ActorSystem> Workers<S> {
             load.has_served = false;
         });
         drop(state);
-        let turn = Turn::new(self, None);
+        let turn = WorkerTurn::new(self, None);
         let mut made = Err(None);
         turn.compute(&mut || made = as_method(|| catch_panic(|| self.factory.state(cell))));
         let made = match made {
@@ -290,11 +290,11 @@ impl<S: ActorSystem> Workers<S> {
     /// Queues a job at the worker that the roster has chosen. Without a job, the turn is a probe.
     fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, assignment: Assignment, job: Option<Box<Job<S>>>) {
         let cell = &*self.cells[assignment.worker];
-        let turn = Turn::new(self, Some(assignment));
+        let turn = WorkerTurn::new(self, Some(assignment));
         // A worker checks the conditions after each job. The turn ends with a mark behind that, and so includes what is ready.
         match job {
             Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),
-            Some(job) if !cell.has_condition(job.head.method) => queue(cell, Turn::new(self, None).around(job)),
+            Some(job) if !cell.has_condition(job.head.method) => queue(cell, WorkerTurn::new(self, None).around(job)),
             Some(job) => {
                 // The call has a condition, so it waits at the front, where any worker can take it. The hook counts as a job of
                 // this worker, which then checks the condition.
@@ -362,7 +362,7 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         drop(alone);
         workers.change(|roster| roster.has_checked(self.worker, job.is_some()));
         let Envelope::Job(job) = job? else { return None };
-        Some(Turn::new(&workers, None).around(job).into())
+        Some(WorkerTurn::new(&workers, None).around(job).into())
     }
 
     fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {
