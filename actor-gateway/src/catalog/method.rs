@@ -7,7 +7,7 @@ use actor_transport::WrittenArguments;
 
 use crate::{
     catalog::failure::ErrorForm,
-    grpc::protobuf::{Fields, Invalid, Node, Part, Reader, StraysIn, Type, check_strays, number},
+    grpc::protobuf::{Fields, Invalid, Part, Reader, StraysIn, Type, TypeNode, check_strays, number},
     http::json::Layout,
 };
 
@@ -63,7 +63,7 @@ impl Method {
         let mut signature = Signature::new(schema)?;
         if is_keyed {
             let name = if schema.parameters().any(|(name, _)| name == "key") { "entity_key" } else { "key" };
-            signature.parameters.insert(0, (name, Type { nodes: vec![Node::String], ..Type::default() }));
+            signature.parameters.insert(0, (name, Type { nodes: vec![TypeNode::String], ..Type::default() }));
         }
         let mut parameters: Vec<Part> = Vec::new();
         for (name, ty) in signature.parameters {

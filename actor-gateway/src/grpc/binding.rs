@@ -17,7 +17,7 @@ use crate::{
     },
     grpc::{
         pool::STANDARD,
-        protobuf::{Absent, Envelope, Format, Integer, Member, Named, Node, Part, Type, VALUE},
+        protobuf::{Absent, Envelope, Format, Integer, Member, Named, Part, Type, TypeNode, VALUE},
     },
     http::json::Layout,
 };
@@ -77,7 +77,7 @@ pub(crate) fn bind(
     let parameters = parameters.collect::<Result<Vec<_>, _>>()?;
     // A well-known type takes the whole message.
     let is_well_known =
-        parameters.iter().any(|part| matches!(part.ty.node(part.message), Node::Any(_) | Node::Timestamp));
+        parameters.iter().any(|part| matches!(part.ty.node(part.message), TypeNode::Any(_) | TypeNode::Timestamp));
     if !is_well_known {
         check(request, &input, parameters.iter().flat_map(Part::members).collect())?;
     }
@@ -120,12 +120,12 @@ fn check_streams(rpc: &MethodDescriptor, signature: &Signature<'_>) -> Result<()
 fn errors(rpc: &MethodDescriptor, ty: &Type, usage: Use) -> Vec<(String, Part)> {
     let name = match ty.node(0) {
         // The method's error is a `GrpcStatus`, whose fields already have the numbers of the status.
-        Node::Struct(named) if named.is_ours() => {
+        TypeNode::Struct(named) if named.is_ours() => {
             let foreign = Binder::new(ty.clone(), usage).ty;
             let part = Part { ty: foreign, message: 0, envelope: None };
             return vec![(STATUS.into(), part)];
         }
-        Node::Struct(named) | Node::Enum(named) => &named.name,
+        TypeNode::Struct(named) | TypeNode::Enum(named) => &named.name,
         _ => "",
     };
     let of_method = format!("{}.{}Error", rpc.parent_service().package_name(), rpc.name());
@@ -162,7 +162,7 @@ fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>
             return Err(format!("both `{}` and `{}` stand for `{name}`", owner.name(), other.name()));
         }
         let has_rival = members.iter().any(|(ty, other)| is_beside(ty) && owner.rivals.contains(&other.number()));
-        let is_optional = matches!(ty.node(owner.node), Node::Option(_) | Node::Ignored);
+        let is_optional = matches!(ty.node(owner.node), TypeNode::Option(_) | TypeNode::Ignored);
         if has_rival && usage != Use::Receives && !is_optional {
             return Err(format!(
                 "`{name}` is part of a `oneof`: use an enum with the name of the `oneof`, or `Option`s"
@@ -195,10 +195,10 @@ impl Binder {
         let mut outer = self.ty.node(0).clone();
         let is_stream = self.ty.is_stream;
         let (envelope, inner) = match &mut outer {
-            Node::Struct(named) if named.is_ours() && !is_stream => {
+            TypeNode::Struct(named) if named.is_ours() && !is_stream => {
                 (Some(Envelope::Response), named.members.get_mut(1))
             }
-            Node::Enum(named) if named.is_ours() && is_stream => (Some(Envelope::Event), named.members.get_mut(1)),
+            TypeNode::Enum(named) if named.is_ours() && is_stream => (Some(Envelope::Event), named.members.get_mut(1)),
             _ => (None, None),
         };
         let value = inner.as_ref().map_or(0, |inner| inner.node);
@@ -222,13 +222,13 @@ impl Binder {
             own.absent = Absent::Refused;
         }
         let field = find_field(&own, message);
-        if *self.ty.node(at) == Node::Unit {
+        if *self.ty.node(at) == TypeNode::Unit {
             let Some(field) = field else { return Ok(at) };
-            let ignored = Member::new(name, field.number(), self.ty.push(Node::Ignored));
-            return Ok(self.ty.push(Node::Within(ignored)));
+            let ignored = Member::new(name, field.number(), self.ty.push(TypeNode::Ignored));
+            return Ok(self.ty.push(TypeNode::Within(ignored)));
         }
         let mut why = match self.member(&own, message) {
-            Ok(member) => return Ok(self.ty.push(Node::Within(member))),
+            Ok(member) => return Ok(self.ty.push(TypeNode::Within(member))),
             Err(why) => why,
         };
         // If the value's name is that of a nested message, the user has meant that field, and should see its error.
@@ -240,7 +240,9 @@ impl Binder {
             self.known.clear();
             match self.content(at, message) {
                 Ok(node) => return Ok(self.ty.push(node)),
-                Err(whole) if field.is_none() && matches!(self.ty.node(at), Node::Struct(_) | Node::Enum(_)) => {
+                Err(whole)
+                    if field.is_none() && matches!(self.ty.node(at), TypeNode::Struct(_) | TypeNode::Enum(_)) =>
+                {
                     why = whole
                 }
                 Err(_) => {}
@@ -250,7 +252,7 @@ impl Binder {
         match message.fields().next() {
             Some(only) if is_alone && message.fields().len() == 1 => {
                 let member = self.field_member(&own, &only)?;
-                Ok(self.ty.push(Node::Within(member)))
+                Ok(self.ty.push(TypeNode::Within(member)))
             }
             _ => Err(why),
         }
@@ -264,46 +266,46 @@ impl Binder {
     }
 
     /// Matches a value with all fields of a message.
-    fn content(&mut self, at: u32, message: &MessageDescriptor) -> Result<Node, String> {
+    fn content(&mut self, at: u32, message: &MessageDescriptor) -> Result<TypeNode, String> {
         let fields: Vec<_> = message.fields().collect();
         let known = message.full_name().strip_prefix("google.protobuf.").unwrap_or_default();
         Ok(match (self.ty.node(at).clone(), known, &fields[..]) {
-            (Node::Unit, ..) => Node::Unit,
-            (Node::Any(_), "Value", _) => Node::Any(None),
+            (TypeNode::Unit, ..) => TypeNode::Unit,
+            (TypeNode::Any(_), "Value", _) => TypeNode::Any(None),
             // 5 and 6 are the fields `struct_value` and `list_value` of a `google.protobuf.Value`.
-            (Node::Any(_), "Struct", _) => Node::Any(Some(5)),
-            (Node::Any(_), "ListValue", _) => Node::Any(Some(6)),
-            (Node::Any(_), ..) => {
+            (TypeNode::Any(_), "Struct", _) => TypeNode::Any(Some(5)),
+            (TypeNode::Any(_), "ListValue", _) => TypeNode::Any(Some(6)),
+            (TypeNode::Any(_), ..) => {
                 return Err("only a `google.protobuf.Value`, `Struct` or `ListValue` can hold it".into());
             }
-            (Node::String, "Timestamp", _) => Node::Timestamp,
-            (Node::Struct(mut named), "Timestamp" | "Duration", _) if is_time(&named, known) => {
+            (TypeNode::String, "Timestamp", _) => TypeNode::Timestamp,
+            (TypeNode::Struct(mut named), "Timestamp" | "Duration", _) if is_time(&named, known) => {
                 // Both messages have `int64 seconds = 1` and `int32 nanos = 2`.
                 for (member, (number, bits)) in named.members.iter_mut().zip([(1, 64), (2, 32)]) {
-                    let node = self.ty.push(Node::Integer(Integer { is_signed: false, bits }, Format::Signed));
+                    let node = self.ty.push(TypeNode::Integer(Integer { is_signed: false, bits }, Format::Signed));
                     *member = Member::new(member.name(), number, node);
                 }
-                Node::Struct(named)
+                TypeNode::Struct(named)
             }
-            (Node::Struct(named), ..) => {
+            (TypeNode::Struct(named), ..) => {
                 let members = named.members.iter().map(|member| self.member(member, message));
-                Node::Struct(Named { members: members.collect::<Result<_, _>>()?, ..named })
+                TypeNode::Struct(Named { members: members.collect::<Result<_, _>>()?, ..named })
             }
-            (Node::Enum(named), ..) => {
+            (TypeNode::Enum(named), ..) => {
                 let whole = Member::new(&named.name, 0, at);
-                Node::Within(self.oneof(&whole, message, &fields)?)
+                TypeNode::Within(self.oneof(&whole, message, &fields)?)
             }
             // A wrapper such as `StringValue`, or a message around a list.
             (_, _, [only]) if only.number() == VALUE && (known.ends_with("Value") || self.ty.is_wrapped(at)) => {
-                Node::Within(self.field_member(&Member::new(only.name(), 0, at), only)?)
+                TypeNode::Within(self.field_member(&Member::new(only.name(), 0, at), only)?)
             }
-            (Node::Tuple(parts), ..) if parts.len() == fields.len() => {
+            (TypeNode::Tuple(parts), ..) if parts.len() == fields.len() => {
                 let parts = parts
                     .iter()
                     .zip(&fields)
                     .map(|(at, field)| self.field_member(&Member::new(field.name(), 0, *at), field));
                 let members = parts.collect::<Result<_, _>>()?;
-                Node::Positions(members)
+                TypeNode::Positions(members)
             }
             _ => return Err("it is a message there: use a struct with the same fields".into()),
         })
@@ -322,7 +324,7 @@ impl Binder {
     /// Matches a member with this field, and decides what the member is if a message lacks the field.
     fn field_member(&mut self, member: &Member, field: &FieldDescriptor) -> Result<Member, String> {
         let node = self.field(member.node, field)?;
-        let is_optional = matches!(self.ty.node(node), Node::Option(_) | Node::Ignored);
+        let is_optional = matches!(self.ty.node(node), TypeNode::Option(_) | TypeNode::Ignored);
         let absent = if is_optional || !super::editions::has_presence(field) {
             Absent::Zero
         } else if field.is_required() || member.absent == Absent::Refused {
@@ -353,11 +355,11 @@ impl Binder {
         message: &MessageDescriptor,
         fields: &[FieldDescriptor],
     ) -> Result<Member, String> {
-        let inner = if let Node::Option(inner) = self.ty.node(member.node) { *inner } else { member.node };
+        let inner = if let TypeNode::Option(inner) = self.ty.node(member.node) { *inner } else { member.node };
         let mut numbers: Vec<_> = fields.iter().map(FieldDescriptor::number).collect();
         let mut node = match self.ty.node(inner).clone() {
-            Node::Unit => Node::Ignored,
-            Node::Enum(named) => {
+            TypeNode::Unit => TypeNode::Ignored,
+            TypeNode::Enum(named) => {
                 let named = self.variants(named, |this, variant| {
                     let field = find_field(variant, message).filter(|field| fields.contains(field) && !field.is_list());
                     let field = field.ok_or_else(|| no_field(variant, message))?;
@@ -367,12 +369,12 @@ impl Binder {
                 if self.usage == Use::Serves && !named.is_open {
                     numbers.retain(|number| named.members.iter().any(|variant| variant.number() == *number));
                 }
-                Node::Oneof(named)
+                TypeNode::Oneof(named)
             }
             _ => return Err(format!("`{}` is a `oneof` there: use an enum", member.name())),
         };
         if inner != member.node {
-            node = Node::Option(self.ty.push(node));
+            node = TypeNode::Option(self.ty.push(node));
         }
         Ok(Member { names: member.names.clone(), numbers, node: self.ty.push(node), ..Member::default() })
     }
@@ -401,15 +403,15 @@ impl Binder {
     fn field(&mut self, at: u32, field: &FieldDescriptor) -> Result<u32, String> {
         let is_repeated = field.is_list() || field.is_map();
         let node = match (self.ty.node(at).clone(), field.kind()) {
-            (Node::Unit, kind) if is_repeated || kind.as_message().is_none() => Node::Ignored,
-            (Node::Option(inner), _) if !is_repeated => Node::Option(self.single(inner, field)?),
-            (Node::Map(key, value), Kind::Message(entry)) if field.is_map() => Node::Map(
+            (TypeNode::Unit, kind) if is_repeated || kind.as_message().is_none() => TypeNode::Ignored,
+            (TypeNode::Option(inner), _) if !is_repeated => TypeNode::Option(self.single(inner, field)?),
+            (TypeNode::Map(key, value), Kind::Message(entry)) if field.is_map() => TypeNode::Map(
                 self.single(key, &entry.map_entry_key_field())?,
                 self.single(value, &entry.map_entry_value_field())?,
             ),
-            (Node::List(inner), _) if field.is_list() => Node::List(self.single(inner, field)?),
-            (Node::Tuple(parts), _) if field.is_list() && self.ty.is_wrapped(at) => {
-                Node::Tuple(vec![self.single(parts[0], field)?; parts.len()])
+            (TypeNode::List(inner), _) if field.is_list() => TypeNode::List(self.single(inner, field)?),
+            (TypeNode::Tuple(parts), _) if field.is_list() && self.ty.is_wrapped(at) => {
+                TypeNode::Tuple(vec![self.single(parts[0], field)?; parts.len()])
             }
             _ if is_repeated => return Err(format!("`{}` is repeated there: use a `Vec` or a map", field.name())),
             _ => return self.single(at, field),
@@ -422,8 +424,8 @@ impl Binder {
         let node = self.ty.node(at).clone();
         let name = field.name();
         let integer = |letter: char, limit: u32, format| match node {
-            Node::Integer(integer, _) if integer.letter() == letter && integer.bits <= limit => {
-                Ok(Node::Integer(integer, format))
+            TypeNode::Integer(integer, _) if integer.letter() == letter && integer.bits <= limit => {
+                Ok(TypeNode::Integer(integer, format))
             }
             _ => Err(format!("`{name}` is an integer there: use `{letter}{limit}`")),
         };
@@ -432,13 +434,14 @@ impl Binder {
         };
         let matched = match field.kind() {
             _ if field.is_group() => return Err(format!("`{name}` is a group, which is not supported")),
-            Kind::Double => expect(node == Node::F64, "f64")?,
-            Kind::Float => expect(node == Node::F32, "f32")?,
-            Kind::Bool => expect(node == Node::Bool, "bool")?,
-            Kind::String => {
-                expect(matches!(node, Node::String | Node::Char | Node::Integer(_, Format::Text)), "String")?
-            }
-            Kind::Bytes => expect(node == Node::Bytes, "Vec<u8>")?,
+            Kind::Double => expect(node == TypeNode::F64, "f64")?,
+            Kind::Float => expect(node == TypeNode::F32, "f32")?,
+            Kind::Bool => expect(node == TypeNode::Bool, "bool")?,
+            Kind::String => expect(
+                matches!(node, TypeNode::String | TypeNode::Char | TypeNode::Integer(_, Format::Text)),
+                "String",
+            )?,
+            Kind::Bytes => expect(node == TypeNode::Bytes, "Vec<u8>")?,
             Kind::Int32 => integer('i', 32, Format::Signed)?,
             Kind::Int64 => integer('i', 64, Format::Signed)?,
             Kind::Uint32 => integer('u', 32, Format::Unsigned)?,
@@ -450,13 +453,13 @@ impl Binder {
             Kind::Sfixed32 => integer('i', 32, Format::Fixed32)?,
             Kind::Sfixed64 => integer('i', 64, Format::Fixed64)?,
             Kind::Enum(values) => match node {
-                Node::Integer(Integer { is_signed: true, bits: 32 }, _) => node,
-                Node::Enum(named) if self.ty.is_plain(&named) => {
+                TypeNode::Integer(Integer { is_signed: true, bits: 32 }, _) => node,
+                TypeNode::Enum(named) if self.ty.is_plain(&named) => {
                     let numbered = self.variants(named, |_, variant| {
                         let number = find_value(variant, &values)?;
                         Ok((number, variant.node))
                     })?;
-                    Node::Enum(numbered)
+                    TypeNode::Enum(numbered)
                 }
                 _ => return Err(format!("`{name}` is an enum there: use an enum without values, or `i32`")),
             },
@@ -467,7 +470,7 @@ impl Binder {
                     return Ok(*known);
                 }
                 // Reserve the node before its content is matched, so that a message that contains itself finds it.
-                let reserved = self.ty.push(Node::Unit);
+                let reserved = self.ty.push(TypeNode::Unit);
                 self.known.push((at, message.clone(), reserved));
                 let content = self.content(at, &message).map_err(|why| format!("`{name}`: {why}"))?;
                 self.ty.nodes[reserved as usize] = content;

@@ -19,7 +19,7 @@ use crate::{
     },
     grpc::{
         pool,
-        protobuf::{Absent, Format, Member, Named, Node, Part, Type, VALUE},
+        protobuf::{Absent, Format, Member, Named, Part, Type, TypeNode, VALUE},
     },
 };
 
@@ -53,7 +53,7 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
     for (name, parts) in &messages {
         file.taken.insert(name.clone());
         for node in parts.iter().flat_map(|part| &part.ty.nodes) {
-            if let Node::Struct(named) | Node::Enum(named) = node {
+            if let TypeNode::Struct(named) | TypeNode::Enum(named) = node {
                 file.paths.entry(type_name(named)).or_default().insert(named.path);
             }
         }
@@ -115,15 +115,15 @@ impl FileBuilder {
                 _ if is_choice => {
                     FieldDescriptorProto { oneof_index: Some(0), ..self.single(ty, member.node, &context) }
                 }
-                Node::Map(key, value) => self.map(ty, [*key, *value], &context, (&mut message, field_name)),
-                Node::List(element) => repeated(self.single(ty, *element, &context)),
-                Node::Tuple(parts) if ty.is_wrapped(member.node) => repeated(self.single(ty, parts[0], &context)),
+                TypeNode::Map(key, value) => self.map(ty, [*key, *value], &context, (&mut message, field_name)),
+                TypeNode::List(element) => repeated(self.single(ty, *element, &context)),
+                TypeNode::Tuple(parts) if ty.is_wrapped(member.node) => repeated(self.single(ty, parts[0], &context)),
                 // A zero has to be sent for a field with aliases, or the value under an alias would count.
-                node if matches!(node, Node::Option(_))
+                node if matches!(node, TypeNode::Option(_))
                     || member.absent != Absent::Zero
                     || member.numbers.len() > 1 =>
                 {
-                    let inner = if let Node::Option(inner) = node { *inner } else { member.node };
+                    let inner = if let TypeNode::Option(inner) = node { *inner } else { member.node };
                     let field = self.single(ty, inner, &context);
                     // In a descriptor, an `optional` field of proto3 is the only member of a `oneof` of its own.
                     message.oneof_decl.push(oneof(format!("_{field_name}")));
@@ -158,7 +158,10 @@ impl FileBuilder {
             ..self.single(ty, at, &format!("{context}{}", pascal(name)))
         });
         let mut entry = DescriptorProto { field: field.collect(), ..DescriptorProto::default() };
-        let path = if matches!(ty.node(parts[0]), Node::Bool | Node::Integer(..) | Node::Char | Node::String) {
+        let path = if matches!(
+            ty.node(parts[0]),
+            TypeNode::Bool | TypeNode::Integer(..) | TypeNode::Char | TypeNode::String
+        ) {
             entry.name = Some(format!("{}Entry", pascal(name)));
             entry.options = Some(MessageOptions { map_entry: Some(true), ..MessageOptions::default() });
             let path = format!("{}.{}", message.name(), entry.name());
@@ -176,22 +179,24 @@ impl FileBuilder {
     /// Describes a value that is there exactly once. `context` names its message, if its type has no name.
     fn single(&mut self, ty: &Type, at: u32, context: &str) -> FieldDescriptorProto {
         let kind = match ty.node(at) {
-            Node::Bool => Kind::Bool,
-            Node::Char | Node::String | Node::Integer(_, Format::Text) => Kind::String,
-            Node::Integer(integer, _) => match integer.bits {
+            TypeNode::Bool => Kind::Bool,
+            TypeNode::Char | TypeNode::String | TypeNode::Integer(_, Format::Text) => Kind::String,
+            TypeNode::Integer(integer, _) => match integer.bits {
                 64 if integer.is_signed => Kind::Int64,
                 64 => Kind::Uint64,
                 _ if integer.is_signed => Kind::Int32,
                 _ => Kind::Uint32,
             },
-            Node::F32 => Kind::Float,
-            Node::F64 => Kind::Double,
-            Node::Bytes => Kind::Bytes,
-            Node::Any(_) => {
+            TypeNode::F32 => Kind::Float,
+            TypeNode::F64 => Kind::Double,
+            TypeNode::Bytes => Kind::Bytes,
+            TypeNode::Any(_) => {
                 self.file.dependency = vec!["google/protobuf/struct.proto".into()];
                 return typed(Kind::Message, Some(".google.protobuf.Value".into()));
             }
-            Node::Enum(named) if ty.is_plain(named) => return typed(Kind::Enum, Some(self.add_type(ty, at, context))),
+            TypeNode::Enum(named) if ty.is_plain(named) => {
+                return typed(Kind::Enum, Some(self.add_type(ty, at, context)));
+            }
             _ => return typed(Kind::Message, Some(self.add_type(ty, at, context))),
         };
         typed(kind, None)
@@ -200,7 +205,7 @@ impl FileBuilder {
     /// Returns the full name of the message or the enum for a type.
     fn add_type(&mut self, ty: &Type, at: u32, context: &str) -> String {
         let (key, wanted) = match ty.node(at) {
-            Node::Struct(named) | Node::Enum(named) if !named.name.is_empty() => {
+            TypeNode::Struct(named) | TypeNode::Enum(named) if !named.name.is_empty() => {
                 let name = type_name(named);
                 let members = named.members.iter().map(Member::name);
                 // If types share a name, all of them get their module as a prefix. If one kept the plain name, that
@@ -214,7 +219,7 @@ impl FileBuilder {
                 let key = format!("{} {name} {:?}", named.path, members.collect::<Vec<_>>());
                 (key, module.map(pascal).unwrap_or_default() + name.as_str())
             }
-            Node::Unit => (String::new(), "Nothing".into()),
+            TypeNode::Unit => (String::new(), "Nothing".into()),
             // A type without a name is identified by its node, and by the address of the `Type` that has it.
             _ => (format!("{ty:p} {at}"), context.into()),
         };
@@ -225,19 +230,19 @@ impl FileBuilder {
         let full_name = format!(".{}.{name}", self.file.package());
         self.described.insert(key, full_name.clone());
         let members = match ty.node(at) {
-            Node::Unit => Vec::new(),
-            Node::Enum(named) if ty.is_plain(named) => {
+            TypeNode::Unit => Vec::new(),
+            TypeNode::Enum(named) if ty.is_plain(named) => {
                 self.add_enum(name, named);
                 return full_name;
             }
-            Node::Struct(named) | Node::Enum(named) => named.members.clone(),
-            Node::Tuple(parts) if !ty.is_wrapped(at) => {
+            TypeNode::Struct(named) | TypeNode::Enum(named) => named.members.clone(),
+            TypeNode::Tuple(parts) if !ty.is_wrapped(at) => {
                 (1..).zip(parts).map(|(number, part)| Member::new(&format!("item{number}"), number, *part)).collect()
             }
             _ => vec![Member::new("value", VALUE, at)],
         };
         let members: Vec<_> = members.iter().map(|member| (ty, member)).collect();
-        let form = if let Node::Enum(_) = ty.node(at) { MessageForm::Choice } else { MessageForm::Record };
+        let form = if let TypeNode::Enum(_) = ty.node(at) { MessageForm::Choice } else { MessageForm::Record };
         self.add_message(&name, &members, form);
         full_name
     }

@@ -62,7 +62,7 @@ fn handler(
     client: Client,
     request: &Request<Body>,
     ignores_key: &mut bool,
-) -> Result<Handle, Failure> {
+) -> Result<HandlerFn, Failure> {
     let path = request.uri().path();
     Ok(match path {
         CHECK => Box::new(|messages| Box::pin(health::check(shared, client, messages))),
@@ -87,10 +87,10 @@ fn handler(
 }
 
 type PendingResponse = BoxFuture<'static, Result<tonic::Response<ResponseMessages>, Status>>;
-type Handle = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> PendingResponse + Send>;
+type HandlerFn = Box<dyn FnOnce(Box<Streaming<Bytes>>) -> PendingResponse + Send>;
 
 /// Handles one request. On the wire, a unary call is a stream of one message in each direction.
-struct Handler(Option<Handle>);
+struct Handler(Option<HandlerFn>);
 
 impl StreamingService<Bytes> for Handler {
     type Response = Bytes;

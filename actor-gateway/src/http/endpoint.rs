@@ -21,9 +21,9 @@ const KNOWN_MAX: usize = 10_000;
 
 /// A cache of endpoints, by the names of their actors. An entry is stale once its name belongs to another actor.
 #[derive(Default)]
-pub(crate) struct Endpoints(RwLock<HashMap<Box<str>, Known>>);
+pub(crate) struct Endpoints(RwLock<HashMap<Box<str>, ActorEndpoints>>);
 
-type Known = (ActorId, Vec<Arc<Endpoint>>);
+type ActorEndpoints = (ActorId, Vec<Arc<Endpoint>>);
 
 /// A method in a description of the gateway.
 pub(crate) struct Listed {

@@ -36,7 +36,7 @@ pub(crate) async fn subscribe(
     let form = format!("{:p} {} {asker}\n", Arc::as_ptr(shared), options.style.is_marked);
     let request =
         LiveRequest { entity, method: endpoint.info, key: [form.as_bytes(), &arguments].concat(), user, timeout };
-    let query = Arc::new(Query { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
+    let query = Arc::new(LiveQuery { shared: shared.clone(), endpoint: endpoint.clone(), arguments, options });
     let by_id = entities.by_id;
     let node = shared.node.clone();
     let evaluate = move |place: &Place<_>| -> BoxFuture<'static, _> {
@@ -59,7 +59,7 @@ pub(crate) async fn subscribe(
 }
 
 /// What is attached to a [`LiveValue`], whose bytes are the id of the event.
-struct Event {
+struct LiveEvent {
     text: Bytes,
     failure: Option<Failure>,
 }
@@ -67,21 +67,21 @@ struct Event {
 /// Returns the event to send for a value, or the failure that ends the stream.
 fn event(value: &LiveValue, goes_on: bool) -> Result<Bytes, Failure> {
     match value.attached.downcast_ref() {
-        Some(Event { failure: Some(failure), .. }) if !goes_on || failure.own.is_none() => Err(failure.clone()),
-        Some(Event { text, .. }) => Ok(text.clone()),
+        Some(LiveEvent { failure: Some(failure), .. }) if !goes_on || failure.own.is_none() => Err(failure.clone()),
+        Some(LiveEvent { text, .. }) => Ok(text.clone()),
         None => Err(Failure::bad_result("it is not an event")),
     }
 }
 
 /// The call that is repeated to get each new value.
-struct Query {
+struct LiveQuery {
     shared: Arc<Shared>,
     endpoint: Arc<Endpoint>,
     arguments: Bytes,
     options: Options,
 }
 
-impl Query {
+impl LiveQuery {
     async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
         let arguments = Encoded::new(arguments.clone(), Vec::new());
@@ -100,12 +100,12 @@ impl Query {
             Err(CallError::System(error)) => return Err(error),
         };
         let (id, event) = match printed {
-            Ok((id, json)) => (id.clone(), Event { text: event_text(Some(&id), &json), failure: None }),
+            Ok((id, json)) => (id.clone(), LiveEvent { text: event_text(Some(&id), &json), failure: None }),
             Err(failure) => {
                 let json = failure.to_event_json();
                 let id = id(&json);
                 let text = [b"event: failure\n", &event_text(Some(&id), &json)[..]].concat().into();
-                (id, Event { text, failure: Some(failure) })
+                (id, LiveEvent { text, failure: Some(failure) })
             }
         };
         Ok(LiveValue { bytes: id.into(), is_error: event.failure.is_some(), attached: Box::new(event) })

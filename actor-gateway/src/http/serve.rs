@@ -38,7 +38,7 @@ const JSON: &str = "application/json";
 pub(crate) const USER_TAG: &str = "gateway-user";
 
 /// The method that a path leads to.
-struct Target<'a> {
+struct HttpTarget<'a> {
     name: &'a str,
     /// For entities, this is a placeholder with their methods. The key in `entity` selects the real one.
     actor: NamedActor,
@@ -118,7 +118,7 @@ pub(crate) fn list(shared: &Shared, client: &Client) -> Vec<Listed> {
 
 /// Returns the method that a client calls by the path `actor/method`, or `entities/key/method`. `sent` is the path before
 /// it was decoded.
-fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> Result<Target<'a>, Failure> {
+fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> Result<HttpTarget<'a>, Failure> {
     let expected = || Failure::new(Code::NotFound, "expected a path such as /actor/method");
     let (mut name, method) = path.rsplit_once('/').ok_or_else(expected)?;
     let all = &shared.settings.entities;
@@ -144,7 +144,7 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
     }
     let actor = shared.catalog.actor(name).ok_or_else(|| unknown(name, method))?;
     let endpoint = endpoint(shared, client, (name, &actor), method)?;
-    Ok(Target { name, actor, entity, endpoint })
+    Ok(HttpTarget { name, actor, entity, endpoint })
 }
 
 fn endpoint(
@@ -166,7 +166,7 @@ fn unknown(name: &str, method: &str) -> Failure {
     Failure::new(Code::Unimplemented, format_args!("the gateway exposes no method `{name}/{method}`"))
 }
 
-impl Target<'_> {
+impl HttpTarget<'_> {
     /// Returns `true` if the method may be called with `GET`.
     ///
     /// Any web page can make a browser send `GET` without a preflight. So it is only for the reads of entities, which
@@ -180,11 +180,11 @@ impl Target<'_> {
 async fn answer(
     shared: &Arc<Shared>,
     client: &Client,
-    target: Target<'_>,
+    target: HttpTarget<'_>,
     (head, body): (&Parts, Body),
     notes: &mut HeaderMap,
 ) -> Result<Response<Body>, Failure> {
-    let Target { name, mut actor, entity, endpoint } = target;
+    let HttpTarget { name, mut actor, entity, endpoint } = target;
     let is_get = head.method != Verb::POST;
     if is_get {
         shared.settings.access.check_read(&head.headers)?;

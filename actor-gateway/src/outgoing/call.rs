@@ -17,8 +17,8 @@ use tokio::sync::{mpsc, oneshot};
 use tonic::{Response, Status, Streaming, metadata::MetadataMap};
 
 use super::{
-    connection::Connection,
-    requests::{Progress, Requests},
+    connection::ServerConnection,
+    requests::{Requests, SendProgress},
     status::{CallContext, is_answer, is_unsent},
 };
 use crate::{
@@ -36,7 +36,7 @@ const AHEAD_MAX: usize = 8;
 
 /// A service whose messages match a protocol.
 pub(super) struct ForeignService {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<ServerConnection>,
     /// The methods and their paths, by the hashes of their names.
     pub(super) methods: HashMap<u64, (Arc<Method>, PathAndQuery)>,
     pub(super) headers: MetadataMap,
@@ -92,7 +92,7 @@ impl ForeignService {
     }
 }
 
-type Reports = mpsc::UnboundedReceiver<Progress>;
+type Reports = mpsc::UnboundedReceiver<SendProgress>;
 type Items = mpsc::Sender<Result<Bytes, SystemError>>;
 
 struct OutgoingCall {
@@ -225,12 +225,12 @@ impl OutgoingCall {
 async fn failure(reports: &mut Reports, mut begun: Option<oneshot::Sender<()>>) -> SystemError {
     loop {
         match reports.recv().await {
-            Some(Progress::Begun) => {
+            Some(SendProgress::Begun) => {
                 if let Some(begun) = begun.take() {
                     let _ = begun.send(());
                 }
             }
-            Some(Progress::Failed(error)) => return error,
+            Some(SendProgress::Failed(error)) => return error,
             None => std::future::pending().await,
         }
     }

@@ -22,7 +22,7 @@ pub(super) const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// A gRPC server.
-pub(super) struct Connection {
+pub(super) struct ServerConnection {
     pub(super) dialer: Dialer,
     pub(super) keep_alive: Duration,
     pub(super) message_max: usize,
@@ -31,7 +31,7 @@ pub(super) struct Connection {
     pub(super) channel: OnceLock<Channel>,
 }
 
-impl Connection {
+impl ServerConnection {
     /// Returns a client for one call.
     pub(super) async fn client(&self) -> Result<Grpc<Channel>, Status> {
         let address = &self.dialer.address;

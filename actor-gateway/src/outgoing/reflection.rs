@@ -9,7 +9,7 @@ use tonic_reflection::pb::v1::{
     server_reflection_response::MessageResponse,
 };
 
-use super::connection::Connection;
+use super::connection::ServerConnection;
 use crate::grpc::{plain::Plain, pool::REFLECTION};
 
 /// Files that a service may consist of.
@@ -17,7 +17,7 @@ const FILES_MAX: usize = 1000;
 
 /// Returns the file of a service, and all that it imports.
 pub(super) async fn ask(
-    server: &Connection,
+    server: &ServerConnection,
     service: &str,
     headers: &MetadataMap,
 ) -> Result<Vec<FileDescriptorProto>, Status> {
@@ -39,7 +39,7 @@ pub(super) async fn ask(
 }
 
 async fn answer(
-    server: &Connection,
+    server: &ServerConnection,
     headers: &MetadataMap,
     path: &'static str,
     question: MessageRequest,

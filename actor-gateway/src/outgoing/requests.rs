@@ -16,7 +16,7 @@ use tonic::{CancellationHandle, Request};
 use crate::catalog::method::Method;
 
 /// What the connection reports while it sends.
-pub(super) enum Progress {
+pub(super) enum SendProgress {
     /// It has taken the request.
     Begun,
     /// The source of the items has failed.
@@ -26,14 +26,14 @@ pub(super) enum Progress {
 /// The messages of a call, which can be sent again until an item was taken. Dropping them cancels an open stream.
 pub(super) struct Requests {
     first: Option<Bytes>,
-    source: Arc<Mutex<Source>>,
+    source: Arc<Mutex<ItemSource>>,
     cancellation: Option<CancellationHandle>,
 }
 
-struct Source {
+struct ItemSource {
     method: Arc<Method>,
     items: Option<EncodedItems>,
-    progress: mpsc::UnboundedSender<Progress>,
+    progress: mpsc::UnboundedSender<SendProgress>,
     /// The number of the attempt that may take items.
     attempt: u32,
     /// `true` once an item was taken. The request cannot be repeated after that.
@@ -47,10 +47,10 @@ impl Requests {
         method: Arc<Method>,
         first: Vec<u8>,
         items: Option<EncodedItems>,
-    ) -> (Self, mpsc::UnboundedReceiver<Progress>) {
+    ) -> (Self, mpsc::UnboundedReceiver<SendProgress>) {
         let (progress, reports) = mpsc::unbounded_channel();
         let first = if method.takes_items_only() { None } else { Some(Bytes::from(first)) };
-        let source = Source { method, items, progress, attempt: 0, is_used: false, is_cut: false };
+        let source = ItemSource { method, items, progress, attempt: 0, is_used: false, is_cut: false };
         (Self { first, source: Arc::new(source.into()), cancellation: None }, reports)
     }
 
@@ -67,7 +67,7 @@ impl Requests {
         let mut progress = Some(source.progress.clone());
         let mut request = Request::new(stream::poll_fn(move |cx| {
             if let Some(progress) = progress.take() {
-                let _ = progress.send(Progress::Begun);
+                let _ = progress.send(SendProgress::Begun);
             }
             match first.take() {
                 Some(first) => Poll::Ready(Some(first)),
@@ -89,7 +89,7 @@ impl Drop for Requests {
     }
 }
 
-impl Source {
+impl ItemSource {
     /// Returns the next message for an attempt.
     ///
     /// A stream that was cut off stays pending. If it ended, the server would take it for complete instead of
@@ -112,7 +112,7 @@ impl Source {
             Ok(message) => Poll::Ready(Some(message.into())),
             Err(error) => {
                 self.is_cut = true;
-                let _ = self.progress.send(Progress::Failed(error));
+                let _ = self.progress.send(SendProgress::Failed(error));
                 Poll::Pending
             }
         }

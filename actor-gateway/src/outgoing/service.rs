@@ -14,7 +14,7 @@ use tonic::{Code, metadata::MetadataMap};
 
 use super::{
     call::ForeignService,
-    connection::{CONNECT_TIME_MAX, Connection, Dialer},
+    connection::{CONNECT_TIME_MAX, Dialer, ServerConnection},
     reflection,
     status::describe,
 };
@@ -245,9 +245,9 @@ impl GrpcService {
         })
     }
 
-    fn connection(&self, dialer: Dialer) -> Connection {
+    fn connection(&self, dialer: Dialer) -> ServerConnection {
         let Self { keep_alive, message_max, compresses, .. } = *self;
-        Connection { dialer, keep_alive, message_max, compresses, channel: OnceLock::new() }
+        ServerConnection { dialer, keep_alive, message_max, compresses, channel: OnceLock::new() }
     }
 
     fn headers(&self) -> Result<MetadataMap, SystemError> {
@@ -262,7 +262,7 @@ impl GrpcService {
     async fn describe(&self, dialer: &Dialer, headers: &MetadataMap) -> Result<ServiceDescriptor, String> {
         let mut files = self.descriptors.iter().map(|set| pool::files(set)).collect::<Result<Vec<_>, _>>()?.concat();
         if self.descriptors.is_empty() {
-            let server = Connection { message_max: DESCRIPTORS_MAX, ..self.connection(dialer.clone()) };
+            let server = ServerConnection { message_max: DESCRIPTORS_MAX, ..self.connection(dialer.clone()) };
             let asked = tokio::time::timeout(CONNECT_TIME_MAX, reflection::ask(&server, &self.name, headers)).await;
             let late = |_| format!("there was no answer within {} s", CONNECT_TIME_MAX.as_secs());
             files = asked.map_err(late)?.map_err(|status| match status.code() {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
-use super::connection::Connection;
+use super::connection::ServerConnection;
 use crate::{
     catalog::method::{Method, STATUS},
     grpc::envelope::{code_name, encode_status},
@@ -26,7 +26,7 @@ const UNREADABLE: [&str; 5] = [
 
 /// The call that an answer belongs to.
 pub(super) struct CallContext {
-    pub(super) connection: Arc<Connection>,
+    pub(super) connection: Arc<ServerConnection>,
     pub(super) method: Arc<Method>,
     pub(super) timeout: Duration,
 }

@@ -1,7 +1,8 @@
 //! The right of a client to an open stream. It ends even while the client does not read.
 //!
-//! A stream is polled only while its client reads. So the stream lives in a [`Slot`], from which another task can take
-//! it: after a logout, at an expiry, or when the hook refuses it. The client then gets the failure as its next item.
+//! A stream is polled only while its client reads. So the stream lives in a [`SharedLease`], from which another task can
+//! take it: after a logout, at an expiry, or when the hook refuses it. The client then gets the failure as its next
+//! item.
 
 use std::{
     collections::HashMap,
@@ -34,14 +35,14 @@ pub(crate) type SentItems = BoxStream<'static, Result<Bytes, Failure>>;
 /// The leases of each user.
 #[derive(Default)]
 pub(crate) struct Leases {
-    /// By user, and by the address of the slot.
-    open: Mutex<HashMap<Arc<str>, Slots>>,
+    /// By user, and by the address of the `SharedLease`.
+    open: Mutex<HashMap<Arc<str>, UserLeases>>,
     /// Counts the calls of [`end`](Self::end).
     ends: AtomicU64,
     pub(crate) sockets: Arc<Sockets>,
 }
 
-type Slots = HashMap<usize, Weak<Slot>>;
+type UserLeases = HashMap<usize, Weak<SharedLease>>;
 
 impl Leases {
     /// Grants a lease until `expires`, unless the user has `limit` of them.
@@ -53,31 +54,31 @@ impl Leases {
         counted: Counted,
     ) -> Result<Lease, Failure> {
         let user = user.map(|user| (self.clone(), Arc::from(user)));
-        let state = State { counted: Some(counted), ..State::default() };
-        let slot = Arc::new(Slot { user, state: Mutex::new(state) });
-        if let Some((_, user)) = &slot.user {
+        let state = LeaseState { counted: Some(counted), ..LeaseState::default() };
+        let shared = Arc::new(SharedLease { user, state: Mutex::new(state) });
+        if let Some((_, user)) = &shared.user {
             let mut open = lock(&self.open);
             if open.get(user).map_or(0, HashMap::len) >= limit {
                 let why = format!("the user has {limit} open streams already (see `Gateway::streams_per_user_max`)");
                 let failure = Failure::new(Code::ResourceExhausted, why).named("too-many-streams");
                 return Err(failure.with_http(StatusCode::TOO_MANY_REQUESTS));
             }
-            open.entry(user.clone()).or_default().insert(slot.address(), Arc::downgrade(&slot));
+            open.entry(user.clone()).or_default().insert(shared.address(), Arc::downgrade(&shared));
         }
-        Ok(Lease { slot, expires, keeper: None })
+        Ok(Lease { shared, expires, keeper: None })
     }
 
     /// Ends all leases and sockets of a user, and returns the number of leases.
     pub(crate) fn end(&self, user: &str) -> usize {
         self.ends.fetch_add(1, Ordering::SeqCst);
         self.sockets.log_out(user);
-        let slots = lock(&self.open).remove(user).unwrap_or_default();
+        let user_leases = lock(&self.open).remove(user).unwrap_or_default();
         // A page that came back at once might still have the cookie that the logout is about to delete.
         let failure = Failure::expired().with_header(header::RETRY_AFTER, "1");
-        for slot in slots.values().filter_map(Weak::upgrade) {
-            drop(slot.end(failure.clone()));
+        for shared in user_leases.values().filter_map(Weak::upgrade) {
+            drop(shared.end(failure.clone()));
         }
-        slots.len()
+        user_leases.len()
     }
 
     /// Returns a number that changes whenever a user's leases are ended.
@@ -88,20 +89,20 @@ impl Leases {
 
 /// One client's stream, which fails when the lease ends.
 pub(crate) struct Lease {
-    slot: Arc<Slot>,
+    shared: Arc<SharedLease>,
     expires: Option<Instant>,
     /// The task that asks the hook again, and ends the lease.
     keeper: Option<AbortHandle>,
 }
 
 /// The part of a lease that its stream shares with those who may end it.
-struct Slot {
+struct SharedLease {
     user: Option<(Arc<Leases>, Arc<str>)>,
-    state: Mutex<State>,
+    state: Mutex<LeaseState>,
 }
 
 #[derive(Default)]
-struct State {
+struct LeaseState {
     /// Taken out while it is polled, because it may run code that ends leases.
     held: Option<HeldStream>,
     end: Option<Box<Failure>>,
@@ -116,20 +117,20 @@ type HeldStream = (SentItems, OwnedSemaphorePermit);
 impl Lease {
     /// Ends the lease with the failure that `keep` returns. That runs on a task of its own.
     pub(crate) fn keep(&mut self, keep: impl Future<Output = Failure> + Send + 'static) {
-        let slot = self.slot.clone();
-        let keeper = tokio::spawn(futures_util::FutureExt::map(keep, move |end| slot.lapse(end)));
+        let shared = self.shared.clone();
+        let keeper = tokio::spawn(futures_util::FutureExt::map(keep, move |end| shared.lapse(end)));
         self.keeper = Some(keeper.abort_handle());
     }
 
     /// Returns the items for as long as the lease lasts. At its end, the permit is dropped at once.
     pub(crate) fn hold(self, items: SentItems, permit: OwnedSemaphorePermit) -> SentItems {
-        self.slot.put((items, permit));
+        self.shared.put((items, permit));
         self.boxed()
     }
 
     /// Waits until the lease ends.
     pub(crate) fn poll_end(&self, cx: &mut Context<'_>) -> Poll<Failure> {
-        let mut state = lock(&self.slot.state);
+        let mut state = lock(&self.shared.state);
         state.waker = Some(cx.waker().clone());
         state.end.as_deref().cloned().map_or(Poll::Pending, Poll::Ready)
     }
@@ -141,18 +142,18 @@ impl Stream for Lease {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         // The keeper's task may be late.
         if self.expires.is_some_and(|expires| expires <= Instant::now()) {
-            self.slot.lapse(Failure::expired());
+            self.shared.lapse(Failure::expired());
         }
-        let held = lock(&self.slot.state).held.take();
+        let held = lock(&self.shared.state).held.take();
         if let Some(mut held) = held {
             let next = held.0.poll_next_unpin(cx);
-            let is_valid = self.slot.put(held);
+            let is_valid = self.shared.put(held);
             if is_valid && next.is_ready() {
                 return next;
             }
         }
         let end = std::task::ready!(self.poll_end(cx));
-        let is_reported = std::mem::replace(&mut lock(&self.slot.state).is_reported, true);
+        let is_reported = std::mem::replace(&mut lock(&self.shared.state).is_reported, true);
         if is_reported { Poll::Ready(None) } else { Poll::Ready(Some(Err(end))) }
     }
 }
@@ -162,8 +163,8 @@ impl Drop for Lease {
         if let Some(keeper) = &self.keeper {
             keeper.abort();
         }
-        self.slot.unlist();
-        let mut state = lock(&self.slot.state);
+        self.shared.unlist();
+        let mut state = lock(&self.shared.state);
         let held = state.held.take();
         let counted = state.counted.take();
         // The stream is dropped after the lock, because it may run code that ends leases.
@@ -173,7 +174,7 @@ impl Drop for Lease {
     }
 }
 
-impl Slot {
+impl SharedLease {
     /// Keeps a stream. Returns `false`, and drops it, if the lease has ended.
     fn put(&self, held: HeldStream) -> bool {
         let mut state = lock(&self.state);
@@ -215,9 +216,9 @@ impl Slot {
     fn unlist(&self) {
         let Some((leases, user)) = &self.user else { return };
         let mut open = lock(&leases.open);
-        let Some(slots) = open.get_mut(user) else { return };
-        let was_listed = slots.remove(&self.address()).is_some();
-        if was_listed && slots.is_empty() {
+        let Some(user_leases) = open.get_mut(user) else { return };
+        let was_listed = user_leases.remove(&self.address()).is_some();
+        if was_listed && user_leases.is_empty() {
             open.remove(user);
         }
     }

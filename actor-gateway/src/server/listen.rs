@@ -64,11 +64,11 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
                 Ok((stream, address)) => {
                     let client = Client::new(shared.node.id(), address);
                     let is_turned_away = !FileUser::Client.has_room();
-                    let requests = Router { shared: shared.clone(), client, is_turned_away };
+                    let router = Router { shared: shared.clone(), client, is_turned_away };
                     let tls = tls.clone();
                     let checks = open.subscribe();
                     let task = tokio::spawn(async move {
-                        let serving = connection(stream, address, &tls, requests, checks);
+                        let serving = connection(stream, address, &tls, router, checks);
                         if is_turned_away {
                             drop(timeout(REFUSAL_TIME_MAX, serving).await)
                         } else {
@@ -123,14 +123,14 @@ async fn limit_refusals(refusals: &mut VecDeque<JoinHandle<()>>, newest: JoinHan
     }
 }
 
-async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, requests: Router, checks: watch::Receiver<()>) {
+async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, router: Router, checks: watch::Receiver<()>) {
     // Answers are short, and should not wait for more.
     let _ = stream.set_nodelay(true);
     let ended = match tls {
-        Tls::Off => http_connection(stream, requests, checks).await,
+        Tls::Off => http_connection(stream, router, checks).await,
         #[cfg(feature = "tls")]
         Tls::On(acceptor) => match Box::pin(timeout(HEADER_TIME_MAX, acceptor.accept(stream).map_ok(Box::new))).await {
-            Ok(Ok(stream)) => http_connection(stream, requests, checks).await,
+            Ok(Ok(stream)) => http_connection(stream, router, checks).await,
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err("the TLS handshake has taken too long".into()),
         },
@@ -142,11 +142,11 @@ async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, requests:
 
 async fn http_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    requests: Router,
+    router: Router,
     mut checks: watch::Receiver<()>,
 ) -> Result<(), BoxError> {
     // Boxed, so that hyper's state is freed at a handover instead of staying a part of this future.
-    let Some((stream, body)) = Box::pin(serve_requests(stream, requests, &mut checks)).await? else { return Ok(()) };
+    let Some((stream, body)) = Box::pin(serve_requests(stream, router, &mut checks)).await? else { return Ok(()) };
     let overdue = async {
         while checks.changed().await.is_ok() {}
         tokio::time::sleep(DRAIN_TIME_MAX).await;
@@ -164,12 +164,12 @@ async fn http_connection(
 /// speaks.
 async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
     stream: S,
-    requests: Router,
+    router: Router,
     checks: &mut watch::Receiver<()>,
 ) -> Result<Option<(S, Body)>, BoxError> {
     let mut builder = Builder::new(TokioExecutor::new());
     // With hyper's default, 200 open streams would block all other calls of their connection.
-    let settings = &requests.shared.settings;
+    let settings = &router.shared.settings;
     let streams_max = settings.streams_max().saturating_add(settings.requests_max).clamp(200, 1 << 24) as u32;
     builder.http2().timer(TokioTimer::new()).keep_alive_interval(Duration::from_secs(60));
     builder.http2().max_concurrent_streams(streams_max);
@@ -181,7 +181,7 @@ async fn serve_requests<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         let count = if request.version() == Version::HTTP_2 { &http2_requests } else { &http1_requests };
         count.fetch_add(1, Ordering::Relaxed);
         let handover = if request.version() == Version::HTTP_11 { Some(handover.clone()) } else { None };
-        requests.clone().answer(request.map(Body::new)).map_ok(|response| match handover {
+        router.clone().answer(request.map(Body::new)).map_ok(|response| match handover {
             Some(handover) => handover.prepare(response),
             None => response,
         })

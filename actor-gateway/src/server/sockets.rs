@@ -20,11 +20,11 @@ const USERS_MAX: usize = 16;
 const NAME_LENGTHS: std::ops::RangeInclusive<usize> = 16..=64;
 
 #[derive(Default)]
-pub(crate) struct Sockets(Mutex<Table>);
+pub(crate) struct Sockets(Mutex<SocketTable>);
 
 #[derive(Default)]
-struct Table {
-    open: HashMap<Key, Arc<State>>,
+struct SocketTable {
+    open: HashMap<SocketKey, Arc<SocketState>>,
     /// Counts handshakes and logouts, and so puts them in order.
     events: u64,
     /// The value of `events` at each user's latest logout.
@@ -34,24 +34,24 @@ struct Table {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
-enum Key {
+enum SocketKey {
     /// The secret name that the client has given the socket.
     Name(Box<str>),
     Number(u64),
 }
 
-struct State {
+struct SocketState {
     /// The value of `events` at the handshake.
     opened: u64,
     /// `true` if the handshake had a cookie or the header `Authorization`.
     has_credentials: bool,
     users: Mutex<Vec<Box<str>>>,
-    fate: watch::Sender<Fate>,
+    fate: watch::Sender<SocketFate>,
 }
 
 /// Whether a socket has to close, and why. A later variant replaces an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fate {
+pub(crate) enum SocketFate {
     Open,
     LoggedOut,
     /// Its client has reported, through another socket, that this one has gone silent.
@@ -61,8 +61,8 @@ pub(crate) enum Fate {
 /// A socket's place in the table, until this is dropped.
 pub(crate) struct ListedSocket {
     sockets: Arc<Sockets>,
-    key: Key,
-    state: Arc<State>,
+    key: SocketKey,
+    state: Arc<SocketState>,
 }
 
 impl Sockets {
@@ -70,12 +70,12 @@ impl Sockets {
         let mut table = lock(&self.0);
         table.events += 1;
         let opened = table.events;
-        let fate = watch::Sender::new(Fate::Open);
-        let state = Arc::new(State { opened, has_credentials, users: Mutex::default(), fate });
-        let named = name.filter(|name| NAME_LENGTHS.contains(&name.len())).map(|name| Key::Name(name.into()));
+        let fate = watch::Sender::new(SocketFate::Open);
+        let state = Arc::new(SocketState { opened, has_credentials, users: Mutex::default(), fate });
+        let named = name.filter(|name| NAME_LENGTHS.contains(&name.len())).map(|name| SocketKey::Name(name.into()));
         let key = match named {
             Some(key) if !table.open.contains_key(&key) => key,
-            _ => Key::Number(opened),
+            _ => SocketKey::Number(opened),
         };
         table.open.insert(key.clone(), state.clone());
         ListedSocket { sockets: self.clone(), key, state }
@@ -95,15 +95,15 @@ impl Sockets {
         for state in table.open.values() {
             let users = lock(&state.users);
             if users.iter().any(|known| **known == *user) && (state.has_credentials || users.len() == 1) {
-                state.end(Fate::LoggedOut);
+                state.end(SocketFate::LoggedOut);
             }
         }
     }
 
     pub(crate) fn report_lost(&self, name: &str) {
         let table = lock(&self.0);
-        if let Some(state) = table.open.get(&Key::Name(name.into())) {
-            state.end(Fate::Lost);
+        if let Some(state) = table.open.get(&SocketKey::Name(name.into())) {
+            state.end(SocketFate::Lost);
         }
     }
 }
@@ -121,17 +121,17 @@ impl ListedSocket {
             let table = lock(&self.sockets.0);
             let logout = table.logouts.get(user).copied().unwrap_or(table.forgotten);
             if logout > state.opened && (state.has_credentials || !has_token) {
-                state.end(Fate::LoggedOut);
+                state.end(SocketFate::LoggedOut);
             }
             let mut users = lock(&state.users);
             if users.len() < USERS_MAX && !is_listed(&users) {
                 users.push(user.into());
             }
         }
-        if *state.fate.borrow() == Fate::Open { Ok(()) } else { Err(closing()) }
+        if *state.fate.borrow() == SocketFate::Open { Ok(()) } else { Err(closing()) }
     }
 
-    pub(crate) fn fate(&self) -> watch::Receiver<Fate> {
+    pub(crate) fn fate(&self) -> watch::Receiver<SocketFate> {
         self.state.fate.subscribe()
     }
 }
@@ -142,8 +142,8 @@ impl Drop for ListedSocket {
     }
 }
 
-impl State {
-    fn end(&self, fate: Fate) {
+impl SocketState {
+    fn end(&self, fate: SocketFate) {
         self.fate.send_modify(|known| *known = fate.max(*known));
     }
 }

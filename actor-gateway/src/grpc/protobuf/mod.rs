@@ -20,6 +20,6 @@ pub(crate) use self::{
     part::{Envelope, Part},
     postcard::Reader,
     read::{StraysIn, check_strays},
-    types::{Absent, Format, Integer, Member, Named, Node, Type, number},
+    types::{Absent, Format, Integer, Member, Named, Type, TypeNode, number},
     wire::{Fields, VALUE, put_field},
 };

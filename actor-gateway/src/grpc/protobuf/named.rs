@@ -17,7 +17,7 @@ use serde::{
 use super::{
     invalid::Invalid,
     postcard::{Reader, put_bytes, put_integer, put_varint},
-    types::{Integer, Node, Type},
+    types::{Integer, Type, TypeNode},
 };
 
 /// A `google.protobuf.Value` holds the integers up to this one exactly.
@@ -66,9 +66,9 @@ pub(super) fn with_names(ty: &Type, compact: &[u8]) -> Result<Bytes, Invalid> {
 fn takes_no_bytes(ty: &Type, at: u32, depth: usize) -> bool {
     let is_empty = |part: u32| depth < 64 && takes_no_bytes(ty, part, depth + 1);
     match ty.node(at) {
-        Node::Unit => true,
-        Node::Tuple(parts) => parts.iter().copied().all(is_empty),
-        Node::Struct(named) => named.members.iter().map(|field| field.node).all(is_empty),
+        TypeNode::Unit => true,
+        TypeNode::Tuple(parts) => parts.iter().copied().all(is_empty),
+        TypeNode::Struct(named) => named.members.iter().map(|field| field.node).all(is_empty),
         _ => false,
     }
 }
@@ -77,46 +77,48 @@ fn takes_no_bytes(ty: &Type, at: u32, depth: usize) -> bool {
 fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Invalid> {
     let other = Invalid::asymmetric;
     match (ty.node(at), tree) {
-        (Node::Unit, _) => {}
-        (Node::Bool, Tree::Bool(value)) => out.push((*value).into()),
-        (Node::Any(_), _) => put_bytes(&to_value(tree)?.encode_to_vec(), out),
-        (Node::Integer(Integer { is_signed: false, bits: 128 }, _), Tree::Unsigned(number)) => put_varint(*number, out),
-        (Node::Integer(integer, _), _) => put_integer(signed(tree)?, *integer, out)?,
-        (Node::F32, Tree::Float(number)) => out.extend((*number as f32).to_le_bytes()),
-        (Node::F64, Tree::Float(number)) => out.extend(number.to_le_bytes()),
-        (Node::Char | Node::String, Tree::Text(text)) => put_bytes(text.as_bytes(), out),
-        (Node::Bytes, Tree::Bytes(bytes)) => put_bytes(bytes, out),
-        (Node::Bytes, Tree::List(bytes)) => {
+        (TypeNode::Unit, _) => {}
+        (TypeNode::Bool, Tree::Bool(value)) => out.push((*value).into()),
+        (TypeNode::Any(_), _) => put_bytes(&to_value(tree)?.encode_to_vec(), out),
+        (TypeNode::Integer(Integer { is_signed: false, bits: 128 }, _), Tree::Unsigned(number)) => {
+            put_varint(*number, out)
+        }
+        (TypeNode::Integer(integer, _), _) => put_integer(signed(tree)?, *integer, out)?,
+        (TypeNode::F32, Tree::Float(number)) => out.extend((*number as f32).to_le_bytes()),
+        (TypeNode::F64, Tree::Float(number)) => out.extend(number.to_le_bytes()),
+        (TypeNode::Char | TypeNode::String, Tree::Text(text)) => put_bytes(text.as_bytes(), out),
+        (TypeNode::Bytes, Tree::Bytes(bytes)) => put_bytes(bytes, out),
+        (TypeNode::Bytes, Tree::List(bytes)) => {
             put_varint(bytes.len() as u128, out);
             for byte in bytes {
                 put_integer(signed(byte)?, Integer { is_signed: false, bits: 8 }, out)?;
             }
         }
-        (Node::Option(_), Tree::Unit) => out.push(0),
-        (Node::Option(inner), _) => {
+        (TypeNode::Option(_), Tree::Unit) => out.push(0),
+        (TypeNode::Option(inner), _) => {
             out.push(1);
             let content: &Tree = if let Tree::Some(content) = tree { content } else { tree };
             write(ty, *inner, content, out)?;
         }
-        (Node::List(element), Tree::List(elements)) => {
+        (TypeNode::List(element), Tree::List(elements)) => {
             put_varint(elements.len() as u128, out);
             for tree in elements {
                 write(ty, *element, tree, out)?;
             }
         }
-        (Node::Tuple(parts), Tree::List(elements)) if parts.len() == elements.len() => {
+        (TypeNode::Tuple(parts), Tree::List(elements)) if parts.len() == elements.len() => {
             for (part, tree) in parts.iter().zip(elements) {
                 write(ty, *part, tree, out)?;
             }
         }
-        (Node::Map(key, value), Tree::Map(entries)) => {
+        (TypeNode::Map(key, value), Tree::Map(entries)) => {
             put_varint(entries.len() as u128, out);
             for (key_tree, value_tree) in entries {
                 write(ty, *key, key_tree, out)?;
                 write(ty, *value, value_tree, out)?;
             }
         }
-        (Node::Struct(named), Tree::Map(entries)) => {
+        (TypeNode::Struct(named), Tree::Map(entries)) => {
             for field in &named.members {
                 let entry = entries.iter().find(|(key, _)| matches!(key, Tree::Text(name) if field.has_name(name)));
                 out.push(entry.is_some().into());
@@ -125,7 +127,7 @@ fn write(ty: &Type, at: u32, tree: &Tree, out: &mut Vec<u8>) -> Result<(), Inval
                 }
             }
         }
-        (Node::Enum(named), _) => {
+        (TypeNode::Enum(named), _) => {
             let (name, content) = match tree {
                 Tree::Text(name) => (name, &Tree::Unit),
                 Tree::Map(entries) => match &entries[..] {
@@ -155,26 +157,26 @@ fn signed(tree: &Tree) -> Result<i128, Invalid> {
 /// Reads a tree from the compact form.
 fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
     Ok(match ty.node(at) {
-        Node::Bool => Tree::Bool(input.flag()?),
-        Node::Integer(Integer { is_signed: false, bits: 128 }, _) => Tree::Unsigned(input.varint()?),
-        Node::Integer(integer, _) => Tree::integer(input.integer(*integer)?),
-        Node::F32 => Tree::Float(f32::from_le_bytes(input.array()?).into()),
-        Node::F64 => Tree::Float(f64::from_le_bytes(input.array()?)),
-        Node::Char | Node::String => Tree::Text(input.text()?.into()),
-        Node::Bytes => Tree::Bytes(input.bytes()?.into()),
-        Node::Any(_) => from_value(Value::decode(input.bytes()?).map_err(Invalid::new)?)?,
+        TypeNode::Bool => Tree::Bool(input.flag()?),
+        TypeNode::Integer(Integer { is_signed: false, bits: 128 }, _) => Tree::Unsigned(input.varint()?),
+        TypeNode::Integer(integer, _) => Tree::integer(input.integer(*integer)?),
+        TypeNode::F32 => Tree::Float(f32::from_le_bytes(input.array()?).into()),
+        TypeNode::F64 => Tree::Float(f64::from_le_bytes(input.array()?)),
+        TypeNode::Char | TypeNode::String => Tree::Text(input.text()?.into()),
+        TypeNode::Bytes => Tree::Bytes(input.bytes()?.into()),
+        TypeNode::Any(_) => from_value(Value::decode(input.bytes()?).map_err(Invalid::new)?)?,
         // `Some` is spelled out only where its content alone would be read as `None`, or as a shallower `Some`.
-        Node::Option(inner) if input.flag()? => match read(ty, *inner, input)? {
+        TypeNode::Option(inner) if input.flag()? => match read(ty, *inner, input)? {
             empty @ (Tree::Unit | Tree::Some(_)) => Tree::Some(empty.into()),
             content => content,
         },
-        Node::List(at) => Tree::List((0..input.length()?).map(|_| read(ty, *at, input)).collect::<Result<_, _>>()?),
-        Node::Tuple(parts) => Tree::List(parts.iter().map(|at| read(ty, *at, input)).collect::<Result<_, _>>()?),
-        Node::Map(key, value) => {
+        TypeNode::List(at) => Tree::List((0..input.length()?).map(|_| read(ty, *at, input)).collect::<Result<_, _>>()?),
+        TypeNode::Tuple(parts) => Tree::List(parts.iter().map(|at| read(ty, *at, input)).collect::<Result<_, _>>()?),
+        TypeNode::Map(key, value) => {
             let entries = (0..input.length()?).map(|_| Ok((read(ty, *key, input)?, read(ty, *value, input)?)));
             Tree::Map(entries.collect::<Result<_, Invalid>>()?)
         }
-        Node::Struct(named) => {
+        TypeNode::Struct(named) => {
             let mut entries = Vec::new();
             for field in &named.members {
                 if input.flag()? {
@@ -183,7 +185,7 @@ fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
             }
             Tree::Map(entries)
         }
-        Node::Enum(named) => match named.members.get(input.length()?) {
+        TypeNode::Enum(named) => match named.members.get(input.length()?) {
             Some(variant) => Tree::Map(vec![(Tree::Text(variant.name().into()), read(ty, variant.node, input)?)]),
             // The index after the last variant stands for an unknown one. Any unknown name gives the same variant.
             None => Tree::Text("?".into()),

@@ -5,7 +5,7 @@ use super::{
     named::{with_names, without_names},
     postcard::Reader,
     read::MessageReader,
-    types::{Absent, Member, Node, Type},
+    types::{Absent, Member, Type, TypeNode},
     wire::{Fields, VALUE},
     write::MessageWriter,
 };
@@ -32,13 +32,14 @@ impl Part {
         // A message of a stream has to contain its item. The exceptions are `None` and empty lists, which send no
         // field.
         let absent = if ty.is_stream && !ty.is_wrapped(0) { Absent::Refused } else { Absent::Zero };
-        let message = ty.push(Node::Within(Member { absent, ..Member::new(name, number, 0) }));
+        let message = ty.push(TypeNode::Within(Member { absent, ..Member::new(name, number, 0) }));
         Self { ty, message, envelope: None }
     }
 
     /// Creates the content of a generated response.
     pub(crate) fn result(mut ty: Type) -> Self {
-        let message = if *ty.node(0) == Node::Unit { 0 } else { ty.push(Node::Within(Member::new("value", VALUE, 0))) };
+        let message =
+            if *ty.node(0) == TypeNode::Unit { 0 } else { ty.push(TypeNode::Within(Member::new("value", VALUE, 0))) };
         Self { ty, message, envelope: None }
     }
 

@@ -6,7 +6,7 @@ use prost_types::Timestamp;
 use super::{
     invalid::Invalid,
     postcard::{Reader, put_bytes, put_integer, put_varint},
-    types::{Absent, Format, Integer, Member, NUMBER_MIN, Named, Node, Type},
+    types::{Absent, Format, Integer, Member, NUMBER_MIN, Named, Type, TypeNode},
     wire::{Content, DEPTH_MAX, Fields, VALUE, put_field},
 };
 
@@ -26,14 +26,14 @@ impl MessageReader<'_> {
     pub(super) fn message(&mut self, at: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
         match ty.node(at) {
-            Node::Unit => {}
-            Node::Within(_) | Node::Positions(_) => {
+            TypeNode::Unit => {}
+            TypeNode::Within(_) | TypeNode::Positions(_) => {
                 for member in ty.members(at) {
                     self.member(member, fields)?;
                 }
             }
-            Node::Enum(named) => self.variant(named, fields)?,
-            Node::Struct(Named { members, .. }) => {
+            TypeNode::Enum(named) => self.variant(named, fields)?,
+            TypeNode::Struct(Named { members, .. }) => {
                 if !ty.is_foreign {
                     check_strays(members.iter().map(|member| (ty, member)), fields, StraysIn::Struct)?;
                 }
@@ -41,7 +41,7 @@ impl MessageReader<'_> {
                     // Only a field with a default can be left out. A list counts as there, because an empty one sends
                     // nothing.
                     let is_there = member.absent != Absent::Default
-                        || matches!(ty.node(member.node), Node::List(_) | Node::Map(..))
+                        || matches!(ty.node(member.node), TypeNode::List(_) | TypeNode::Map(..))
                         || fields.number_of(member).is_some();
                     if ty.needs_names || member.absent == Absent::Default {
                         self.out.push(is_there.into());
@@ -51,13 +51,13 @@ impl MessageReader<'_> {
                     }
                 }
             }
-            Node::Any(None) => put_bytes(fields.message, self.out),
-            Node::Any(Some(number)) => {
+            TypeNode::Any(None) => put_bytes(fields.message, self.out),
+            TypeNode::Any(Some(number)) => {
                 let mut value = Vec::new();
                 put_field(*number, fields.message, &mut value);
                 put_bytes(&value, self.out);
             }
-            Node::Timestamp => {
+            TypeNode::Timestamp => {
                 let time = Timestamp::decode(fields.message).map_err(Invalid::new)?;
                 if !TIMESTAMPS.contains(&time.seconds) || !(0..1_000_000_000).contains(&time.nanos) {
                     return Err(Invalid::new("the timestamp is out of range"));
@@ -65,7 +65,7 @@ impl MessageReader<'_> {
                 put_bytes(time.to_string().as_bytes(), self.out);
             }
             _ if ty.is_wrapped(at) => self.field(at, VALUE, fields)?,
-            Node::Tuple(parts) => {
+            TypeNode::Tuple(parts) => {
                 for (number, part) in (1..).zip(parts) {
                     self.field(*part, number, fields).map_err(|error| error.within(number - 1))?;
                 }
@@ -113,21 +113,21 @@ impl MessageReader<'_> {
         let ty = self.ty;
         let start = self.out.len();
         let count = match ty.node(at) {
-            Node::Ignored => return Ok(()),
-            Node::Option(inner) => {
+            TypeNode::Ignored => return Ok(()),
+            TypeNode::Option(inner) => {
                 let is_there = fields.all(number).next().is_some();
                 self.out.push(is_there.into());
                 return if is_there { self.single(*inner, number, fields) } else { Ok(()) };
             }
-            Node::List(element) => self.elements(*element, number, fields)?,
-            Node::Tuple(parts) if ty.is_wrapped(at) => {
+            TypeNode::List(element) => self.elements(*element, number, fields)?,
+            TypeNode::Tuple(parts) if ty.is_wrapped(at) => {
                 let count = self.elements(parts[0], number, fields)?;
                 if count != parts.len() {
                     return Err(Invalid::new(format!("expected {} elements, found {count}", parts.len())));
                 }
                 return Ok(());
             }
-            Node::Map(key, value) => {
+            TypeNode::Map(key, value) => {
                 for entry in fields.all(number) {
                     let entry = Fields::read(entry.bytes()?)?;
                     for (number, at) in [(1, *key), (2, *value)] {
@@ -151,19 +151,25 @@ impl MessageReader<'_> {
     fn single(&mut self, at: u32, number: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
         let node = ty.node(at);
-        if let Node::Oneof(named) = node {
+        if let TypeNode::Oneof(named) = node {
             return self.variant(named, fields);
         }
         let is_message = match node {
-            Node::Enum(named) => !ty.is_plain(named),
-            Node::Bool | Node::Integer(..) | Node::F32 | Node::F64 | Node::Char | Node::String | Node::Bytes => false,
+            TypeNode::Enum(named) => !ty.is_plain(named),
+            TypeNode::Bool
+            | TypeNode::Integer(..)
+            | TypeNode::F32
+            | TypeNode::F64
+            | TypeNode::Char
+            | TypeNode::String
+            | TypeNode::Bytes => false,
             _ => true,
         };
         let has_zero = match node {
-            Node::Char => false,
-            Node::Enum(_) => !is_message && ty.is_foreign,
-            Node::Unit | Node::Any(_) => true,
-            Node::Within(member) => ty.is_wrapped(member.node),
+            TypeNode::Char => false,
+            TypeNode::Enum(_) => !is_message && ty.is_foreign,
+            TypeNode::Unit | TypeNode::Any(_) => true,
+            TypeNode::Within(member) => ty.is_wrapped(member.node),
             _ => !is_message || ty.is_wrapped(at),
         };
         match fields.all(number).enumerate().last() {
@@ -213,8 +219,8 @@ impl MessageReader<'_> {
             return Err(Invalid::wrong_type());
         }
         match (self.ty.node(at), content) {
-            (Node::Bool, Content::Number(_, value)) => self.out.push((value != 0).into()),
-            (Node::Integer(integer, format), Content::Number(_, value)) => {
+            (TypeNode::Bool, Content::Number(_, value)) => self.out.push((value != 0).into()),
+            (TypeNode::Integer(integer, format), Content::Number(_, value)) => {
                 let value = match format {
                     Format::ZigZag => ((value >> 1).cast_signed() ^ -((value & 1).cast_signed())).into(),
                     Format::Signed => value.cast_signed().into(),
@@ -224,7 +230,7 @@ impl MessageReader<'_> {
                 };
                 put_integer(value, *integer, self.out)?;
             }
-            (Node::Integer(integer @ Integer { is_signed, .. }, _), Content::Bytes(digits)) => {
+            (TypeNode::Integer(integer @ Integer { is_signed, .. }, _), Content::Bytes(digits)) => {
                 let digits = if digits.is_empty() { "0" } else { text(digits)? };
                 let wrong = |_| Invalid::new("expected an integer as text");
                 if *is_signed {
@@ -233,14 +239,14 @@ impl MessageReader<'_> {
                     put_varint(digits.parse().map_err(wrong)?, self.out);
                 }
             }
-            (Node::F32, Content::Number(_, value)) => self.out.extend((value as u32).to_le_bytes()),
-            (Node::F64, Content::Number(_, value)) => self.out.extend(value.to_le_bytes()),
-            (Node::Char, Content::Bytes(value)) if text(value)?.chars().count() != 1 => {
+            (TypeNode::F32, Content::Number(_, value)) => self.out.extend((value as u32).to_le_bytes()),
+            (TypeNode::F64, Content::Number(_, value)) => self.out.extend(value.to_le_bytes()),
+            (TypeNode::Char, Content::Bytes(value)) if text(value)?.chars().count() != 1 => {
                 return Err(Invalid::new("expected a text of one character"));
             }
-            (Node::Char | Node::String, Content::Bytes(value)) => put_bytes(text(value)?.as_bytes(), self.out),
-            (Node::Bytes, Content::Bytes(value)) => put_bytes(value, self.out),
-            (Node::Enum(named), Content::Number(_, value)) => {
+            (TypeNode::Char | TypeNode::String, Content::Bytes(value)) => put_bytes(text(value)?.as_bytes(), self.out),
+            (TypeNode::Bytes, Content::Bytes(value)) => put_bytes(value, self.out),
+            (TypeNode::Enum(named), Content::Number(_, value)) => {
                 match named.members.iter().position(|variant| variant.numbers.contains(&(value as u32))) {
                     Some(index) => put_varint(index as u128, self.out),
                     None => self.other(named)?,
@@ -293,7 +299,7 @@ pub(crate) fn check_strays<'a>(
     }
     let renamed = members.into_iter().find(|(ty, member)| {
         member.absent == Absent::Zero
-            && !matches!(ty.node(member.node), Node::Option(_) | Node::Unit)
+            && !matches!(ty.node(member.node), TypeNode::Option(_) | TypeNode::Unit)
             && strays & (1 << ty.wire_type(member.node) as u8) != 0
             && fields.number_of(member).is_none()
     });

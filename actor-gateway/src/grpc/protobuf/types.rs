@@ -6,7 +6,7 @@ use prost::encoding::WireType;
 /// The type of a value, or of the items of a stream: nodes that refer to each other by index. The whole value is at 0.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Type {
-    pub(crate) nodes: Vec<Node>,
+    pub(crate) nodes: Vec<TypeNode>,
     pub(crate) is_stream: bool,
     /// `true` if the messages are those of a `.proto` file that the gateway did not generate.
     pub(crate) is_foreign: bool,
@@ -17,7 +17,7 @@ pub(crate) struct Type {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Node {
+pub(crate) enum TypeNode {
     Unit,
     Bool,
     Integer(Integer, Format),
@@ -145,11 +145,11 @@ impl Type {
         Ok(Self { is_stream: item.is_some(), ..translation.ty })
     }
 
-    pub(crate) fn node(&self, at: u32) -> &Node {
-        self.nodes.get(at as usize).unwrap_or(&Node::Unit)
+    pub(crate) fn node(&self, at: u32) -> &TypeNode {
+        self.nodes.get(at as usize).unwrap_or(&TypeNode::Unit)
     }
 
-    pub(crate) fn push(&mut self, node: Node) -> u32 {
+    pub(crate) fn push(&mut self, node: TypeNode) -> u32 {
         self.nodes.push(node);
         self.nodes.len() as u32 - 1
     }
@@ -157,16 +157,16 @@ impl Type {
     /// Returns the fields that a value has in its message.
     pub(crate) fn members(&self, at: u32) -> &[Member] {
         match self.node(at) {
-            Node::Struct(named) => &named.members,
-            Node::Positions(members) => members,
-            Node::Within(member) => std::slice::from_ref(member),
+            TypeNode::Struct(named) => &named.members,
+            TypeNode::Positions(members) => members,
+            TypeNode::Within(member) => std::slice::from_ref(member),
             _ => &[],
         }
     }
 
     /// Returns `true` if all variants of an enum are names alone.
     pub(crate) fn is_plain(&self, named: &Named) -> bool {
-        named.members.iter().all(|variant| *self.node(variant.node) == Node::Unit)
+        named.members.iter().all(|variant| *self.node(variant.node) == TypeNode::Unit)
     }
 
     /// Returns `true` for a list, a map, an option, or a tuple of equal parts (an array).
@@ -175,18 +175,20 @@ impl Type {
     /// a message with one field.
     pub(crate) fn is_wrapped(&self, at: u32) -> bool {
         match self.node(at) {
-            Node::List(_) | Node::Map(..) | Node::Option(_) => true,
-            Node::Tuple(parts) => parts.first().is_some_and(|a| parts.iter().all(|b| self.is_same(*a, *b, 0))),
+            TypeNode::List(_) | TypeNode::Map(..) | TypeNode::Option(_) => true,
+            TypeNode::Tuple(parts) => parts.first().is_some_and(|a| parts.iter().all(|b| self.is_same(*a, *b, 0))),
             _ => false,
         }
     }
 
     pub(super) fn wire_type(&self, at: u32) -> WireType {
         match self.node(at) {
-            Node::Bool | Node::Integer(_, Format::Unsigned | Format::Signed | Format::ZigZag) => WireType::Varint,
-            Node::Enum(named) if self.is_plain(named) => WireType::Varint,
-            Node::F32 | Node::Integer(_, Format::Fixed32) => WireType::ThirtyTwoBit,
-            Node::F64 | Node::Integer(_, Format::Fixed64) => WireType::SixtyFourBit,
+            TypeNode::Bool | TypeNode::Integer(_, Format::Unsigned | Format::Signed | Format::ZigZag) => {
+                WireType::Varint
+            }
+            TypeNode::Enum(named) if self.is_plain(named) => WireType::Varint,
+            TypeNode::F32 | TypeNode::Integer(_, Format::Fixed32) => WireType::ThirtyTwoBit,
+            TypeNode::F64 | TypeNode::Integer(_, Format::Fixed64) => WireType::SixtyFourBit,
             _ => WireType::LengthDelimited,
         }
     }
@@ -195,11 +197,13 @@ impl Type {
         let is_same = |a: &u32, b: &u32| depth < 64 && self.is_same(*a, *b, depth + 1);
         match (self.node(a), self.node(b)) {
             _ if a == b => true,
-            (Node::Option(a), Node::Option(b)) | (Node::List(a), Node::List(b)) => is_same(a, b),
-            (Node::Map(a, x), Node::Map(b, y)) => is_same(a, b) && is_same(x, y),
-            (Node::Tuple(a), Node::Tuple(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b)),
+            (TypeNode::Option(a), TypeNode::Option(b)) | (TypeNode::List(a), TypeNode::List(b)) => is_same(a, b),
+            (TypeNode::Map(a, x), TypeNode::Map(b, y)) => is_same(a, b) && is_same(x, y),
+            (TypeNode::Tuple(a), TypeNode::Tuple(b)) => {
+                a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_same(a, b))
+            }
             // Named types have one node each.
-            (Node::Struct(_) | Node::Enum(_), _) => false,
+            (TypeNode::Struct(_) | TypeNode::Enum(_), _) => false,
             (a, b) => a == b,
         }
     }
@@ -221,25 +225,25 @@ impl Translation<'_> {
         }
         self.known.push(at);
         // Reserve the node first, so that a type that contains itself can refer to it.
-        let position = self.ty.push(Node::Unit);
+        let position = self.ty.push(TypeNode::Unit);
         let integer = |(is_signed, bits)| {
             let format = if is_signed { Format::Signed } else { Format::Unsigned };
             let format = if bits == 128 { Format::Text } else { format };
-            Node::Integer(Integer { is_signed, bits }, format)
+            TypeNode::Integer(Integer { is_signed, bits }, format)
         };
         self.ty.nodes[position as usize] = match self.schema.shape(at) {
-            Shape::Unit => Node::Unit,
-            Shape::Bool => Node::Bool,
-            Shape::F32 => Node::F32,
-            Shape::F64 => Node::F64,
-            Shape::Char => Node::Char,
-            Shape::String => Node::String,
-            Shape::Bytes => Node::Bytes,
-            Shape::Option(inner) => Node::Option(self.add(*inner)?),
-            Shape::List(element) if *self.schema.shape(self.inner(*element)) == Shape::U8 => Node::Bytes,
-            Shape::List(element) => Node::List(self.add(*element)?),
-            Shape::Map(key, value) => Node::Map(self.add(*key)?, self.add(*value)?),
-            Shape::Tuple(parts) => Node::Tuple(parts.iter().map(|part| self.add(*part)).collect::<Result<_, _>>()?),
+            Shape::Unit => TypeNode::Unit,
+            Shape::Bool => TypeNode::Bool,
+            Shape::F32 => TypeNode::F32,
+            Shape::F64 => TypeNode::F64,
+            Shape::Char => TypeNode::Char,
+            Shape::String => TypeNode::String,
+            Shape::Bytes => TypeNode::Bytes,
+            Shape::Option(inner) => TypeNode::Option(self.add(*inner)?),
+            Shape::List(element) if *self.schema.shape(self.inner(*element)) == Shape::U8 => TypeNode::Bytes,
+            Shape::List(element) => TypeNode::List(self.add(*element)?),
+            Shape::Map(key, value) => TypeNode::Map(self.add(*key)?, self.add(*value)?),
+            Shape::Tuple(parts) => TypeNode::Tuple(parts.iter().map(|part| self.add(*part)).collect::<Result<_, _>>()?),
             Shape::Struct(name, _) if **name == *"ActorId" => {
                 return Err("it contains a reference to an actor, which only nodes can use".into());
             }
@@ -247,13 +251,13 @@ impl Translation<'_> {
             Shape::Struct(name, fields) if fields.iter().any(|field| self.is_tag(field.node(), name)) => {
                 self.ty.needs_names = true;
                 self.ty.has_tagged_content = true;
-                Node::Any(None)
+                TypeNode::Any(None)
             }
-            Shape::Struct(name, fields) => Node::Struct(self.named(at, name, fields)?),
-            Shape::Enum(name, variants) => Node::Enum(self.named(at, name, variants)?),
+            Shape::Struct(name, fields) => TypeNode::Struct(self.named(at, name, fields)?),
+            Shape::Enum(name, variants) => TypeNode::Enum(self.named(at, name, variants)?),
             Shape::Opaque(_) if self.schema.is_self_describing(at) => {
                 self.ty.needs_names = true;
-                Node::Any(None)
+                TypeNode::Any(None)
             }
             Shape::Opaque(name) => return Err(format!("the structure of `{name}` is not known")),
             Shape::Follows(_) => return Err("it contains a stream inside another value".into()),

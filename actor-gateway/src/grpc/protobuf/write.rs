@@ -9,7 +9,7 @@ use prost_types::Timestamp;
 use super::{
     invalid::Invalid,
     postcard::{Reader, put_varint},
-    types::{Format, Member, Named, Node, Type},
+    types::{Format, Member, Named, Type, TypeNode},
     wire::{DEPTH_MAX, Fields, VALUE, put_field},
 };
 
@@ -30,33 +30,33 @@ impl<'a> MessageWriter<'a> {
     /// Writes a value as fields of the message that begins at `start`.
     pub(super) fn message(&mut self, at: u32, start: usize) -> Written {
         match self.ty.node(at) {
-            Node::Unit => {}
-            Node::Within(_) | Node::Positions(_) => {
+            TypeNode::Unit => {}
+            TypeNode::Within(_) | TypeNode::Positions(_) => {
                 for member in self.ty.members(at) {
                     self.member(member, start)?;
                 }
             }
-            Node::Enum(named) => self.variant(named)?,
-            Node::Struct(named) => {
+            TypeNode::Enum(named) => self.variant(named)?,
+            TypeNode::Struct(named) => {
                 for member in &named.members {
                     if !self.had_names || self.input.flag()? {
                         self.member(member, start)?;
                     }
                 }
             }
-            Node::Any(_) if !self.had_names => return Err(Invalid::new("its structure is not known")),
-            Node::Any(None) => self.out.extend(self.input.bytes()?),
-            Node::Any(Some(number)) => {
+            TypeNode::Any(_) if !self.had_names => return Err(Invalid::new("its structure is not known")),
+            TypeNode::Any(None) => self.out.extend(self.input.bytes()?),
+            TypeNode::Any(Some(number)) => {
                 let content = Fields::read(self.input.bytes()?)?.bytes(*number);
                 self.out.extend(content.ok_or_else(Invalid::wrong_type)?);
             }
-            Node::Timestamp => {
+            TypeNode::Timestamp => {
                 let time = self.input.text()?.parse::<Timestamp>();
                 let time = time.map_err(|_| Invalid::new("expected a time as in RFC 3339"))?;
                 self.out.extend(time.encode_to_vec());
             }
             _ if self.ty.is_wrapped(at) => self.field(at, VALUE)?,
-            Node::Tuple(parts) => {
+            TypeNode::Tuple(parts) => {
                 for (number, part) in (1..).zip(parts) {
                     self.field(*part, number)?;
                 }
@@ -117,15 +117,15 @@ impl<'a> MessageWriter<'a> {
 
     fn field(&mut self, at: u32, number: u32) -> Written {
         match self.ty.node(at) {
-            Node::Ignored => Ok(()),
-            Node::Option(inner) if self.input.flag()? => self.element(*inner, number),
-            Node::Option(_) => Ok(()),
-            Node::List(element) => {
+            TypeNode::Ignored => Ok(()),
+            TypeNode::Option(inner) if self.input.flag()? => self.element(*inner, number),
+            TypeNode::Option(_) => Ok(()),
+            TypeNode::List(element) => {
                 let count = self.input.length()?;
                 self.elements(*element, count, number)
             }
-            Node::Tuple(parts) if self.ty.is_wrapped(at) => self.elements(parts[0], parts.len(), number),
-            Node::Map(key, value) => {
+            TypeNode::Tuple(parts) if self.ty.is_wrapped(at) => self.elements(parts[0], parts.len(), number),
+            TypeNode::Map(key, value) => {
                 for _ in 0..self.input.length()? {
                     self.nested(number, |this| {
                         this.element(*key, 1)?;
@@ -156,7 +156,7 @@ impl<'a> MessageWriter<'a> {
 
     fn element(&mut self, at: u32, number: u32) -> Written {
         match (self.ty.node(at), self.ty.wire_type(at)) {
-            (Node::Integer(integer, Format::Text), _) => {
+            (TypeNode::Integer(integer, Format::Text), _) => {
                 let digits = if integer.is_signed {
                     self.input.integer(*integer)?.to_string()
                 } else {
@@ -164,8 +164,10 @@ impl<'a> MessageWriter<'a> {
                 };
                 put_field(number, digits.as_bytes(), self.out);
             }
-            (Node::Char | Node::String | Node::Bytes, _) => put_field(number, self.input.bytes()?, self.out),
-            (Node::Oneof(named), _) => self.variant(named)?,
+            (TypeNode::Char | TypeNode::String | TypeNode::Bytes, _) => {
+                put_field(number, self.input.bytes()?, self.out)
+            }
+            (TypeNode::Oneof(named), _) => self.variant(named)?,
             (_, WireType::LengthDelimited) => self.nested(number, |this| this.message(at, this.out.len()))?,
             (_, wire_type) => {
                 encode_key(number, wire_type, self.out);
@@ -178,14 +180,14 @@ impl<'a> MessageWriter<'a> {
     /// Writes a number without its key.
     fn number(&mut self, at: u32) -> Written {
         match self.ty.node(at) {
-            Node::Bool => self.out.push(self.input.flag()?.into()),
-            Node::F32 => self.out.extend(self.input.array::<4>()?),
-            Node::F64 => self.out.extend(self.input.array::<8>()?),
-            Node::Enum(named) => {
+            TypeNode::Bool => self.out.push(self.input.flag()?.into()),
+            TypeNode::F32 => self.out.extend(self.input.array::<4>()?),
+            TypeNode::F64 => self.out.extend(self.input.array::<8>()?),
+            TypeNode::Enum(named) => {
                 let value = self.choice(named)?.number().cast_signed();
                 encode_varint(value as u64, self.out);
             }
-            Node::Integer(integer, format) => match (self.input.integer(*integer)?, format) {
+            TypeNode::Integer(integer, format) => match (self.input.integer(*integer)?, format) {
                 (value, Format::Signed) if value > i128::from(i64::MAX) => {
                     return Err(Invalid::new(format!("{value} does not fit into `int64`")));
                 }

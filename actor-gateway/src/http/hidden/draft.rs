@@ -37,7 +37,7 @@ pub(super) enum Json {
 
 /// The result of decoding the whole draft as its type.
 #[derive(PartialEq)]
-pub(super) enum Verdict {
+pub(super) enum TrialResult {
     /// Holds the JSON that the type writes for the decoded value, or `null` if it cannot write it.
     Accepted(Value),
     /// With the path of a field that is missing, or that occurs twice.
@@ -139,10 +139,10 @@ impl<'a> Draft<'a> {
     }
 
     /// Lets the type decode the whole draft. Beyond the limits on trials and depth, refuses it with an empty reason.
-    pub(super) fn judge(&mut self) -> Verdict {
+    pub(super) fn judge(&mut self) -> TrialResult {
         self.trials += 1;
         if self.is_exhausted() || self.path.len() > DEPTH_MAX {
-            return Verdict::Refused(String::new());
+            return TrialResult::Refused(String::new());
         }
         let mut pieces = Vec::new();
         // The draft is decoded like an argument, which begins with its name.
@@ -151,22 +151,22 @@ impl<'a> Draft<'a> {
         let error = match catch_panic(|| self.schema.echo(pieces.into(), self.context)) {
             Ok(Ok(pieces)) => {
                 let json = Layout::print_buffered(&pieces).unwrap_or_default();
-                return Verdict::Accepted(serde_json::from_str(&json).unwrap_or_default());
+                return TrialResult::Accepted(serde_json::from_str(&json).unwrap_or_default());
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => return Verdict::Refused("the type has panicked".into()),
+            Err(_) => return TrialResult::Refused("the type has panicked".into()),
         };
         // An error of decoding begins with the path of the value, in backticks.
         match error.strip_prefix('`').and_then(|error| error.split_once("`: ")) {
-            Some((path, "it is missing")) => Verdict::Missing(path.into()),
-            Some((path, "it occurs twice")) => Verdict::Twice(path.into()),
-            Some((_, why)) => Verdict::Refused(why.into()),
+            Some((path, "it is missing")) => TrialResult::Missing(path.into()),
+            Some((path, "it occurs twice")) => TrialResult::Twice(path.into()),
+            Some((_, why)) => TrialResult::Refused(why.into()),
             // It was read, and cannot be written.
-            None => Verdict::Accepted(Value::Null),
+            None => TrialResult::Accepted(Value::Null),
         }
     }
 
-    fn judge_with(&mut self, value: Json) -> Verdict {
+    fn judge_with(&mut self, value: Json) -> TrialResult {
         *self.here() = value;
         self.judge()
     }
@@ -174,16 +174,16 @@ impl<'a> Draft<'a> {
     /// Puts a value at the place. Returns `true` if the type finds nothing wrong but what is missing.
     pub(super) fn accepts(&mut self, value: Json) -> bool {
         match self.judge_with(value) {
-            Verdict::Accepted(_) | Verdict::Missing(_) => true,
+            TrialResult::Accepted(_) | TrialResult::Missing(_) => true,
             // A tuple that is still being filled is too short.
-            Verdict::Refused(why) => why.starts_with("invalid length "),
-            Verdict::Twice(_) => false,
+            TrialResult::Refused(why) => why.starts_with("invalid length "),
+            TrialResult::Twice(_) => false,
         }
     }
 
     /// Returns what the type writes for the value at the place.
     pub(super) fn written(&mut self) -> Option<Value> {
-        let Verdict::Accepted(mut written) = self.judge() else { return None };
+        let TrialResult::Accepted(mut written) = self.judge() else { return None };
         let mut json = &self.root;
         for at in &self.path {
             (json, written) = match (json, written) {
@@ -209,7 +209,7 @@ impl<'a> Draft<'a> {
         if self.accepts(Json::True) && self.accepts(Json::Number("0.5")) {
             return Expected::Any;
         }
-        let Verdict::Refused(why) = self.judge() else { return Expected::Any };
+        let TrialResult::Refused(why) = self.judge() else { return Expected::Any };
         let Some((_, what)) = why.split_once(", expected ") else { return Expected::Other };
         let starts = |words: &[&str]| words.iter().any(|start| what.starts_with(start));
         match what {
@@ -217,7 +217,7 @@ impl<'a> Draft<'a> {
             "a map" => Expected::Map,
             "variant identifier" if self.accepts(Json::Index(0)) && !self.accepts(Json::variant(0)) => Expected::Tag,
             "variant identifier" | "string or map" => match self.judge_with(Json::Text("?".into())) {
-                Verdict::Refused(variants) => Expected::Enum(variants),
+                TrialResult::Refused(variants) => Expected::Enum(variants),
                 _ => Expected::Enum(String::new()),
             },
             _ if starts(&["struct ", "internally tagged enum ", "adjacently tagged enum "]) => {
@@ -225,7 +225,7 @@ impl<'a> Draft<'a> {
             }
             _ if starts(&["a tuple", "an array", "tuple "]) => {
                 // The error for an empty list names the expected length.
-                let Verdict::Refused(why) = self.judge_with(Json::List(Vec::new())) else { return Expected::Other };
+                let TrialResult::Refused(why) = self.judge_with(Json::List(Vec::new())) else { return Expected::Other };
                 let length: Option<usize> = why.rsplit(' ').find_map(|word| word.parse().ok());
                 match length {
                     Some(length) if length <= TUPLE_LENGTH_MAX => Expected::Tuple(length),
@@ -294,7 +294,7 @@ impl<'a> Draft<'a> {
     }
 
     fn lacks_variant(&mut self, variant: Json) -> bool {
-        matches!(self.judge_with(variant), Verdict::Refused(why) if why.is_empty() || why.contains("variant index"))
+        matches!(self.judge_with(variant), TrialResult::Refused(why) if why.is_empty() || why.contains("variant index"))
     }
 
     /// Puts one element or entry with a valid value into the list or the map at the place.
@@ -350,7 +350,7 @@ impl<'a> Draft<'a> {
     /// what is expected there.
     pub(super) fn add_missing(&mut self) -> Option<(usize, Expected)> {
         let missing = self.judge();
-        let Verdict::Missing(path) = &missing else { return None };
+        let TrialResult::Missing(path) = &missing else { return None };
         let name = Json::Text(path.rsplit('.').next()?.into());
         let before = self.entries();
         if before.iter().any(|(known, _)| *known == name) {
@@ -359,8 +359,8 @@ impl<'a> Draft<'a> {
         let position = self.push(name, Json::True);
         // The error may have come from an enclosing object. Then this one ignores or refuses the field, whatever its
         // value.
-        let is_unread = |verdict: Verdict| {
-            verdict == missing || matches!(verdict, Verdict::Refused(why) if why.starts_with("unknown field"))
+        let is_unread = |verdict: TrialResult| {
+            verdict == missing || matches!(verdict, TrialResult::Refused(why) if why.starts_with("unknown field"))
         };
         let is_ignored = self.at(position, |draft| {
             [Json::True, Json::Number("0.5")].into_iter().all(|value| is_unread(draft.judge_with(value)))

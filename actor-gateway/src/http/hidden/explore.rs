@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::{
     Case, Field, Form, Hidden,
-    draft::{Collection, Draft, Expected, INDEXES, Json, Verdict},
+    draft::{Collection, Draft, Expected, INDEXES, Json, TrialResult},
 };
 
 /// Returns what can be found out about the hidden parts of a type.
@@ -27,13 +27,13 @@ struct Explorer<'a> {
     /// The nodes of the schema that were visited.
     seen: Vec<bool>,
     /// The named types around the place.
-    open: Vec<Open>,
+    open: Vec<OpenType>,
     /// `true` while the named types inside a type are left out.
     is_outlining: bool,
 }
 
 /// A named type that is being explored. If it occurs inside itself, the inner one refers to `form`.
-struct Open {
+struct OpenType {
     name: String,
     /// Tells the type from others that have its name: its forms, with only the names of the named types inside it.
     outline: Vec<Form>,
@@ -145,13 +145,13 @@ impl Explorer<'_> {
             return open.form;
         }
         let at = self.add(Form::Any);
-        self.open.push(Open { name, outline, form: at });
+        self.open.push(OpenType { name, outline, form: at });
         self.found.forms[at] = self.form_as(&expected).unwrap_or(Form::Any);
         self.open.pop();
         at
     }
 
-    /// Explores the type at the place one level deep, without keeping the result: see [`Open::outline`].
+    /// Explores the type at the place one level deep, without keeping the result: see [`OpenType::outline`].
     fn outline(&mut self, expected: &Expected) -> Vec<Form> {
         let forms = std::mem::take(&mut self.found.forms);
         let open = std::mem::take(&mut self.open);
@@ -293,14 +293,14 @@ impl Explorer<'_> {
         let object = self.draft.here().clone();
         let name = |index| {
             self.draft.push(Json::Index(index), Json::Null);
-            if !matches!(self.draft.judge(), Verdict::Twice(_)) {
+            if !matches!(self.draft.judge(), TrialResult::Twice(_)) {
                 *self.draft.here() = object.clone();
                 self.draft.push_valid(Json::Index(index));
                 self.draft.push(Json::Index(index), Json::Null);
             }
             let verdict = self.draft.judge();
             *self.draft.here() = object.clone();
-            let Verdict::Twice(path) = verdict else { return None };
+            let TrialResult::Twice(path) = verdict else { return None };
             path.rsplit('.').next().map(String::from)
         };
         INDEXES.map_while(name).collect()

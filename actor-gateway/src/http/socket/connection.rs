@@ -19,16 +19,16 @@ use tokio_tungstenite::{
 use tonic::Code;
 
 use super::{
-    exchange::{Control, Exchange, Handshake, Outgoing, refusal},
+    exchange::{Control, Exchange, Handshake, OutgoingMessage, refusal},
     flow::Flow,
-    message::{self, CLOSING, HEAD_LENGTH_MAX, HEARTBEAT, LOGGED_OUT, Order, Post, Violation},
+    message::{self, CLOSING, ClientMessage, HEAD_LENGTH_MAX, HEARTBEAT, LOGGED_OUT, PostRequest, Violation},
 };
 use crate::{
     call::within,
     catalog::failure::Failure,
     server::{
         shared::DRAIN_TIME_MAX,
-        sockets::{Fate, closing},
+        sockets::{SocketFate, closing},
     },
 };
 
@@ -51,7 +51,7 @@ const BYTES_TOGETHER: usize = 64 * 1024;
 const WAITING_BODY_MAX: usize = 64 * 1024;
 
 /// Why a socket is closed. `None` if the client has gone.
-type End = Option<(CloseCode, String)>;
+type CloseReason = Option<(CloseCode, String)>;
 
 /// Why a socket takes no further requests. A later variant replaces an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -61,7 +61,7 @@ enum Closing {
     Stopping,
 }
 
-struct Connection<S> {
+struct ServedSocket<S> {
     socket: WebSocketStream<S>,
     handshake: Handshake,
     exchanges: SelectAll<Exchange>,
@@ -86,13 +86,13 @@ pub(super) async fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     handshake: Handshake,
     is_paced: bool,
-    fate: watch::Receiver<Fate>,
+    fate: watch::Receiver<SocketFate>,
 ) {
     let length_max = Some(handshake.shared.settings.body_max.saturating_add(HEAD_LENGTH_MAX));
     // Each socket has its read buffer all the time, and most messages are short.
     let config = WebSocketConfig::default().read_buffer_size(512).write_buffer_size(16 * 1024);
     let config = config.max_message_size(length_max).max_frame_size(length_max);
-    let mut connection = Connection {
+    let mut connection = ServedSocket {
         socket: Box::pin(WebSocketStream::from_raw_socket(stream, Role::Server, Some(config))).await,
         handshake,
         exchanges: SelectAll::new(),
@@ -108,15 +108,15 @@ pub(super) async fn serve(
     let mut lost = fate.clone();
     let end = tokio::select! {
         Err(end) = connection.run(fate) => end,
-        () = lost.wait_for(|fate| *fate == Fate::Lost).map(drop) => Some((CloseCode::Away, "the socket was replaced".into())),
+        () = lost.wait_for(|fate| *fate == SocketFate::Lost).map(drop) => Some((CloseCode::Away, "the socket was replaced".into())),
     };
     connection.exchanges.clear();
     let _ = within(CLOSE_TIME_MAX, Box::pin(connection.close(end))).await;
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
     /// Serves the socket. It returns only with the reason to close it, as an error, so that each step can use `?`.
-    async fn run(&mut self, mut fate: watch::Receiver<Fate>) -> Result<std::convert::Infallible, End> {
+    async fn run(&mut self, mut fate: watch::Receiver<SocketFate>) -> Result<std::convert::Infallible, CloseReason> {
         let mut beat = pin!(sleep(BEAT_INTERVAL));
         let mut stopping = pin!(self.handshake.shared.stopping());
         // The end of the socket's life, and later the end of the time for its last requests.
@@ -139,7 +139,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                     None
                 }
                 () = &mut stopping, if before < Some(Closing::Stopping) => self.begin_closing(Closing::Stopping),
-                () = fate.wait_for(|fate| *fate == Fate::LoggedOut).map(drop), if before < Some(Closing::LoggedOut) => {
+                () = fate.wait_for(|fate| *fate == SocketFate::LoggedOut).map(drop), if before < Some(Closing::LoggedOut) => {
                     self.begin_closing(Closing::LoggedOut)
                 }
                 // Either the socket's life is over, or the time for its last requests.
@@ -203,7 +203,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// Sends the frame that closes the socket, or the answer to that of the client.
-    async fn close(&mut self, end: End) {
+    async fn close(&mut self, end: CloseReason) {
         let Some((code, reason)) = end else {
             let _ = self.socket.flush().await;
             return;
@@ -215,7 +215,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// Writes a message, and those that are ready behind it.
-    async fn write(&mut self, first: Message) -> Result<(), End> {
+    async fn write(&mut self, first: Message) -> Result<(), CloseReason> {
         let stopping = self.handshake.shared.stopping();
         let flow = self.flow.clone();
         let writing = async {
@@ -256,7 +256,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// Forgets a request if this is its last message, and returns the message.
-    fn finish(&mut self, Outgoing { text, ends }: Outgoing) -> Message {
+    fn finish(&mut self, OutgoingMessage { text, ends }: OutgoingMessage) -> Message {
         if let Some(id) = ends {
             self.open.remove(&id);
         }
@@ -272,7 +272,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// Counts a heartbeat. Fails if the client has been silent, idle or not reading for too many of them.
-    fn count_beat(&mut self) -> Result<(), End> {
+    fn count_beat(&mut self) -> Result<(), CloseReason> {
         self.silent_beats += 1;
         self.idle_beats = if self.open.is_empty() { self.idle_beats + 1 } else { 0 };
         self.stalled = self.flow.stalled_at().map(|now| match self.stalled {
@@ -290,7 +290,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     /// Acts on what the client has sent. Returns the answer, if there is one at once.
-    fn receive(&mut self, message: Option<Result<Message, Error>>) -> Result<Option<Message>, End> {
+    fn receive(&mut self, message: Option<Result<Message, Error>>) -> Result<Option<Message>, CloseReason> {
         let violated = |violation: Violation| Some((CloseCode::Policy, violation.to_string()));
         self.silent_beats = 0;
         let text = match message {
@@ -301,32 +301,32 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             _ => return Err(None),
         };
         match message::parse(text.into()).map_err(violated)? {
-            Order::Post(id, _) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
-            Order::Post(id, post) => {
+            ClientMessage::Post(id, _) if self.open.contains_key(&id) => return Err(violated(Violation::IdInUse)),
+            ClientMessage::Post(id, post) => {
                 if let Err(failure) = self.begin(id, post) {
                     self.handshake.shared.note(&failure);
                     return Ok(Some(to_message(refusal(id, &failure))));
                 }
             }
             // The request may have ended meanwhile.
-            Order::Read(id, count) => {
+            ClientMessage::Read(id, count) => {
                 if let Some(control) = self.open.get(&id) {
                     control.read(count);
                 }
             }
-            Order::Cancel(id) => {
+            ClientMessage::Cancel(id) => {
                 if let Some(control) = self.open.remove(&id) {
                     control.cancel();
                 }
             }
-            Order::Ping => return Ok(Some(Message::text(HEARTBEAT))),
-            Order::Mark(mark) => self.flow.confirm(mark),
-            Order::Lost(name) => self.handshake.shared.leases.sockets.report_lost(&name),
+            ClientMessage::Ping => return Ok(Some(Message::text(HEARTBEAT))),
+            ClientMessage::Mark(mark) => self.flow.confirm(mark),
+            ClientMessage::Lost(name) => self.handshake.shared.leases.sockets.report_lost(&name),
         }
         Ok(None)
     }
 
-    fn begin(&mut self, id: u64, post: Option<Box<Post>>) -> Result<(), Failure> {
+    fn begin(&mut self, id: u64, post: Option<Box<PostRequest>>) -> Result<(), Failure> {
         match self.closing {
             Some(Closing::Stopping) => return Err(Failure::of_system(&SystemError::ShuttingDown)),
             Some(_) => return Err(closing()),

@@ -19,8 +19,8 @@ use tokio::task::JoinHandle;
 use tonic::Code;
 
 use super::{
-    flow::{Flow, Held, NextPart, Waiter},
-    message::{self, Post},
+    flow::{Flow, HeldBytes, NextPart, Waiter},
+    message::{self, PostRequest},
 };
 use crate::{
     Client,
@@ -73,7 +73,7 @@ impl Handshake {
     }
 
     /// Returns the request that a message stands for.
-    fn request(&self, Post { path, mut headers, body }: Post) -> Result<Request<Body>, Failure> {
+    fn request(&self, PostRequest { path, mut headers, body }: PostRequest) -> Result<Request<Body>, Failure> {
         let is_allowed = |name: &HeaderName| {
             let is_listed = self.shared.settings.socket_headers.iter().any(|known| **known == *name.as_str());
             OWN_HEADERS.contains(&name.as_str()) || (is_listed && self.headers.iter().all(|(known, _)| known != name))
@@ -126,15 +126,15 @@ pub(super) struct Exchange {
     control: Arc<Control>,
     flow: Arc<Flow>,
     /// The unsent bytes of a body or of events. They are sent before anything else is taken from `stage`.
-    rest: Option<(Bytes, Held)>,
-    stage: Stage,
+    rest: Option<(Bytes, HeldBytes)>,
+    stage: ExchangeStage,
     /// A clone of the socket's counter of calls, until the request has its answer or the head of its stream.
     counted: Option<Arc<()>>,
 }
 
-enum Stage {
+enum ExchangeStage {
     /// The call has a task, so that it ends and frees its permit even while the client does not read.
-    Calling(Task),
+    Calling(CallTask),
     Streaming(Body),
     /// The body has no more data. `rest` and the message that ends the request remain to be sent.
     Ending,
@@ -142,7 +142,7 @@ enum Stage {
 }
 
 /// Dropping it cancels the call.
-struct Task(JoinHandle<BegunResponse>);
+struct CallTask(JoinHandle<BegunResponse>);
 
 /// A response whose head is known.
 struct BegunResponse {
@@ -150,18 +150,18 @@ struct BegunResponse {
     first: Vec<u8>,
     /// A body that is too long for the first message.
     rest: Bytes,
-    held: Held,
+    held: HeldBytes,
     stream: Option<Body>,
 }
 
-impl Drop for Task {
+impl Drop for CallTask {
     fn drop(&mut self) {
         self.0.abort();
     }
 }
 
 /// A message to the client.
-pub(super) struct Outgoing {
+pub(super) struct OutgoingMessage {
     pub(super) text: Vec<u8>,
     /// The id of the request, if this is its last message.
     pub(super) ends: Option<u64>,
@@ -171,7 +171,7 @@ impl Exchange {
     /// Begins a request, and counts it among the `calls` until its answer begins.
     pub(super) fn begin(
         handshake: &Handshake,
-        (id, post): (u64, Post),
+        (id, post): (u64, PostRequest),
         calls: &Arc<()>,
         flow: &Arc<Flow>,
     ) -> Result<(Self, Arc<Control>), Failure> {
@@ -181,35 +181,36 @@ impl Exchange {
         shared.settings.access.authenticate(&client)?;
         let own_flow = flow.clone();
         let flow = flow.clone();
-        let task = Task(tokio::spawn(async move {
+        let task = CallTask(tokio::spawn(async move {
             let call = async { answer(id, http::serve(&shared, &client, request).await, &own_flow).await };
             own_flow.run(std::pin::pin!(call)).await
         }));
         let control = Arc::new(Control::default());
         let counted = Some(calls.clone());
-        let exchange = Self { id, control: control.clone(), flow, rest: None, stage: Stage::Calling(task), counted };
+        let exchange =
+            Self { id, control: control.clone(), flow, rest: None, stage: ExchangeStage::Calling(task), counted };
         Ok((exchange, control))
     }
 
     fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Vec<u8>> {
-        if let Stage::Calling(task) = &mut self.stage {
+        if let ExchangeStage::Calling(task) = &mut self.stage {
             let Ok(BegunResponse { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
-                self.stage = Stage::Over;
+                self.stage = ExchangeStage::Over;
                 let failure = Failure::new(Code::Unknown, "the request was interrupted");
                 return Poll::Ready(refusal(self.id, &failure.with_outcome(Outcome::Unknown)));
             };
             if rest.is_empty() {
-                self.stage = stream.map_or(Stage::Over, Stage::Streaming);
+                self.stage = stream.map_or(ExchangeStage::Over, ExchangeStage::Streaming);
                 self.counted = None;
             } else {
-                self.stage = Stage::Ending;
+                self.stage = ExchangeStage::Ending;
                 self.rest = Some((rest, held));
             }
             return Poll::Ready(first);
         }
         // The limit on unread parts applies only between events. One that has begun is sent to its end, so that a page
         // that does not read holds no memory here.
-        if self.rest.is_none() && matches!(self.stage, Stage::Streaming(_)) {
+        if self.rest.is_none() && matches!(self.stage, ExchangeStage::Streaming(_)) {
             if self.control.unread.load(Ordering::Relaxed) >= UNREAD_MAX
                 || !self.flow.has_room(&self.control.waiter, NextPart::InStream)
             {
@@ -221,7 +222,7 @@ impl Exchange {
             }
         }
         let Some((rest, _)) = &mut self.rest else {
-            self.stage = Stage::Over;
+            self.stage = ExchangeStage::Over;
             return Poll::Ready(message::end(self.id));
         };
         if !self.flow.has_room(&self.control.waiter, NextPart::Held) {
@@ -240,7 +241,7 @@ impl Exchange {
     fn poll_events(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let mut events = Vec::new();
         let mut length = 0;
-        while let Stage::Streaming(body) = &mut self.stage
+        while let ExchangeStage::Streaming(body) = &mut self.stage
             && length < PART_LENGTH
         {
             match Pin::new(body).poll_frame(cx).map(|frame| frame?.ok()?.into_data().ok()) {
@@ -248,7 +249,7 @@ impl Exchange {
                     length += event.len();
                     events.push(event);
                 }
-                Poll::Ready(None) => self.stage = Stage::Ending,
+                Poll::Ready(None) => self.stage = ExchangeStage::Ending,
                 Poll::Pending if events.is_empty() => return Poll::Pending,
                 Poll::Pending => break,
             }
@@ -259,21 +260,21 @@ impl Exchange {
 }
 
 impl Stream for Exchange {
-    type Item = Outgoing;
+    type Item = OutgoingMessage;
 
-    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Outgoing>> {
+    fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<OutgoingMessage>> {
         self.control.waiter.waker.register(cx.waker());
-        if self.control.is_cancelled.load(Ordering::Relaxed) || matches!(self.stage, Stage::Over) {
+        if self.control.is_cancelled.load(Ordering::Relaxed) || matches!(self.stage, ExchangeStage::Over) {
             return Poll::Ready(None);
         }
         let text = ready!(self.poll_message(cx));
-        let ends = if matches!(self.stage, Stage::Over) {
+        let ends = if matches!(self.stage, ExchangeStage::Over) {
             self.counted = None;
             Some(self.id)
         } else {
             None
         };
-        Poll::Ready(Some(Outgoing { text, ends }))
+        Poll::Ready(Some(OutgoingMessage { text, ends }))
     }
 }
 

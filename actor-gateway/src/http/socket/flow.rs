@@ -76,7 +76,7 @@ pub(super) enum NextPart {
 }
 
 /// Counts bytes as held, until this is dropped.
-pub(super) struct Held(Arc<Flow>, usize);
+pub(super) struct HeldBytes(Arc<Flow>, usize);
 
 impl Flow {
     pub(super) fn new(is_paced: bool) -> Arc<Self> {
@@ -100,9 +100,9 @@ impl Flow {
         call.await
     }
 
-    pub(super) fn hold(self: &Arc<Self>, length: usize) -> Held {
+    pub(super) fn hold(self: &Arc<Self>, length: usize) -> HeldBytes {
         self.held.send_modify(|held| *held += length);
-        Held(self.clone(), length)
+        HeldBytes(self.clone(), length)
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -178,7 +178,7 @@ impl Window {
     }
 }
 
-impl Drop for Held {
+impl Drop for HeldBytes {
     fn drop(&mut self) {
         let Self(flow, length) = self;
         let mut was_full = false;

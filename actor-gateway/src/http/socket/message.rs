@@ -13,9 +13,9 @@ const HEADERS_MAX: usize = 100;
 
 /// A message of a client. The first number is the id of a request.
 #[derive(Debug, PartialEq)]
-pub(super) enum Order {
+pub(super) enum ClientMessage {
     /// Begins a request. `None` if one of its headers is invalid.
-    Post(u64, Option<Box<Post>>),
+    Post(u64, Option<Box<PostRequest>>),
     /// The client has read this many more parts of a stream.
     Read(u64, u32),
     Cancel(u64),
@@ -28,7 +28,7 @@ pub(super) enum Order {
 }
 
 #[derive(Debug, PartialEq)]
-pub(super) struct Post {
+pub(super) struct PostRequest {
     pub(super) path: Uri,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
@@ -65,7 +65,7 @@ struct Head {
 }
 
 /// Reads a message of a client.
-pub(super) fn parse(mut message: Bytes) -> Result<Order, Violation> {
+pub(super) fn parse(mut message: Bytes) -> Result<ClientMessage, Violation> {
     let length = message.iter().take(HEAD_LENGTH_MAX).position(|byte| *byte == b'\n');
     let head = message.split_to(length.map_or(message.len(), |length| length + 1));
     if head.len() > HEAD_LENGTH_MAX {
@@ -81,9 +81,9 @@ pub(super) fn parse(mut message: Bytes) -> Result<Order, Violation> {
             return Err(Violation::Malformed);
         }
         return match (mark, lost) {
-            (None, None) if ping => Ok(Order::Ping),
-            (Some(mark), None) if !ping => Ok(Order::Mark(mark)),
-            (None, Some(name)) if !ping => Ok(Order::Lost(name)),
+            (None, None) if ping => Ok(ClientMessage::Ping),
+            (Some(mark), None) if !ping => Ok(ClientMessage::Mark(mark)),
+            (None, Some(name)) if !ping => Ok(ClientMessage::Lost(name)),
             _ => Err(Violation::Malformed),
         };
     };
@@ -98,10 +98,10 @@ pub(super) fn parse(mut message: Bytes) -> Result<Order, Violation> {
                 HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value.trim_ascii()).ok())
             };
             let headers: Option<HeaderMap> = headers.into_iter().map(header).collect();
-            Order::Post(id, headers.map(|headers| Box::new(Post { path, headers, body: message })))
+            ClientMessage::Post(id, headers.map(|headers| Box::new(PostRequest { path, headers, body: message })))
         }
-        (None, Some(count)) if !cancel => Order::Read(id, count),
-        (None, None) if cancel => Order::Cancel(id),
+        (None, Some(count)) if !cancel => ClientMessage::Read(id, count),
+        (None, None) if cancel => ClientMessage::Cancel(id),
         _ => return Err(Violation::Malformed),
     })
 }
@@ -142,8 +142,8 @@ pub(super) const HEARTBEAT: &str = "{}\n";
 pub fn fuzz(data: &[u8]) {
     let Ok(order) = parse(Bytes::copy_from_slice(data)) else { return };
     let (head, body) = match &order {
-        Order::Post(_, None) => return,
-        Order::Post(id, Some(post)) => {
+        ClientMessage::Post(_, None) => return,
+        ClientMessage::Post(id, Some(post)) => {
             assert!(data.ends_with(&post.body) && post.path.path().starts_with('/'));
             // Names that differ only in their case cannot be written again.
             if post.headers.len() > post.headers.keys_len() {
@@ -153,11 +153,11 @@ pub fn fuzz(data: &[u8]) {
             let headers = BTreeMap::from_iter(post.headers.iter().map(|(name, value)| (name.as_str(), text(value))));
             (json!({ "id": id, "path": post.path.to_string(), "headers": headers }), &post.body[..])
         }
-        Order::Read(id, count) => (json!({ "id": id, "read": count }), &[][..]),
-        Order::Cancel(id) => (json!({ "id": id, "cancel": true }), &[][..]),
-        Order::Ping => (json!({ "ping": true }), &[][..]),
-        Order::Mark(mark) => (json!({ "mark": mark }), &[][..]),
-        Order::Lost(name) => (json!({ "lost": name }), &[][..]),
+        ClientMessage::Read(id, count) => (json!({ "id": id, "read": count }), &[][..]),
+        ClientMessage::Cancel(id) => (json!({ "id": id, "cancel": true }), &[][..]),
+        ClientMessage::Ping => (json!({ "ping": true }), &[][..]),
+        ClientMessage::Mark(mark) => (json!({ "mark": mark }), &[][..]),
+        ClientMessage::Lost(name) => (json!({ "lost": name }), &[][..]),
     };
     let again = parse([head.to_string().as_bytes(), b"\n", body].concat().into());
     assert!(again == Ok(order) || again == Err(Violation::LongHead), "{again:?}");
