@@ -25,7 +25,7 @@ const STREAMS: Metric = Metric("actor.node.streams", Gauge, "Open streams to and
 const CONNECTIONS: Metric = Metric("actor.node.connections", Gauge, "Connections to other nodes.");
 
 pub(crate) fn text(node: &NodeSnapshot, diagnosis: &Diagnosis, gateway: Option<GatewayReport>) -> String {
-    let mut out = Text::default();
+    let mut out = MetricsText::default();
     let name = [("node", node.name.as_str())];
 
     for (side, metric) in [(Side::Callee, Metric::SERVED), (Side::Caller, Metric::CALLED)] {
@@ -86,13 +86,13 @@ fn rpc_method(actor_type: &str, method: &str) -> String {
 type Labels<'a> = &'a [(&'a str, &'a str)];
 
 #[derive(Default)]
-struct Text {
+struct MetricsText {
     text: String,
     /// Prometheus' name for the metric whose lines are being written.
     metric: String,
 }
 
-impl Text {
+impl MetricsText {
     /// Begins a metric. The following lines belong to it.
     fn head(&mut self, Metric(name, kind, help): Metric) {
         let (unit, kind) = match kind {

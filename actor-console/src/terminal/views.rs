@@ -26,7 +26,7 @@ pub(super) enum View {
 
 /// The figures of a method on all nodes.
 #[derive(Default)]
-struct Method {
+struct MethodTotals {
     calls: u64,
     failures: u64,
     latency: Histogram,
@@ -200,8 +200,8 @@ fn connections(now: &[NodeReport]) -> String {
 }
 
 /// Adds up the served calls of all nodes, by actor type and method.
-fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), Method> {
-    let mut all = BTreeMap::<_, Method>::new();
+fn by_method(reports: &[NodeReport]) -> BTreeMap<(String, String), MethodTotals> {
+    let mut all = BTreeMap::<_, MethodTotals>::new();
     for one in up(reports).flat_map(|node| &node.methods).filter(|method| method.side == Side::Callee) {
         let sum = all.entry((one.actor_type.clone(), one.method.clone())).or_default();
         sum.calls = sum.calls.saturating_add(one.calls);
