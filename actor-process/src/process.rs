@@ -59,19 +59,20 @@ pub type Pid = ActorRef<Process>;
 /// full, too, the [`Overflow`](actor_core::Overflow) policy decides, which is set with
 /// [`SpawnOptions`](actor_core::SpawnOptions) as for all actors.
 pub struct Process {
-    run: Option<Run>,
+    run: Option<ProcessFunction>,
     inbox: Arc<Inbox>,
     /// Set once the function runs.
-    running: Option<Running>,
+    running: Option<RunningFunction>,
 }
 
 /// The function of a process. It builds its [`Handle`](crate::Handle) from the context and the inbox.
-type Run = Box<dyn FnOnce(Arc<Context<Process>>, Arc<Inbox>) -> BoxFuture<'static, Result<(), Failure>> + Send>;
+type ProcessFunction =
+    Box<dyn FnOnce(Arc<Context<Process>>, Arc<Inbox>) -> BoxFuture<'static, Result<(), Failure>> + Send>;
 
 /// The error that a process ends with.
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 
-struct Running {
+struct RunningFunction {
     me: WeakRef<Process>,
     task: CancelToken,
     /// Fails when the function has ended or was dropped.
@@ -79,7 +80,7 @@ struct Running {
 }
 
 impl Process {
-    pub(crate) fn running(run: Run) -> Self {
+    pub(crate) fn running(run: ProcessFunction) -> Self {
         Self { run: Some(run), inbox: Arc::new(Inbox::new(HELD_MAX)), running: None }
     }
 
@@ -96,7 +97,7 @@ impl Process {
     /// Adds a message to the queue of its mailbox. [`Mailbox::cast`](crate::Mailbox::cast) calls this.
     #[distributed]
     pub fn deliver(&mut self, letter: Letter) {
-        let Some(Running { me, .. }) = &self.running else { return };
+        let Some(RunningFunction { me, .. }) = &self.running else { return };
         match self.inbox.deliver(letter) {
             Delivered::HasRoom => {}
             Delivered::Full => {
@@ -136,7 +137,7 @@ impl Process {
                 context.fail(error);
             }
         });
-        self.running = Some(Running { me: ctx.actor_ref().downgrade(), task, ended });
+        self.running = Some(RunningFunction { me: ctx.actor_ref().downgrade(), task, ended });
     }
 
     #[on_terminated]
@@ -148,7 +149,7 @@ impl Process {
     /// function's last messages are still delivered.
     #[on_stop]
     async fn stop(&mut self) {
-        if let Some(Running { task, ended, .. }) = &mut self.running {
+        if let Some(RunningFunction { task, ended, .. }) = &mut self.running {
             task.cancel();
             let _ = ended.await;
         }

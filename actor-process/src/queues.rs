@@ -14,17 +14,17 @@ use crate::{
 /// They are numbered in the order of their arrival, across all mailboxes.
 #[derive(Default)]
 pub(crate) struct Queues {
-    queues: Vec<Queue>,
+    queues: Vec<MailboxQueue>,
     next: u64,
 }
 
-struct Queue {
+struct MailboxQueue {
     mailbox: Key,
     /// Ordered by number.
-    messages: VecDeque<Message>,
+    messages: VecDeque<NumberedMessage>,
 }
 
-struct Message {
+struct NumberedMessage {
     number: u64,
     body: Body,
     length: usize,
@@ -44,7 +44,7 @@ impl Queues {
     }
 
     pub(crate) fn add(&mut self, Letter { mailbox, body, length, .. }: Letter) {
-        let message = Message { number: self.mark(), body, length };
+        let message = NumberedMessage { number: self.mark(), body, length };
         // A mailbox without a queue takes over an empty one. So the list grows only with the mailboxes that have
         // messages at the same time.
         let position =
@@ -54,7 +54,7 @@ impl Queues {
                 queue.mailbox = mailbox;
                 queue.messages.push_back(message);
             }
-            None => self.queues.push(Queue { mailbox, messages: VecDeque::from([message]) }),
+            None => self.queues.push(MailboxQueue { mailbox, messages: VecDeque::from([message]) }),
         }
     }
 
@@ -90,7 +90,7 @@ impl Queues {
     pub(crate) fn take<T: 'static>(&mut self, mailbox: Mailbox<T>, number: u64) -> Option<(T, usize)> {
         let position = self.position(mailbox.key)?;
         let messages = &mut self.queues.get_mut(position)?.messages;
-        let Message { body, length, .. } = if messages.front()?.number == number {
+        let NumberedMessage { body, length, .. } = if messages.front()?.number == number {
             messages.pop_front()?
         } else {
             let position = messages.binary_search_by_key(&number, |message| message.number).ok()?;
@@ -104,7 +104,8 @@ impl Queues {
 
     /// Removes all messages, and returns their mailboxes in the order of arrival.
     pub(crate) fn clear(&mut self) -> Vec<Key> {
-        let messages = |Queue { mailbox, messages }| messages.into_iter().map(move |message| (message.number, mailbox));
+        let messages =
+            |MailboxQueue { mailbox, messages }| messages.into_iter().map(move |message| (message.number, mailbox));
         let mut left: Vec<_> = self.queues.drain(..).flat_map(messages).collect();
         left.sort_unstable_by_key(|(number, _)| *number);
         left.into_iter().map(|(_, mailbox)| mailbox).collect()
