@@ -56,7 +56,7 @@ pub(crate) struct Load {
 
 /// The entries of one node. Each change creates the next version.
 #[derive(Default)]
-pub(super) struct Copy {
+pub(super) struct EntriesCopy {
     progress: Progress,
     pub(super) load: Load,
     /// The entries by number. The number of an entry is the version that added it.
@@ -66,12 +66,12 @@ pub(super) struct Copy {
     removed: VecDeque<(u64, u64)>,
     remembered_since: u64,
     /// A new copy of all entries, which replaces this one once it has arrived completely.
-    coming: Option<Box<Copy>>,
+    coming: Option<Box<EntriesCopy>>,
     /// When the missing entries were requested.
     pub(super) asked: Option<Instant>,
 }
 
-impl Copy {
+impl EntriesCopy {
     /// Returns the version that is known. While a first copy is still arriving, this is lower than the version that is
     /// on its way.
     pub(super) fn version(&self) -> u64 {

@@ -13,7 +13,7 @@ use std::{
 use actor_core::{ActorId, NodeId};
 
 use super::{
-    copy::{Copy, Index, Load, WINDOW_LENGTH, pieces},
+    copy::{EntriesCopy, Index, Load, WINDOW_LENGTH, pieces},
     packet::{CAUGHT_UP, Change, Entry, Kind, Packet, Stretch},
 };
 use crate::digest::{self, Hashes};
@@ -35,7 +35,7 @@ const VERSION_LENGTH: usize = 26;
 /// All entries that one node knows.
 pub(crate) struct Directory {
     own: NodeId,
-    nodes: BTreeMap<NodeId, Copy>,
+    nodes: BTreeMap<NodeId, EntriesCopy>,
     /// The actors under each kind and key, and how often each was entered.
     index: Index,
     /// The hashes of the nodes' versions. A node without entries counts like an unknown one.
@@ -58,7 +58,7 @@ impl Directory {
     pub(crate) fn new(own: NodeId) -> Self {
         Self {
             own,
-            nodes: BTreeMap::from([(own, Copy::default())]),
+            nodes: BTreeMap::from([(own, EntriesCopy::default())]),
             index: Index::default(),
             hashes: [0; digest::PARTS],
             comparisons: None,
@@ -326,7 +326,7 @@ impl Directory {
     }
 
     fn own_version(&self) -> u64 {
-        self.nodes.get(&self.own).map_or(0, Copy::version)
+        self.nodes.get(&self.own).map_or(0, EntriesCopy::version)
     }
 
     fn summary_with(&self, load: u64) -> Packet {
@@ -341,7 +341,7 @@ impl Directory {
 
     /// Replaces a node's former version in the hashes by its present one.
     fn rehash(&mut self, node: NodeId, former: u64) {
-        let present = self.nodes.get(&node).map_or(0, Copy::version);
+        let present = self.nodes.get(&node).map_or(0, EntriesCopy::version);
         for version in [former, present] {
             if version > 0 {
                 digest::toggle(&mut self.hashes, node, version);

@@ -82,7 +82,7 @@ impl Registry {
         actor: &ActorRef<A>,
     ) -> Result<Claim, SystemError> {
         let name = name.into();
-        let mut lease = Lease::new(self, store, &name);
+        let mut lease = NameLease::new(self, store, &name);
         let mut holder = None;
         while !lease.is_held() {
             let failed = |error: StoreError| SystemError::Storage {
@@ -159,7 +159,7 @@ impl Registry {
     ) -> Singleton {
         let (offer, withdrawn) = Singleton::new();
         let name = name.into();
-        let lease = Lease::new(self, store, &name);
+        let lease = NameLease::new(self, store, &name);
         let singleton = LeasedSingleton { registry: self.clone(), name, make, lease, withdrawn: Some(withdrawn) };
         self.shared().change(|state| {
             state.leases += 1;
@@ -170,7 +170,7 @@ impl Registry {
 }
 
 /// Keeps a name until its claim is released, its actor has ended, or the lease is lost.
-async fn keep_name(shared: Arc<Shared>, mut lease: Lease, name: String, actor: ActorId) {
+async fn keep_name(shared: Arc<Shared>, mut lease: NameLease, name: String, actor: ActorId) {
     let holds = || shared.with(|state| !state.is_leaving && state.directory.named(&name) == Some(actor));
     while holds() && lease.is_held() {
         sleep(LOOK_PERIOD).await;
@@ -185,7 +185,7 @@ async fn keep_name(shared: Arc<Shared>, mut lease: Lease, name: String, actor: A
 ///
 /// The holder claims the name again and again, which raises its epoch. So others see that it is there, without a clock
 /// that all agree on.
-struct Lease {
+struct NameLease {
     store: Box<dyn StateStore>,
     id: EntityId,
     /// Stands for this lease alone, not for the whole node.
@@ -208,7 +208,7 @@ struct Lease {
     failure_lines: LogLimit,
 }
 
-impl Lease {
+impl NameLease {
     fn new(registry: &Registry, store: impl StateStore, name: &str) -> Self {
         let number = digest::of_node(registry.node().id(), registry.any_number() as u64);
         Self {
@@ -311,7 +311,7 @@ struct LeasedSingleton<M> {
     registry: Registry,
     name: String,
     make: M,
-    lease: Lease,
+    lease: NameLease,
     /// `None` once the offer has been withdrawn.
     withdrawn: Option<oneshot::Receiver<()>>,
 }

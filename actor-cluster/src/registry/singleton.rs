@@ -99,7 +99,7 @@ impl Registry {
             name: name.into(),
             size,
             make,
-            stage: Stage::Idle(now()),
+            stage: SingletonStage::Idle(now()),
             withdrawn: Some(withdrawn),
             pauses: 0,
         };
@@ -115,14 +115,14 @@ struct ElectedSingleton<A: DistributedActor<System = Node>, M> {
     name: String,
     size: usize,
     make: M,
-    stage: Stage<A>,
+    stage: SingletonStage<A>,
     /// `None` once the offer has been withdrawn.
     withdrawn: Option<oneshot::Receiver<()>>,
     /// Counts the pauses, so that each one has a different length.
     pauses: u64,
 }
 
-enum Stage<A: DistributedActor<System = Node>> {
+enum SingletonStage<A: DistributedActor<System = Node>> {
     /// Does not try to run the actor before this time.
     Idle(Instant),
     /// Has asked the members for their votes.
@@ -140,14 +140,14 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
     async fn run(mut self) {
         let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while !self.registry.shared().with(|state| state.has_ended) {
-            let stage = std::mem::replace(&mut self.stage, Stage::Idle(now()));
+            let stage = std::mem::replace(&mut self.stage, SingletonStage::Idle(now()));
             self.stage = self.next(stage, &mut vacancy);
             vacancy.look(|failure| self.obstacle(failure));
             let pause = match self.stage {
-                Stage::Idle(_) if self.withdrawn.is_none() => return,
-                Stage::Idle(_) => LOOK_PERIOD / 2 + self.any_pause(LOOK_PERIOD),
-                Stage::Running { .. } => LOOK_PERIOD,
-                Stage::Candidate | Stage::Stopping(_) => HURRIED_LOOK_PERIOD,
+                SingletonStage::Idle(_) if self.withdrawn.is_none() => return,
+                SingletonStage::Idle(_) => LOOK_PERIOD / 2 + self.any_pause(LOOK_PERIOD),
+                SingletonStage::Running { .. } => LOOK_PERIOD,
+                SingletonStage::Candidate | SingletonStage::Stopping(_) => HURRIED_LOOK_PERIOD,
             };
             match &mut self.withdrawn {
                 Some(withdrawn) => {
@@ -159,13 +159,13 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
             }
         }
         // This node can no longer report that the actor has stopped. The others wait until its votes have expired.
-        if let Stage::Running { actor, .. } = self.stage {
+        if let SingletonStage::Running { actor, .. } = self.stage {
             drop(actor.stop());
         }
     }
 
     /// Does what the present stage requires, and returns the next stage.
-    fn next(&mut self, mut stage: Stage<A>, vacancy: &mut Vacancy) -> Stage<A> {
+    fn next(&mut self, mut stage: SingletonStage<A>, vacancy: &mut Vacancy) -> SingletonStage<A> {
         let shared = self.registry.shared().clone();
         let is_offered = self.withdrawn.is_some() && !shared.with(|state| state.is_leaving);
         let (is_holder, has_lost) = shared.with(|state| {
@@ -173,48 +173,48 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
             (state.elections.is_holder(now, &self.name), state.elections.has_lost(now, &self.name))
         });
         let end = match &mut stage {
-            Stage::Running { ended, .. } | Stage::Stopping(ended) => {
+            SingletonStage::Running { ended, .. } | SingletonStage::Stopping(ended) => {
                 Pin::new(ended).poll(&mut Context::from_waker(Waker::noop()))
             }
             _ => Poll::Pending,
         };
-        if let (Stage::Running { .. }, Poll::Ready(how)) = (&stage, &end) {
+        if let (SingletonStage::Running { .. }, Poll::Ready(how)) = (&stage, &end) {
             vacancy.actor_ended(how);
         }
         let has_ended = end.is_ready();
         match stage {
-            Stage::Idle(until) => {
+            SingletonStage::Idle(until) => {
                 let stands = is_offered
                     && until <= now()
                     && self.is_vacant()
                     && shared.elect(|elections, now| elections.stand(now, &self.name, self.size));
-                if stands { Stage::Candidate } else { Stage::Idle(until) }
+                if stands { SingletonStage::Candidate } else { SingletonStage::Idle(until) }
             }
-            Stage::Candidate if is_holder && is_offered => self.start(vacancy),
-            Stage::Candidate if has_lost || !is_offered => {
+            SingletonStage::Candidate if is_holder && is_offered => self.start(vacancy),
+            SingletonStage::Candidate if has_lost || !is_offered => {
                 let pause = ELECTION_PAUSE_MIN + self.any_pause(ELECTION_PAUSE_MORE);
                 self.withdraw(pause)
             }
-            Stage::Candidate => Stage::Candidate,
-            Stage::Running { .. } if has_ended => self.withdraw(RETRY_PAUSE),
-            Stage::Running { actor, claim, .. } if !is_holder || !is_offered => {
+            SingletonStage::Candidate => SingletonStage::Candidate,
+            SingletonStage::Running { .. } if has_ended => self.withdraw(RETRY_PAUSE),
+            SingletonStage::Running { actor, claim, .. } if !is_holder || !is_offered => {
                 if let Some(claim) = claim {
                     claim.release();
                 }
-                Stage::Stopping(actor.stop())
+                SingletonStage::Stopping(actor.stop())
             }
-            Stage::Running { actor, ended, claim } => {
+            SingletonStage::Running { actor, ended, claim } => {
                 shared.elect(|elections, now| elections.ask(now, &self.name));
                 // Another actor may have had the name, or may have taken it.
                 let claim = claim.filter(Claim::holds).or_else(|| self.registry.claim(self.name.clone(), &actor).ok());
-                Stage::Running { actor, ended, claim }
+                SingletonStage::Running { actor, ended, claim }
             }
-            Stage::Stopping(_) if has_ended => self.withdraw(Duration::ZERO),
-            Stage::Stopping(ended) => {
+            SingletonStage::Stopping(_) if has_ended => self.withdraw(Duration::ZERO),
+            SingletonStage::Stopping(ended) => {
                 if is_holder {
                     shared.elect(|elections, now| elections.ask(now, &self.name));
                 }
-                Stage::Stopping(ended)
+                SingletonStage::Stopping(ended)
             }
         }
     }
@@ -230,8 +230,8 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         let alive = self.registry.node().cluster().view().alive();
         let needs = format!("its `size` is {}, so it needs the votes of {} nodes", self.size, self.size / 2 + 1);
         match self.stage {
-            Stage::Running { .. } => failure,
-            Stage::Stopping(_) => Some(STILL_STOPPING.into()),
+            SingletonStage::Running { .. } => failure,
+            SingletonStage::Stopping(_) => Some(STILL_STOPPING.into()),
             _ if alive * 2 <= self.size => {
                 Some(format!("{needs}, but this node reaches only {alive}, counting itself"))
             }
@@ -240,7 +240,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         }
     }
 
-    fn start(&self, vacancy: &mut Vacancy) -> Stage<A> {
+    fn start(&self, vacancy: &mut Vacancy) -> SingletonStage<A> {
         let shared = self.registry.shared();
         // `make` is application code. It may panic, or take so long that this member is no longer the holder.
         let is_holder = || shared.with(|state| state.elections.is_holder(now(), &self.name));
@@ -271,13 +271,13 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         }
         let actor = self.registry.node().spawn(actor);
         let claim = self.registry.claim(self.name.clone(), &actor).ok();
-        Stage::Running { ended: actor.terminated(), actor, claim }
+        SingletonStage::Running { ended: actor.terminated(), actor, claim }
     }
 
     /// Gives the votes back, and does not try again during `pause`.
-    fn withdraw(&self, pause: Duration) -> Stage<A> {
+    fn withdraw(&self, pause: Duration) -> SingletonStage<A> {
         self.registry.shared().elect(|elections, now| elections.withdraw(now, &self.name));
-        Stage::Idle(now() + pause)
+        SingletonStage::Idle(now() + pause)
     }
 
     /// Returns a part of `most` that differs between members and from call to call, so that they do not all ask at
