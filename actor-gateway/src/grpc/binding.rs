@@ -437,10 +437,10 @@ impl Binder {
             Kind::Double => expect(node == TypeNode::F64, "f64")?,
             Kind::Float => expect(node == TypeNode::F32, "f32")?,
             Kind::Bool => expect(node == TypeNode::Bool, "bool")?,
-            Kind::String => expect(
-                matches!(node, TypeNode::String | TypeNode::Char | TypeNode::Integer(_, Format::Text)),
-                "String",
-            )?,
+            Kind::String => {
+                let is_text = matches!(node, TypeNode::String | TypeNode::Char | TypeNode::Integer(_, Format::Text));
+                expect(is_text, "String")?
+            }
             Kind::Bytes => expect(node == TypeNode::Bytes, "Vec<u8>")?,
             Kind::Int32 => integer('i', 32, Format::Signed)?,
             Kind::Int64 => integer('i', 64, Format::Signed)?,

@@ -158,10 +158,9 @@ impl FileBuilder {
             ..self.single(ty, at, &format!("{context}{}", pascal(name)))
         });
         let mut entry = DescriptorProto { field: field.collect(), ..DescriptorProto::default() };
-        let path = if matches!(
-            ty.node(parts[0]),
-            TypeNode::Bool | TypeNode::Integer(..) | TypeNode::Char | TypeNode::String
-        ) {
+        let key = ty.node(parts[0]);
+        let is_map_key = matches!(key, TypeNode::Bool | TypeNode::Integer(..) | TypeNode::Char | TypeNode::String);
+        let path = if is_map_key {
             entry.name = Some(format!("{}Entry", pascal(name)));
             entry.options = Some(MessageOptions { map_entry: Some(true), ..MessageOptions::default() });
             let path = format!("{}.{}", message.name(), entry.name());
