@@ -54,7 +54,7 @@ const HAS_TRACE: u32 = 16;
 const IN_STORED_METHOD: u32 = 32;
 /// Set while this thread drops the state of a stored actor.
 const IN_UNLOADING: u32 = 64;
-/// One call in the count of a [`Mode`]: the first bit above the flags.
+/// One call in the count of a `Mode`: the first bit above the flags.
 const STEP: u32 = 128;
 
 impl Mode {
@@ -147,7 +147,7 @@ impl MethodFrame {
     }
 }
 
-/// Returns the flags of a [`Mode`] for code that runs with this scope.
+/// Returns the flags of a `Mode` for code that runs with this scope.
 #[inline(always)]
 fn facts_of(scope: &CallScope) -> u32 {
     let has_metadata = if scope.0.metadata.is_some() { HAS_METADATA } else { 0 };

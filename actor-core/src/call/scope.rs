@@ -20,7 +20,7 @@ use crate::{BoxFuture, CancelToken, ChainLink, MethodInfo, Peer, SystemError, Tr
 #[derive(Clone)]
 pub struct CallScope(pub(crate) Arc<ScopeData>);
 
-/// The data of a [`CallScope`]. `header.parent` is the scope of the caller, so the scopes form a list up to the first call.
+/// The data of a `CallScope`. `header.parent` is the scope of the caller, so the scopes form a list up to the first call.
 #[derive(Clone)]
 pub(crate) struct ScopeData {
     call: u64,
