@@ -198,7 +198,7 @@ pub(crate) struct ExtensionMethod {
     pub(crate) begin: BeginCall,
 }
 
-/// Such a method, or why the instance number has none of that name.
+/// The method of an extension, or the error for an instance number that has no method of that name.
 pub(crate) type FoundMethod = Result<ExtensionMethod, SystemError>;
 
 /// Begins a call that is authorized. Returns the token that cancels it, unless it has ended.

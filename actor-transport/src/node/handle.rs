@@ -23,10 +23,12 @@ impl Drop for Guard {
 }
 
 impl Node {
+    /// Creates a handle that keeps the node open. When its last clone is dropped, the node closes.
     pub(crate) fn guarded(inner: Arc<Inner>) -> Self {
         Self::with_role(inner.clone(), Some(HandleRole::Guards(Guard { inner })))
     }
 
+    /// Creates a handle that does not keep the node open, as the node's own actors have.
     #[inline]
     pub(crate) fn without_guard(inner: Arc<Inner>) -> Self {
         Self { inner, role: None, link: OnceLock::new() }

@@ -93,6 +93,7 @@ impl Inner {
         })
     }
 
+    /// Returns a new id for a call.
     pub(crate) fn mint_call(&self) -> u64 {
         // Zero means "no call".
         match self.next_call.fetch_add(1, Ordering::Relaxed) {
@@ -157,6 +158,7 @@ impl Inner {
         if is_guest { of_guests } else { others }
     }
 
+    /// Returns what this node says about itself in a handshake. `expected` is the node that it wants to reach, if known.
     pub(crate) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);
@@ -179,6 +181,7 @@ impl Inner {
         }
     }
 
+    /// Counts a one-way message that has failed, and passes it to the program's hook.
     pub(crate) fn dead_letter(&self, letter: &DeadLetter) {
         self.dead_letters.fetch_add(1, Ordering::Relaxed);
         self.statistics.note_failure(&letter.actor, &letter.method, true, &|| letter.error.to_string());
@@ -209,6 +212,7 @@ impl Inner {
         self.run_boxed_until_closed(Box::pin(run(self.clone())));
     }
 
+    /// The part of `run_until_closed` that does not depend on the future's type, and so is compiled once.
     fn run_boxed_until_closed(self: &Arc<Self>, task: BoxFuture<'static, ()>) {
         let inner = self.clone();
         self.runtimes.run(Box::pin(async move { inner.unless_closed(task).await.unwrap_or_default() }));
@@ -237,6 +241,7 @@ impl Inner {
         self.unless_ended(id)
     }
 
+    /// Returns the local actor with this id. Unlike `local`, fails with `WrongNode` for an actor of another node.
     fn own(&self, id: &ActorId) -> Result<AnyLocal<Node>, SystemError> {
         if id.node() != self.id {
             let why = format!("it lives on node {}", id.node());

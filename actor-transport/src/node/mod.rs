@@ -80,7 +80,7 @@ pub struct Node {
 enum HandleRole {
     /// It keeps the node running.
     Guards(#[allow(dead_code, reason = "it is there to be dropped")] Guard),
-    /// It makes the references in the data of this guest.
+    /// It decodes the references that this guest sends, and checks that the guest may pass them.
     ReadsGuest(Arc<Guest>),
     /// It belongs to a reference to an actor of this guest.
     CallsGuest(Arc<Guest>),
@@ -124,6 +124,7 @@ pub(crate) struct Inner {
     outbound: Arc<Memory>,
     /// The [`NodeStage`].
     state: AtomicU8,
+    /// Notified when the node closes.
     closed: Notify,
     /// Held while a shutdown says goodbye to the peers, so that no other call of `shutdown` returns before that.
     parting: tokio::sync::Mutex<()>,
@@ -183,7 +184,7 @@ pub(crate) struct Link {
     ended: AtomicBool,
     /// `true` once the session is closed. Can be read without the session's lock.
     closed: AtomicBool,
-    /// Set before `closed`.
+    /// `true` if the link has closed because the peer has said that it ends. Set before `closed`.
     peer_has_ended: AtomicBool,
     /// When the latest data has arrived, in nanoseconds after the session has begun.
     arrived: AtomicU64,

@@ -132,6 +132,7 @@ impl Runtimes {
         time: Duration,
         work: BoxFuture<'static, Result<T, SystemError>>,
     ) -> Result<T, SystemError> {
+        // The work has timeouts of its own, but they fire only while the runtime runs. The backstop covers a stalled one.
         let backstop = pin!(self.stalls.backstop(later(now(), time)));
         let done = if is_current(&self.actors) || is_current(&self.io) {
             before(backstop, work).await

@@ -37,11 +37,13 @@ const DRAIN_POLL: Duration = Duration::from_millis(5);
 const SAVE_TIME_MIN: Duration = Duration::from_secs(1);
 /// Time for the states and tasks of the last actors to be dropped. One that blocks its thread is left behind.
 const END_TIME_MAX: Duration = Duration::from_secs(1);
-/// Checks, a millisecond apart, whether another thread has begun the end of an actor whose last reference it has dropped.
+/// How many milliseconds a shutdown waits for another thread to begin the end of an actor whose last reference it has dropped.
 const UNCOUNTED_POLLS_MAX: u32 = 100;
 
 impl Inner {
-    /// `handle` keeps the node from being closed by the drop of other handles meanwhile.
+    /// Begins a graceful shutdown, and waits for it unless the caller is one of the node's own actors.
+    ///
+    /// A clone of `handle` is kept until the end, so that dropping the other handles does not close the node meanwhile.
     pub(crate) async fn shutdown(self: &Arc<Self>, handle: &Node) {
         let running = NodeStage::Running as u8;
         let draining = NodeStage::Draining as u8;
@@ -83,7 +85,8 @@ impl Inner {
         in_method() && (chain.is_empty() || chain.iter().any(|link| link.actor.parse().is_ok_and(is_own)))
     }
 
-    /// Each stage has time of its own, so that a slow call takes none from the stages after it.
+    /// Runs the stages of a shutdown: stop listening, finish the accepted work, deliver what is queued, stop the actors, and
+    /// say goodbye. Each stage has time of its own, so that a slow call takes none from the stages after it.
     async fn shut_down_in_stages(self: &Arc<Self>, mut actors: Shutdown<Node>) {
         if self.stage() == NodeStage::Closed {
             // Another shutdown may still be saying goodbye.
@@ -97,6 +100,7 @@ impl Inner {
         self.connector.listening.stop(&self.runtimes);
         let deadline = later(now(), self.limits.drain_time_max);
         let mut awaited = leaving::AwaitedReceipts::default();
+        // `ask_for_receipts` never ends. It runs beside the work, and is dropped when that is finished.
         let deadline = {
             let receipts = pin!(leaving::ask_for_receipts(self, &mut awaited));
             before(receipts, self.finish_work(deadline, &mut actors)).await.unwrap_or(deadline)
@@ -178,9 +182,10 @@ impl Inner {
         }
         let end = deadline.max(later(now(), SAVE_TIME_MIN));
         let is_saved = runtime::timeout_at(end.into(), self.take_step(ShutdownStep::Save)).await.is_ok();
-        // Streams end before the actors do, which may feed them. Entities need not wait for that to move on.
+        // Streams get their time before the actors stop, because actors may feed them. That comes after the saving, so that
+        // entities can move to other nodes without waiting for streams.
         self.drain(deadline, actors, |link| link.serves_calls() || has_unfinished_streams(link)).await;
-        // Otherwise the end of an actor could look like the end of its stream.
+        // Unfinished streams are cut now. Otherwise one that ends because its actor stops would look complete to its reader.
         let spares_endless = true;
         for link in &self.peers.links() {
             link.with(|session| session.cut_streams(spares_endless));
@@ -188,6 +193,7 @@ impl Inner {
         actors.run_hooks(&NodeSteps { inner: self, is_saved }, deadline).await
     }
 
+    /// Asks all extensions for their work for a step, and awaits it in their order.
     async fn take_step(self: &Arc<Self>, step: ShutdownStep) {
         let all_work: Vec<_> = self.extensions.iter().filter_map(|extension| extension.shut_down(self, step)).collect();
         for work in all_work {

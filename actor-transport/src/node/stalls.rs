@@ -24,6 +24,7 @@ pub(crate) struct Stalls {
 }
 
 impl Stalls {
+    /// Counts a thread whose reader was taken over, until `reader_returned` is called.
     pub(crate) fn reader_blocked(&self) {
         self.blocked_readers.fetch_add(1, Relaxed);
     }

@@ -81,6 +81,7 @@ impl Node {
 }
 
 impl Standalone {
+    /// Starts the idle task whose drop closes the node. If the node `follows_another`, that task also keeps it for `STAY_TIME`.
     fn of(inner: &Arc<Inner>, follows_another: bool) -> Self {
         let stay = if follows_another { Some((inner.clone(), after(STAY_TIME))) } else { None };
         let node = Arc::downgrade(inner);

@@ -195,7 +195,7 @@ impl ActorSystem for Node {
 
     fn hold(&self, id: &ActorId) -> Option<Hold> {
         match self.inner.extensions.route(id) {
-            // An id of this node is lent to peers like that of a plain actor.
+            // A routed id of this node is lent to peers like that of a plain actor, so it needs both holds.
             Some(route) if id.node() == self.inner.id => {
                 Some(Arc::new((self.inner.hold(id), route.hold(&self.inner, id))))
             }
@@ -216,6 +216,7 @@ impl Internals<Self> for Node {
     }
 
     fn execute_delivery(&self, task: BoxFuture<'static, ()>) -> Result<(), BoxFuture<'static, ()>> {
+        // A shutdown counts the clones, to wait until these tasks have delivered or reported their messages.
         let counted = self.inner.deliveries.clone();
         self.execute(Box::pin(async move {
             task.await;

@@ -21,7 +21,7 @@ const RETRY_PAUSES: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_
 /// How often the actors' node is tried. With the default limits, that takes about an hour.
 const ATTEMPTS_MAX: usize = 50;
 
-/// Breaks the cycles of the actors that become suspect from now on, for a moment.
+/// Collects the actors that become suspect within `GATHER_TIME`, and starts a task for each of their nodes.
 pub(super) async fn break_cycles(inner: Arc<Inner>) {
     sleep(GATHER_TIME).await;
     let mut suspects = inner.held.take_suspects();

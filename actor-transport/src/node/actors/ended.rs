@@ -10,10 +10,11 @@ use actor_wire::lock;
 
 use crate::node::Link;
 
-/// How many ends a link remembers for references that were made from ids. Those that came in messages note their own.
+/// How many ended actors a link remembers, for references that were made from ids. For a reference that came in a
+/// message, the `HeldActor` records the end.
 const ENDED_MAX: usize = 1024;
 
-/// The instance numbers of the latest such actors.
+/// The instance numbers of the peer's actors that have ended last, and for which this node has no `HeldActor`.
 #[derive(Default)]
 struct EndedActors(Mutex<VecDeque<u64>>);
 
@@ -34,6 +35,7 @@ impl Link {
         ended.push_back(instance);
     }
 
+    /// Returns `true` if `note_ended` was called for this actor of the peer, and that is still remembered.
     pub(crate) fn knows_as_ended(&self, id: &ActorId) -> bool {
         match self.inner.held.get(id) {
             Some(held) => held.has_ended.load(Ordering::Relaxed),

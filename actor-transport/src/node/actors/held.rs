@@ -32,6 +32,7 @@ pub(crate) struct HeldActor {
 /// Marks an actor as passed on to a peer, until this is dropped.
 pub(crate) struct PassedOn(Arc<HeldActor>);
 
+/// The actors of other nodes to which this node has references, and the peers that have lent them.
 #[derive(Default)]
 pub(crate) struct HeldActors {
     table: Mutex<HeldTable>,
@@ -54,6 +55,7 @@ struct HeldTable {
     is_reporting: bool,
 }
 
+/// The loans by which this node holds one actor.
 #[derive(Default)]
 struct Entry {
     actor: Weak<HeldActor>,
@@ -156,6 +158,7 @@ impl HeldActors {
         self.release_lenders(id, |entry| entry.received.keys().copied().filter(|peer| *peer != id.node()).collect());
     }
 
+    /// Releases the references of the lenders that `choose` returns, and stops suspecting the actor.
     fn release_lenders(&self, id: &ActorId, choose: impl FnOnce(&Entry) -> Vec<NodeId>) {
         self.release(|table| {
             let Some(entry) = table.actors.get_mut(id) else { return };
@@ -208,6 +211,7 @@ impl HeldTable {
         }
     }
 
+    /// Queues the report that tells `peer` of the dropped references, and no longer lists it as a lender of the actor.
     fn end_loan(&mut self, peer: NodeId, id: &ActorId, references: u64) {
         self.released.entry(peer).or_default().push((*id, references));
         if let Some(actors) = self.by_lender.get_mut(&peer) {
@@ -231,6 +235,7 @@ impl HeldActor {
         self.id
     }
 
+    /// Returns `true` if `peer` keeps this actor alive for this node.
     pub(crate) fn is_from(&self, peer: NodeId) -> bool {
         lock(&self.table.table).actors.get(&self.id).is_some_and(|entry| entry.received.contains_key(&peer))
     }
@@ -280,6 +285,7 @@ impl HeldActor {
         self.table.release(|table| table.released.entry(peer).or_default().push((self.id, 1)));
     }
 
+    /// Counts one more peer that borrows the actor from this node, until the result is dropped.
     pub(crate) fn pass_on(self: &Arc<Self>) -> PassedOn {
         if let Some(entry) = lock(&self.table.table).actors.get_mut(&self.id) {
             entry.borrowers += 1;

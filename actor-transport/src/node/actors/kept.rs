@@ -19,7 +19,7 @@ use actor_wire::lock;
 use super::{ended_names::EndedNames, table::InstanceHasher};
 use crate::node::Node;
 
-/// How many names keep their numbers although no actor has them, at least.
+/// Names that no actor has lose their numbers when there are more numbers than twice the names, plus this many.
 const SPARE_NUMBERS: usize = 64;
 
 #[derive(Default)]
@@ -68,6 +68,7 @@ impl KeptActors {
         })
     }
 
+    /// Undoes `retain`. The permit and the actor are dropped after the table is unlocked.
     pub(crate) fn release(&self, instance: u64) {
         drop(self.change(|table| {
             let kept = table.actors.get_mut(&instance)?;
@@ -76,6 +77,7 @@ impl KeptActors {
         }));
     }
 
+    /// Gives an actor a name. Does nothing if it has that name already.
     pub(crate) fn register(&self, name: &str, id: ActorId, actor: &AnyLocal<Node>) -> Result<(), SystemError> {
         self.change(|table| {
             if table.names.get(name) != Some(&Some(id)) {
@@ -169,6 +171,7 @@ impl KeptActors {
         table.numbered.contains_key(&instance) || table.actors.get(&instance).is_some_and(|kept| !kept.names.is_empty())
     }
 
+    /// Returns `true` if this instance number stands for a name, and not for one actor.
     pub(crate) fn is_name_number(&self, instance: u64) -> bool {
         lock(&self.table).numbered.contains_key(&instance)
     }
@@ -215,6 +218,7 @@ impl KeptActors {
         }));
     }
 
+    /// Runs `change` under the lock, and updates `count`. Values that it returns are dropped without the lock.
     fn change<R>(&self, change: impl FnOnce(&mut KeptTable) -> R) -> R {
         let mut table = lock(&self.table);
         let result = change(&mut table);

@@ -27,6 +27,7 @@ pub(crate) const CHECK_PAUSE: Duration = Duration::from_secs(60);
 /// Actors, each with the version of its loan.
 pub(crate) type LoanVersions = Vec<(ActorId, u64)>;
 
+/// The loans of a node: for each peer, the actors that the node keeps alive for it.
 #[derive(Default)]
 pub(crate) struct LentActors {
     loans: Mutex<Loans>,
@@ -41,9 +42,11 @@ struct Loans {
     count: usize,
     /// The latest version of any loan.
     version: u64,
+    /// `true` while the task runs that asks peers whether they still have their references.
     is_checking: bool,
     /// Peers whose connection was lost, and which may come back.
     awaited: HashSet<NodeId>,
+    /// Set when the node ends. No loans are added afterwards.
     closed: bool,
 }
 
@@ -180,6 +183,7 @@ impl LentActors {
             loan.references = loan.references.saturating_sub(references);
             loan.check_at = Some(later(now(), CHECK_PAUSE));
             loan.version = version;
+            // A guest's loan no longer keeps the actor alive, but stays as a right until the guest confirms the release.
             if loan.references == 0 && link.guest.is_some() {
                 let right = match loan.keep.clone().into_guest() {
                     Some(owner) => KeepAlive::OfGuest(owner, None),
@@ -296,6 +300,7 @@ impl LentActors {
         lock(&self.loans).awaited.insert(peer)
     }
 
+    /// Returns `true` while this node waits for a lost peer to come back.
     pub(crate) fn awaits(&self, peer: NodeId) -> bool {
         lock(&self.loans).awaited.contains(&peer)
     }

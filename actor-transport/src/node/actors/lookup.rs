@@ -38,7 +38,8 @@ impl Payload for Sought {
     }
 }
 
-/// An actor that was looked up. For one of a peer, also its link, and what keeps it alive until there is a reference.
+/// The id of an actor that was looked up. If the actor runs on a peer, the id comes with the link to that peer, and with a
+/// hold that keeps the actor alive until there is a reference.
 type LookedUp = (ActorId, Option<(Arc<Link>, Arc<HeldActor>)>);
 
 /// Looks up a name on the node at `address`. Also returns what keeps the actor alive until there is a reference.
@@ -57,6 +58,7 @@ pub(crate) fn lookup<'a>(
     Box::pin(inner.runtimes.on_runtime(inner.settings.call_timeout, looking))
 }
 
+/// Does the work of `lookup`, on the node's runtime. An address of this node needs no connection.
 async fn named_at(
     inner: &Arc<Inner>,
     address: &Address,

@@ -37,15 +37,15 @@ use crate::{
 
 /// Maximum number of actors in one message about references.
 const BATCH_MAX: usize = 1024;
-/// More than an actor's id and a number take in such a message, in bytes.
+/// An upper bound for the length of one entry in such a message, in bytes. An entry is an actor's id and a count.
 const ENTRY_LENGTH: u64 = 48;
 /// Pause between attempts to reconnect to a lost peer. Dials have longer pauses of their own.
 const RETURN_PAUSE: Duration = Duration::from_millis(100);
 /// How long one such attempt waits for the connection.
 const RETURN_STEP: Duration = Duration::from_secs(1);
-/// Pause between later attempts, for a peer that may want to call back. Through a load balancer, each attempt takes many
-/// connections.
+/// Pause between later attempts, for a peer that may want to call back.
 const CALLBACK_PAUSE: Duration = Duration::from_secs(1);
+/// Replaces `CALLBACK_PAUSE` for a peer behind a load balancer, where each attempt takes many connections.
 const BALANCED_CALLBACK_PAUSE: Duration = Duration::from_secs(30);
 /// How long actors live on after a peer has said goodbye. Other nodes that received references from the peer ask for
 /// the actors in this time.
@@ -77,6 +77,7 @@ impl Inner {
         Passed::Actor { id: *id, keep }
     }
 
+    /// Starts the task that asks peers whether they still have their references, if there are loans and it is not running.
     pub(crate) fn check_loans(self: &Arc<Self>) {
         if self.lent.begin_checking() {
             self.clone().run_until_closed(check);
@@ -117,8 +118,10 @@ impl Inner {
         held
     }
 
-    /// Handles the end of a link. If the connection was lost, actors live on for a while, so that the peer finds them
-    /// when it comes back.
+    /// Decides what becomes of the loans to and from a peer when its link ends.
+    ///
+    /// `has_ended` is `true` if the peer has said that it ends. Otherwise the connection was lost, and the lent actors
+    /// live on for a while, so that the peer finds them when it comes back.
     pub(crate) fn references_lost(self: &Arc<Self>, link: &Link, has_ended: bool) {
         if self.stage() == NodeStage::Closed {
             return;
@@ -155,9 +158,11 @@ impl Inner {
             }
             return;
         }
+        // One task for each lost peer tries to reconnect, and ends the loans to it if that takes too long.
         if (self.lent.has(peer) || !held.is_empty()) && self.lent.await_return(peer) {
             self.clone().run_until_closed(move |inner| async move {
                 let addresses = inner.peers.addresses(peer);
+                // Keeps the closures that connect to the peer alive, so that this task can still dial with them.
                 let _closures: Vec<_> = addresses.iter().filter_map(|at| inner.connector.closures.get(at)).collect();
                 let is_back = inner.comes_back(peer).await;
                 let lent = if is_back { Vec::new() } else { inner.lent.forget(peer) };
@@ -173,11 +178,12 @@ impl Inner {
         }
     }
 
+    /// Removes departed peers from the table, except those to whose actors this node still has references.
     pub(crate) fn forget_departed(&self) {
         self.peers.forget_departed(|node| self.held.has_at(node));
     }
 
-    /// Asks other nodes to keep their actors alive for this one, because the peer that did so is gone.
+    /// Borrows actors directly from the nodes on which they run, because `peer`, which had passed them on, is gone.
     fn hold_at_their_nodes(self: &Arc<Self>, peer: NodeId, held: &[Arc<HeldActor>]) {
         let is_unheld = |held: &&Arc<HeldActor>| {
             let own_node = held.id().node();
@@ -222,7 +228,7 @@ impl Inner {
                 Err(_) => {}
             }
             runtime::sleep(RETURN_PAUSE).await;
-            // If a step has taken longer than it can, this node was not running. That does not count against the peer.
+            // A step takes longer than `step_max` only if this node was not running. That does not count against the peer.
             let elapsed = now().saturating_duration_since(began);
             let step_max = RETURN_STEP + 2 * RETURN_PAUSE;
             left = left.saturating_sub(elapsed.min(step_max));
@@ -238,11 +244,13 @@ impl Inner {
         self.link_by_id(peer)
     }
 
-    /// Goes on dialing a server for as long as one of the actors runs that it was sent, because it may have no way to reach
-    /// them by itself. Returns `true` once it is connected, and has them on loan again.
+    /// Keeps dialing a peer that may have no other way to call this node's actors. `lent` are the actors whose loans to
+    /// the peer have ended. The dialing stops when none of them is alive any more.
+    ///
+    /// Returns `true` once the peer is connected, and the remaining actors are lent to it again.
     async fn returns_for_callbacks(self: &Arc<Self>, peer: NodeId, mut lent: Vec<ActorId>) -> bool {
         let kept = |id: &ActorId| self.passed(id).kept();
-        // Entries are checked from the end, so that many loans cost little.
+        // One living actor is reason enough to dial. So each attempt looks only at the last one, and removes it if it has ended.
         while let Some(id) = lent.last()
             && self.may_be_unreachable_from(peer)
         {
@@ -267,6 +275,7 @@ impl Inner {
         false
     }
 
+    /// Returns `true` if this node has no address for trusted peers, or has connected to the peer as its client.
     fn may_be_unreachable_from(&self, peer: NodeId) -> bool {
         let is_guest = false;
         self.addresses_for(is_guest).is_empty() || self.peers.is_server(peer)
@@ -293,6 +302,7 @@ impl Link {
         references.map_or(Ok(()), |references| self.pass_some(references, body))
     }
 
+    /// Does the work of `pass` for a message that has references or streams. Most messages have none.
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         send_streams(self, streams, body)?;
@@ -322,7 +332,8 @@ impl Link {
         let mut unsent = EncodeBuffer::new();
         let (_, references) = noting(|| encode(&mut unsent));
         let Some(mut references) = references else { return Ok(()) };
-        // A result for a guest has the ids that guests have claimed. Others may have those by now.
+        // Only actors that something still keeps alive are lent again. The actors of guests are left out: a result for a
+        // guest has the node ids that those guests have claimed, and other peers may use these ids by now.
         references.retain(|passed| match passed {
             Passed::Actor { keep: Some(KeepAlive::Held(held)), .. } => !held.is_of_guest.load(Ordering::Relaxed),
             Passed::Actor { keep, .. } => keep.is_some(),
@@ -347,6 +358,7 @@ impl Link {
         let mut nodes = BTreeSet::new();
         nodes.extend(references.iter().filter_map(node_of));
         self.introduce(nodes);
+        // A guest gets a loan even if there is nothing to keep alive, because the loan is its right to use the id.
         let loans = references.into_iter().filter_map(|passed| match passed {
             Passed::Actor { id, keep: None } if self.guest.is_some() => Some((id, KeepAlive::Nothing)),
             passed => passed.kept(),
@@ -379,6 +391,7 @@ impl Link {
         };
         for node in nodes {
             let addresses = self.inner.peers.addresses(node);
+            // An address that leads through a relay is of no use without the relay's own addresses.
             for relay in addresses.iter().filter_map(Address::through) {
                 introduce(relay, &self.inner.peers.addresses(relay));
             }
@@ -421,6 +434,7 @@ impl Link {
         held
     }
 
+    /// Counts the references in a decoded message, and begins to read its streams. `body` ends with their numbers.
     fn accept(&self, references: Vec<Passed>, body: &[u8]) {
         for passed in references {
             match passed {
@@ -432,11 +446,11 @@ impl Link {
     }
 }
 
-/// Removes the names of entities from the end of a message, once all its values are read. Returns the length of what
-/// is left before them.
+/// Removes the table of entity names from the end of a message, once all its values are read. Returns how many bytes
+/// of `rest` come before the table.
 #[cold]
 fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
-    // A value may have ended like a table.
+    // The last bytes of a value may only have looked like a table. Decoding has then consumed them.
     let Some(length) = rest.len().checked_sub(names.bytes().len()) else { return rest.len() };
     if length == 0 || is_list(&rest[..length]) {
         rest.truncate(length);
@@ -469,7 +483,10 @@ pub(super) fn operations() -> [Handler; 3] {
     ]
 }
 
-/// Tells the peer which actors this node still refers to. Queued messages may need the others, so they leave first.
+/// Tells the peer which of the actors this node still refers to.
+///
+/// The peer ends the loans of the other actors, and casts that are still queued here may need those. So if there are
+/// such casts, an empty request makes a round trip behind them before the answer is sent.
 fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
     // References to entities are not counted. Strangers must not learn which entities are in use.
     let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
@@ -491,6 +508,7 @@ fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>
     });
 }
 
+/// Returns the actors of a peer's request, or an error if there are more than `BATCH_MAX`.
 fn batch<T, R: Payload>(operation: &Operation<Vec<T>, R>, actors: Vec<T>) -> Result<Vec<T>, SystemError>
 where
     Vec<T>: Payload,
@@ -504,6 +522,8 @@ where
 /// Regularly asks peers whether they still have the references that were sent to them.
 async fn check(inner: Arc<Inner>) {
     loop {
+        // The wait is cut short when the last loan ends, so that this task ends, too. If there are new loans by
+        // then, the wait begins again.
         let emptied = runtime::timeout(CHECK_PAUSE / 2, inner.lent.emptied()).await;
         if emptied.is_ok() && !inner.lent.is_empty() {
             continue;
@@ -524,6 +544,7 @@ async fn check(inner: Arc<Inner>) {
 #[derive(Default)]
 struct IsChecked(AtomicBool);
 
+/// Asks one peer about the loans that are due, and ends those for which it has no references.
 async fn check_peer(link: Arc<Link>, loans: LoanVersions) {
     for asked in loans.chunks(link.batch_length()) {
         let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();

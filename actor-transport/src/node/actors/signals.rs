@@ -14,12 +14,15 @@ use crate::node::{
     forwarder::forward_signal,
 };
 
+/// Stops the peer's actor with this instance number after its running method.
 pub(crate) static STOP: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop"), Needs::Own);
 
+/// Stops the peer's actor with this instance number after its queued calls.
 pub(crate) static STOP_AFTER_QUEUE: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::stop_after_queue"), Needs::Other(&STOP.permission));
 
+/// Kills the peer's actor with this instance number.
 pub(super) static KILL: Operation<u64, ()> =
     Operation::new(Permission::new("distributed_actor::Node::kill"), Needs::Other(&STOP.permission));
 
@@ -27,7 +30,7 @@ pub(super) static KILL: Operation<u64, ()> =
 pub(super) static LINK: Operation<(u64, ActorId, LinkSignal), ()> =
     Operation::new(Permission::new("distributed_actor::Node::link"), Needs::Nothing).with_length_max(8192);
 
-/// A request to an actor that is no call, and has no result.
+/// A request to an actor that runs no method, and has no result.
 #[derive(Clone)]
 pub(crate) enum Signal {
     Stop,
@@ -39,7 +42,9 @@ pub(crate) enum Signal {
 /// Completes if a peer refuses to stop an actor, and never otherwise.
 type Refusal = BoxFuture<'static, NetworkError>;
 
-/// Sends a request to stop like [`signal`]. The result fails if a peer refuses it.
+/// Asks an actor to stop, wherever it runs, even if the result is dropped.
+///
+/// For an actor of a peer, the result fails if the peer refuses, and otherwise never completes.
 pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFuture<'static, Result<(), SystemError>> {
     let inner = &node.inner;
     if let Some(stopping) = inner.extensions.route(target).and_then(|route| route.stop(inner, target, time)) {
@@ -57,10 +62,13 @@ pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFutur
 }
 
 /// Sends a signal to an actor, wherever it runs, even if the result is dropped. A signal that cannot be delivered is lost.
+///
+/// Returns `None` if there can be no refusal to wait for.
 pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refusal> {
     let inner = &node.inner;
     let instance = target.instance();
     if let Some(route) = inner.extensions.route(target) {
+        // The id is not that of a plain actor. The signal goes to the actor that the route's locator finds for it.
         let locator = route.signals_through(target)?.ok()?;
         let sending = forward_signal(inner, locator, move |node, actor| signal(node, &actor, sent.clone()));
         let (tell, told) = oneshot::channel();
@@ -86,6 +94,7 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refu
         Signal::Stop => Some(send_stop(link, instance)),
         Signal::StopAfterQueue => Some(send_stop_after_queue(&link, instance)),
         Signal::Link(from, news) => {
+            // A guest has to watch the actor that links to its own, although it may have no reference to that actor.
             if !link.is_trusted() && matches!(news, LinkSignal::Link | LinkSignal::Depend) {
                 link.state::<LinkingActors>().add(inner, &from);
             }
@@ -95,9 +104,11 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refu
     }
 }
 
-/// Sends the request one way, so that it needs no free slot for a call, and a shutdown delivers it.
+/// Asks a peer to stop an actor. The request is a one-way message, so it needs no free slot for a call, and a shutdown
+/// delivers it.
 ///
-/// Such a message has no answer. So a caller that waits also asks to stop no actor, which needs the same permission.
+/// Such a message has no reply, and so reports no refusal. If the result is awaited, it sends a second request as a call.
+/// That one names no actor and stops nothing, but needs the same permission.
 fn send_stop(link: Arc<Link>, instance: u64) -> Refusal {
     STOP.tell(&link, &instance);
     Box::pin(async move {
@@ -108,6 +119,8 @@ fn send_stop(link: Arc<Link>, instance: u64) -> Refusal {
     })
 }
 
+/// Asks a peer to stop an actor after its queue. The request stays behind this node's earlier calls and casts to the
+/// actor. A task waits for the reply, so that dropping the result does not cancel the request.
 fn send_stop_after_queue(link: &Arc<Link>, instance: u64) -> Refusal {
     let header = Header::new(link.inner.settings.call_timeout_max);
     let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &header);
@@ -131,6 +144,7 @@ fn begin(inner: &Inner, mut task: BoxFuture<'static, ()>) {
     }
 }
 
+/// Serves a peer's `STOP`. An unknown actor is no error.
 pub(crate) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop();
@@ -138,6 +152,7 @@ pub(crate) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     reply.send(Ok(()));
 }
 
+/// Serves a peer's `STOP_AFTER_QUEUE`. An unknown actor is no error.
 pub(crate) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop_after_queue();
@@ -150,7 +165,7 @@ pub(crate) fn kill(node: &Node, target: &ActorId) -> BoxFuture<'static, Result<(
     detach(&node.inner, begin_kill(node, target))
 }
 
-/// Lets a request go on if its result is dropped.
+/// Runs a request as a task, so that it goes on even if the returned future is dropped.
 fn detach(inner: &Inner, request: Result<Killing, SystemError>) -> BoxFuture<'static, Result<(), SystemError>> {
     let (tell, told) = oneshot::channel();
     let task = Box::pin(async move {
@@ -164,6 +179,7 @@ fn detach(inner: &Inner, request: Result<Killing, SystemError>) -> BoxFuture<'st
     Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
 }
 
+/// Begins to kill an actor: through its route, on this node, or by a request to its node. The result waits for the end.
 fn begin_kill(node: &Node, target: &ActorId) -> Result<Killing, SystemError> {
     let inner = &node.inner;
     if let Some(route) = inner.extensions.route(target) {
@@ -190,10 +206,12 @@ fn begin_kill(node: &Node, target: &ActorId) -> Result<Killing, SystemError> {
     }))
 }
 
+/// Returns the error for an actor whose route or node does not support killing.
 fn cannot_kill() -> SystemError {
     SystemError::UnknownMethod { method: KILL.name().into() }
 }
 
+/// Serves a peer's `KILL`. The reply is sent when the kill has completed.
 pub(super) fn serve_kill(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
     let Some(actor) = link.inner.actors.open_to_peers(instance) else {
         let actor = ActorId::new(link.inner.id, instance).to_string().into();
@@ -223,8 +241,8 @@ pub(super) fn link_signal(
     {
         actor.link_signal(from, signal);
     }
-    // Each actor link has a task. This answer, which gives the peer room for more casts, is sent by a task that
-    // runs after them. Otherwise, tasks that have started and ended would pile up.
+    // Each actor link has a task, and the reply gives the peer room for more signals. So a task sends the reply, which
+    // runs after those of the links. Otherwise a fast peer could start tasks faster than they are cleaned up.
     reply.later(async { Ok(()) });
 }
 

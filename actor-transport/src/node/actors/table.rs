@@ -23,7 +23,7 @@ use crate::{node::Node, waiting::wait_for};
 const SHARDS: usize = 16;
 /// Number of consecutive actors in a part. Each thread numbers so many at a time, and so mostly works in a part of its own.
 const BLOCK: u64 = 64;
-/// Number of actors that a tool looks at before others get their turn: some 50 us.
+/// Number of actors in one of the `steps` through the table. That keeps a part locked for some 50 us.
 const STEP: usize = 256;
 /// Number of actors in each part whose memory waits to be freed.
 const ENDED_MAX: usize = 64;
@@ -59,14 +59,16 @@ struct TablePart {
     /// The memory of actors that have ended. The next thread that starts an actor frees it. That is mostly the thread
     /// that has allocated it: others wait for each other in the allocator.
     ended: VecDeque<WeakAnyLocal<Node>>,
-    /// Shared by the actors without references that have left the table since the last look, until they have ended.
+    /// Each actor that has lost its last reference holds a clone until it has ended. `endings` moves it to `seen_ending`, so
+    /// that later actors share a new one.
     ending: Option<Arc<Ending>>,
-    /// Those of earlier looks, each with the time of its look.
+    /// The earlier values of `ending` that actors may still hold, each with the time at which it was moved here.
     seen_ending: Vec<(Weak<Ending>, Instant)>,
 }
 
 impl TablePart {
-    /// Returns the ends of actors without references that are under way. Those that begin later do not join them.
+    /// Returns the groups of actors that have lost their last references, and have not ended yet. Later actors join none of
+    /// these groups, so a wait for them is not prolonged.
     fn endings(&mut self) -> &[(Weak<Ending>, Instant)] {
         // Each actor that is ending holds a clone. The count of the weak reference falls to 0 when all have ended.
         if let Some(ending) = self.ending.take_if(|ending| Arc::strong_count(ending) > 1) {
@@ -137,6 +139,7 @@ impl Actors {
         all
     }
 
+    /// Removes an actor that has ended. If there is room in `TablePart::ended`, its memory is freed later.
     pub(crate) fn remove(&self, instance: u64) {
         let mut part = self.part(instance);
         let Some(removed) = part.actors.remove(&instance) else { return };
@@ -150,6 +153,7 @@ impl Actors {
         }
     }
 
+    /// Returns the actor with this instance number, or the one that has the name for which the number stands.
     pub(crate) fn get(&self, instance: u64) -> Option<AnyLocal<Node>> {
         let weak = self.part(instance).actors.get(&instance).cloned();
         match weak {
@@ -219,6 +223,7 @@ impl Actors {
         self.shards.iter().any(|part| lock(part).actors.values().any(WeakAnyLocal::is_gone))
     }
 
+    /// Waits until all actors of one of the `endings` have ended.
     pub(crate) async fn ended(&self, ending: &Weak<Ending>) {
         wait_for(&self.emptied, || (ending.strong_count() == 0).then_some(())).await;
     }
@@ -227,6 +232,7 @@ impl Actors {
         wait_for(&self.emptied, || self.is_empty().then_some(())).await;
     }
 
+    /// Returns `true` if no actor is running or still ending.
     pub(crate) fn is_empty(&self) -> bool {
         // All parts are locked together, because an actor that ends in one may spawn an actor in another.
         let mut parts = self.shards.each_ref().map(lock);
@@ -246,7 +252,7 @@ fn block_of(instance: u64) -> u64 {
     instance.wrapping_sub(1) / BLOCK
 }
 
-/// Returns a number that most threads have for themselves.
+/// Returns a hash of this thread's id, so that most threads use different counters.
 fn thread_hash() -> usize {
     thread_local! {
         static HASH: Cell<Option<usize>> = const { Cell::new(None) };

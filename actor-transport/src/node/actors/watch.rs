@@ -124,7 +124,7 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
     }
 }
 
-/// Begins a watch at once, ahead of later requests.
+/// Begins a watch and polls it once, so that its request is queued ahead of later ones.
 pub(super) fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Terminated> {
     let node = node.clone();
     let mut ended: BoxFuture<'static, _> = Box::pin(async move { watch(&node, target).await });
@@ -134,6 +134,7 @@ pub(super) fn begin_watch(node: &Node, target: ActorId) -> BoxFuture<'static, Te
     ended
 }
 
+/// Returns the end that a watcher sees if the actor's node cannot be reached.
 fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
@@ -189,6 +190,7 @@ fn tell_end(link: &Link, instance: u64, how: Terminated) {
     link.with(|session| session.terminated(instance, how));
 }
 
+/// Returns the waker with which the end of an actor that the peer watches is polled.
 fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {
     Arc::new(EndWaker { link: Arc::downgrade(link), instance }).into()
 }

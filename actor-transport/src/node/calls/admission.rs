@@ -103,6 +103,7 @@ pub(super) fn admit_call(link: &Link, method: &MethodInfo, call: &mut Header) ->
     if link.inner.admit.is_some() { attach_values(link, method, call) } else { Ok(()) }
 }
 
+/// Asks the `admit` hook about a call, and adds the values that it returns to the caller's scope.
 #[inline(never)]
 fn attach_values(link: &Link, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     let credential = call.rare.as_ref().and_then(|rare| rare.credential.as_ref());
@@ -144,6 +145,7 @@ pub(crate) fn admit_request(link: &Link, method: &MethodInfo) -> Result<(), Syst
     ask(link, method, None, link.caller()).map(drop)
 }
 
+/// Calls the `admit` hook, if there is one. Returns the values that it attaches, or its refusal as `Unauthorized`.
 fn ask(
     link: &Link,
     method: &MethodInfo,

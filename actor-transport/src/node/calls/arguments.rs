@@ -41,6 +41,7 @@ impl NodeEncoder {
         }
     }
 
+    /// Appends an argument. The first failure is kept for `check`, which knows the method's name.
     fn record(&mut self, value: &dyn Encodable) {
         if let Err(error) = noting_into(&mut self.references, || value.encode(&mut self.body)) {
             self.failed.get_or_insert_with(|| error.to_string().into());
@@ -140,6 +141,7 @@ impl NodeDecoder {
         Ok(header)
     }
 
+    /// Decodes the next argument into `value`, and adds the memory that it takes up to `held`.
     fn decode_next(&mut self, value: &mut dyn Decodable) -> Result<(), CodecError> {
         /// Records how much memory was taken, even if a `Deserialize` impl panics.
         struct Note<'a>(&'a mut u64);

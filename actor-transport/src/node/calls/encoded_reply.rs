@@ -34,7 +34,7 @@ pub struct EncodedReply {
     /// `None` once the result was sent.
     pub(crate) to: Option<ReplyTo>,
     pub(crate) is_json: bool,
-    /// Set for a gateway that reads the result by its schema.
+    /// `Some` for a gateway that reads the result by its schema. `Some(true)` asks for the encoding with names.
     pub(crate) wants_names: Option<bool>,
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(crate) judge: Option<Box<ErrorJudge>>,
@@ -65,6 +65,7 @@ impl EncodedReply {
         matches!(self.to, Some(ReplyTo::Nowhere(_)))
     }
 
+    /// Encodes a result or an error, and takes out its streams. In JSON, a reference to an actor is an error.
     fn encode(&self, value: &dyn Encodable, is_json: bool) -> Result<Encoded, SystemError> {
         let mut buffer = EncodeBuffer::new();
         buffer.set_json(is_json);
@@ -149,6 +150,7 @@ impl Encoded {
         Self::departing_as(body, passed, is_json, is_for_gateway)
     }
 
+    /// Takes the streams out of a message, and keeps its actors alive. The flags say how the streams encode their items.
     fn departing_as(body: EncodeBuffer, passed: Option<Vec<Passed>>, is_json: bool, is_for_gateway: bool) -> Self {
         let mut encoded = Self::new(body.into_bytes(), Vec::new());
         for passed in passed.unwrap_or_default() {

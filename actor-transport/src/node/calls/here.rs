@@ -92,7 +92,9 @@ pub struct EncodedCall {
     pub(crate) running: Option<RunningCall>,
 }
 
+/// What an `EncodedCall` needs to drive or cancel its call.
 pub(crate) enum RunningCall {
+    /// The call is queued or running on this node.
     Here(CancelToken),
     /// Passes the call on, and has to be polled.
     Elsewhere(BoxFuture<'static, ()>),

@@ -59,6 +59,7 @@ pub(super) fn open(method: &'static MethodInfo, body: Bytes, reply: NodeReply) -
     (NodeDecoder::of_json(body, link, json_forms()), NodeHandler::Encoded(handler))
 }
 
+/// Sends the result of a call in JSON to the gateway's node. A method's own error is sent twice: as JSON, then in binary.
 pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
     let is_thrown = result.is_err();
     match result {

@@ -1,4 +1,7 @@
 //! Collects the references and streams in a message while it is encoded or decoded.
+//!
+//! serde gives a value no access to the message around it. So references and streams *note* themselves in a thread-local
+//! list. The node wraps the encoding or decoding in `noting`, which returns that list.
 
 use std::{
     cell::{Cell, RefCell},
@@ -20,10 +23,10 @@ use crate::{
 /// How long items wait for further ones that are sent together with them.
 pub(crate) const BATCH_TIME_MAX: Duration = Duration::from_micros(200);
 
-/// How far back a stream that is decoded again is looked for, in references and streams.
+/// How many of the latest notes are searched for an earlier attempt to decode the same stream.
 const RETRIED_MAX: usize = 64;
 
-/// Items of fewer bytes get room for many at once.
+/// If items are shorter than this on average, in bytes, a batch reserves room for many at once.
 const SHORT: usize = 64;
 
 thread_local! {
@@ -38,7 +41,9 @@ thread_local! {
 enum Noting {
     /// There is no message. Users may also serialize references for their own purposes.
     Off,
+    /// The message refers to nothing so far, and has no list.
     Nothing,
+    /// The message's list is the last one in `LISTS`.
     Some,
 }
 
@@ -68,18 +73,18 @@ pub(crate) trait ItemSource: Send {
 
 /// The next items of a stream, while they are encoded.
 ///
-/// It is in use for millions of items a second. So it has the message itself and not a reference to it, and one number
-/// says up to where nothing has to be checked.
+/// It handles millions of items a second. So it owns the message instead of borrowing it, and most items cost only two
+/// comparisons: with `next_look`, and with `unchecked`.
 pub(crate) struct ItemBatch {
     items: OutgoingItems,
     room: ItemsRoom,
     /// The length of the complete items, in bytes.
     length: usize,
-    /// An item that ends before this is not too long, and leaves room for another one.
+    /// An offset in the message. An item that ends before it is not too long, and leaves room for another one.
     unchecked: usize,
     /// When the batch was begun.
     began: Instant,
-    /// The number of items at which the clock and the room matter.
+    /// The number of items at which `has_room` next checks the clock and the room. 0 forces that check.
     next_look: u32,
 }
 
@@ -107,8 +112,10 @@ impl ItemBatch {
         self.items.count < self.next_look || self.look()
     }
 
-    /// Returns `true` if there is room for another item, and the others should not leave without it. Looks at the clock
-    /// often enough to be late by [`BATCH_TIME_MAX`] at most, if the next items take as long as these.
+    /// Returns `true` if there is room for another item, and the batch is not due to be sent. Also sets the next check.
+    ///
+    /// Reading the clock for each item would cost too much. So the count of items may multiply until the next check, by
+    /// a factor that makes the batch late by [`BATCH_TIME_MAX`] at most, if the next items take as long as these.
     fn look(&mut self) -> bool {
         let OutgoingItems { count, body, end } = &mut self.items;
         let bytes_max = usize::try_from(self.room.bytes).unwrap_or(usize::MAX);
@@ -144,6 +151,8 @@ impl ItemBatch {
         self.length = end;
     }
 
+    /// Handles an item that has failed, or that ends at `unchecked` or later. An item that is too long is first brought into
+    /// a shorter form, if it has one. If it still does not fit, the stream ends with an error.
     #[cold]
     fn check(&mut self, encoded: Result<(), SystemError>, mut end: usize) {
         let limit = self.room.item_bytes_max;
@@ -178,7 +187,7 @@ pub(crate) struct Departing {
     pub(crate) sent: Arc<SentStream>,
 }
 
-/// What remains of a stream where it was sent.
+/// What the sender keeps of a stream, so that it can end the stream with its call if the peer does not read it.
 #[derive(Default)]
 pub(crate) struct SentStream {
     /// The link and the stream's number on it.
@@ -246,11 +255,13 @@ fn with_list<R>(change: impl FnOnce(&mut Vec<Passed>) -> R) -> R {
     })
 }
 
+/// Makes the notes of a message's earlier parts the list of the innermost message.
 #[cold]
 fn continue_list(earlier: &mut Vec<Passed>) {
     with_list(|list| mem::swap(list, earlier));
 }
 
+/// Moves the list of the innermost message into `into`. `LISTS` has no destructor, so its memory is freed here.
 #[cold]
 fn end_list(into: &mut Option<Vec<Passed>>) {
     LISTS.with_borrow_mut(|lists| {
@@ -259,6 +270,7 @@ fn end_list(into: &mut Option<Vec<Passed>>) {
     });
 }
 
+/// Returns `true` while this thread encodes or decodes a message.
 pub(crate) fn is_noting() -> bool {
     NOTING.get() != Noting::Off
 }
@@ -275,10 +287,12 @@ pub(crate) fn is_for_guest() -> bool {
     NOTING.get() == Noting::Some && with_list(|noted| matches!(noted.first(), Some(Passed::ForGuest)))
 }
 
+/// Adds a reference or a stream to the list of the message that is being encoded or decoded, if there is one.
 pub(crate) fn note(passed: Passed) {
     if is_noting() {
         with_list(|noted| {
-            // An untagged enum tries its variants in turn, and drops the streams of those that fail.
+            // An untagged enum tries its variants in turn, and drops the streams of those that fail. The note of such a
+            // stream is removed, or it would claim and close the stream before the new note gets it.
             if let Passed::Arriving(new) = &passed {
                 let is_dropped = |old: &Arc<Arriving>| old.position == new.position && Arc::strong_count(old) == 1;
                 let recent = noted.len().saturating_sub(RETRIED_MAX);

@@ -21,6 +21,7 @@ use crate::{
 /// What a peer has sent: a call that waits for a reply, or a cast that takes up room.
 pub(crate) enum Origin {
     Call(InboundKey),
+    /// The key is `None` once the cast's room was freed.
     Cast(Option<InboundCastKey>),
     /// A call that is to take effect once. Its result is stored before it is sent.
     Once(Arc<OnceReply>),
@@ -77,12 +78,13 @@ impl NodeReply {
         self.failed(error);
     }
 
-    /// Has the result recorded instead of sent. Returns what sends it when it is stored.
+    /// Redirects the result of a call that is to take effect once. The result goes to the returned `OnceReply`, which has it
+    /// stored, and only then sends it to the peer.
     #[inline(never)]
     pub(crate) fn record(&mut self, id: OnceId) -> Arc<OnceReply> {
         let link = self.link.clone();
         let method = self.method.clone();
-        // The origin is replaced below.
+        // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
         let origin = std::mem::replace(&mut self.origin, Origin::Cast(None));
         let to_peer = Self { link, origin, method, ..*self };
         let once = OnceReply::new(id, move |result| match result {
@@ -95,6 +97,7 @@ impl NodeReply {
         once
     }
 
+    /// Sends a result that is stored, and so is encoded already.
     fn send_recorded(mut self, result: Bytes) {
         let (is_value, result) = OnceReply::split(result);
         self.answer(!is_value, |body| {
@@ -152,6 +155,7 @@ impl NodeReply {
         }
     }
 
+    /// Reports a failure: to the caller, to the `OnceReply`, or as a dead letter if the request is a cast.
     fn failed(&mut self, error: SystemError) {
         // Set this first: if the code below panics, the drop must not answer again.
         self.answered = true;
@@ -163,7 +167,8 @@ impl NodeReply {
                     error,
                     SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
                 );
-                // All clients share the number of a name. The actor is still there if only this one has lost its right.
+                // If the call went to the number of a name, that number ends, so that no later call overtakes this one when
+                // it is sent again. All clients share the number, so it stays if this guest has merely lost its right.
                 if is_gone && self.link.may_reach(self.instance) {
                     self.link.inner.kept.retire_name_number(self.instance);
                 }
@@ -180,6 +185,8 @@ impl NodeReply {
         }
     }
 
+    /// Sends an encoded result, or passes it to the `OnceReply`. The caller gets an error instead if the result is too long,
+    /// or if the peer cannot read its encoding.
     fn send(&mut self, thrown: bool, body: &mut EncodeBuffer) {
         self.answered = true;
         let key = match &self.origin {

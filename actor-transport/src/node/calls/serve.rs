@@ -54,7 +54,7 @@ pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
     Some((reader, served))
 }
 
-/// One turn of a reader.
+/// One turn of a reader: it serves the peer's requests until none is left, one has to wait, or its time is over.
 struct ReaderTurn<'a> {
     inner: &'a Arc<Inner>,
     link: &'a Arc<Link>,
@@ -65,7 +65,9 @@ struct ReaderTurn<'a> {
 }
 
 impl ReaderTurn<'_> {
-    /// `is_newest` is `false` if the peer has a newer session.
+    /// Serves the events in order, beginning with a call that has waited for a schema. Fails if the peer has said goodbye.
+    ///
+    /// `is_newest` is `false` if the peer has a newer session. Calls and casts are then dropped.
     fn serve(&mut self, is_newest: bool) -> Result<(), CloseReason> {
         let Some(reader) = &mut self.reader else { return Ok(()) };
         // Calls that were cancelled before this node has read them do not begin. This happens if the node was busy or
@@ -91,6 +93,7 @@ impl ReaderTurn<'_> {
             && reader.serving.waiting.is_none()
             && let Some(event) = reader.serving.events.pop_front()
         {
+            // The first half of the replies leaves now, so that the peer works on them while the rest is served.
             if Some(served) == half {
                 self.link.session.flush_now();
             }
@@ -134,6 +137,8 @@ impl ReaderTurn<'_> {
         Ok(())
     }
 
+    /// Begins to serve a call or a cast. Refuses it during a shutdown or if memory is low, passes an operation of the node to
+    /// its handler, and otherwise decodes the header and runs the method.
     #[inline(always)]
     fn call(&mut self, origin: Origin, call: InboundCall, arrived: Instant, inline: bool) {
         let InboundCall { instance, method, remaining, ancestry, body, .. } = call;
@@ -197,8 +202,10 @@ enum Runner {
     Extension(BeginCall),
 }
 
-/// Finds what a call runs, asks the hooks, and compares the versions of the method. `callee` is that of the call before.
-/// Afterwards it is that of this one, or `None` if the peer has to send its version first.
+/// Finds the method of a call, asks the hooks, and compares the versions of the method.
+///
+/// On entry, `callee` holds the target of the previous call, which saves the search if this call has the same one. On
+/// success it holds the target of this call, or `None` if the peer has to send its version of the method first.
 ///
 /// The hooks' refusal comes before any other error, because those describe this node's actors and methods.
 fn prepare(
@@ -229,7 +236,7 @@ fn prepare(
     Ok(())
 }
 
-/// Returns the error for a call that leads nowhere, if the hooks refuse it.
+/// Asks the hooks about a call whose actor or method was not found. Returns the error for the caller if they refuse it.
 #[cold]
 fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
     let name = &call.reply.method().name;
@@ -266,6 +273,7 @@ fn find(
             (Runner::Extension(begin), info, types)
         }
     };
+    // The method was found by its hash, which another name may share.
     if *info.name() == *method.name { Ok((runner, info, types)) } else { Err(unknown()) }
 }
 
@@ -286,12 +294,14 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
     let Arrived { instance, header, body, mut reply, inline, .. } = call;
     let is_json = header.rare.as_ref().is_some_and(|rare| rare.is_json);
     let once_id = header.rare.as_ref().and_then(|rare| rare.once);
+    // The result of a call that is to take effect once is stored before it is sent.
     let once = match once_id {
         Some(id) if instance != NODE_INSTANCE => Some(reply.record(id)),
         _ => None,
     };
     let key = reply.key();
-    // Other versions of a method, extensions and stored results all need values with their types.
+    // JSON works only for a plain call of an actor. Other versions of a method, extensions, casts and stored results all
+    // need values with their types.
     let takes_json = !IN_PAGE && matches!(runner, Runner::Actor(_)) && written.is_none() && key.is_some();
     if is_json && !takes_json {
         return reply.fail(Refusal::NeedsTypes.error(info.name()));
@@ -370,6 +380,7 @@ fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Opti
             "a method has blocked its thread; move such work to `spawn_blocking` or a dispatcher"
         );
     }
+    // The call's token was not registered while the method blocked, so the new reader could not cancel it.
     let Some((key, token)) = call else { return };
     let is_wanted = || link.with(|session| session.is_wanted(key));
     if is_wanted() {

@@ -35,7 +35,7 @@ pub(crate) struct PeerRequests {
     versions: CallerVersions,
     /// The call that waits for the peer's version of its method. Nothing after it is served before.
     pub(crate) waiting: Option<Arrived>,
-    /// The number of events that were looked at before the latest ones arrived.
+    /// The index in `events` at which the latest read begins. `learn` has seen the events before it.
     learned: usize,
     /// The part of the node's memory that waiting requests take up, in bytes.
     held_back: u64,
@@ -192,8 +192,10 @@ impl PeerRequests {
         Ok(actor)
     }
 
-    /// Compares the peer's version of a method with this node's, once. Returns `None` if the peer has to send its types
-    /// first.
+    /// Compares the peer's version of a method with this node's, and remembers the result.
+    ///
+    /// Returns `None` if the peer has to send its types first, `Some(None)` if both have the same version, and otherwise
+    /// how the peer writes the arguments.
     #[inline]
     pub(crate) fn compare(
         &mut self,
@@ -208,6 +210,7 @@ impl PeerRequests {
         }
     }
 
+    /// Compares a method that is not in `checked`, and adds it there unless the peer has to send its types first.
     fn compare_first(
         &mut self,
         method: &Arc<RemoteMethod>,
@@ -247,7 +250,7 @@ fn hear_of(link: &Link, node: NodeId, sent: &[String]) {
 }
 
 /// The longest time in which a reader serves calls, and runs methods itself, before it lets other tasks run and
-/// schedules the rest. 200 us were not enough for a read full of short calls, about 1,000 of them.
+/// schedules the rest. It is enough for a read full of short calls, about 1,000 of them.
 const INLINE_TIME_MAX: Duration = Duration::from_millis(1);
 /// Number of calls and other events between two looks at the clock.
 const EVENTS_PER_LOOK: u32 = 16;
@@ -268,6 +271,7 @@ impl Budget {
         Self { arrived: now, since: now, events: 0, spent: false }
     }
 
+    /// Restarts the time, after the reader has let other tasks run.
     pub(crate) fn begin_turn(&mut self) {
         self.since = now();
     }

@@ -38,6 +38,7 @@ impl CallerVersions {
         info: &'static MethodInfo,
         types: MethodTypes,
     ) -> Option<Result<Option<WrittenArguments>, SystemError>> {
+        // The caller has sent no hash of the types' structure, so only the signatures can be compared.
         if method.structure == 0 {
             let is_same = *info.signature() == *method.signature;
             return Some(if is_same { Ok(None) } else { Err(signature_mismatch(method, info)) });
@@ -91,6 +92,7 @@ impl CallerVersions {
     }
 }
 
+/// Returns the error for versions that do not fit. It shows the two signatures only if they explain the mismatch.
 fn refusal(method: &RemoteMethod, info: &'static MethodInfo, mismatch: &Mismatch) -> SystemError {
     if mismatch.is_inside() || *info.signature() == *method.signature {
         bad_arguments(method, &mismatch.to_string())
@@ -131,7 +133,8 @@ impl Link {
         if let Some(ours) = &ours
             && let Ok(theirs) = MethodSchema::from_bytes(schema.clone())
         {
-            // If the results cannot be read, the callee refuses the call. Should it not, they are not misread.
+            // If this node cannot read the callee's results, the callee refuses the call. In case it replies anyway,
+            // `unknown` keeps the result from being misread.
             let results = ours.results_of(&theirs).unwrap_or_else(|_| Results::unknown());
             self.callee_versions.insert(structure, results);
         }

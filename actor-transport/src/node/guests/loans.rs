@@ -49,10 +49,10 @@ impl Guest {
     }
 }
 
-/// Ends a guest's rights to actors that it has released, once it has confirmed that.
+/// Ends a guest's rights to actors that it has released, but only after asking it whether it still has references.
 ///
-/// A release may overtake a large message that needs the right. It may also concern a loan that the node has ended long ago,
-/// and meet a new one.
+/// The release alone is not enough. It may overtake a large message of the guest that needs the right. It may also concern
+/// a loan that the node has ended long ago, and arrive when there is a new loan of the same actor.
 pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
     let released = link.state::<Released>();
     let mut waiting = lock(&released.0);
@@ -65,6 +65,7 @@ pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
     }
 }
 
+/// Asks the guest about the released actors, in batches, until none is left. Waits while messages of the guest are unread.
 async fn confirm(link: Arc<Link>, released: Arc<Released>) {
     // The loans that are left when the link ends are checked when the guest is back.
     while !link.is_closed() {

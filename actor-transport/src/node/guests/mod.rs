@@ -93,6 +93,7 @@ impl Guest {
         if self.has_left() { None } else { Some(link) }
     }
 
+    /// Returns the link to the peer with this guest's id, unless it belongs to another peer that has claimed that id.
     fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
         let is_its = |link: &Arc<Link>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
         inner.peers.any_link(self.node).filter(is_its)
@@ -213,7 +214,8 @@ impl Link {
         if notes.is_none() {
             return report;
         }
-        // The addresses are left out while the report is encoded for a guest, which the session does too late.
+        // Errors leave out addresses only while they are encoded in a message for a guest. The session encodes the report
+        // later, outside of that. So it is encoded here, and read back without the addresses.
         let mut encoded = EncodeBuffer::new();
         let written = noting_into(&mut notes, || report.write(&mut encoded));
         if written.is_err() {
@@ -252,7 +254,9 @@ impl Inner {
         }
     }
 
-    /// Returns the guest who has sent a hello. `is_known` is `true` if the table of peers has another node with its id.
+    /// Returns the guest who has sent a hello: an earlier one that shows its token and has the same user, or a new one.
+    ///
+    /// Rejects an id that is in use. `is_known` is `true` if the table of peers has another node with that id.
     pub(crate) fn admit_guest(
         &self,
         hello: &PeerHello,
@@ -261,7 +265,7 @@ impl Inner {
     ) -> Result<Arc<Guest>, Reject> {
         let node = hello.node;
         let former = self.guest(hello.node);
-        // A client that does not listen leaves that table with its connection.
+        // A client that does not listen leaves the table of peers with its connection, so its loans are checked, too.
         if is_known || (former.is_none() && (self.lent.awaits(node) || self.held.has_trusted_at(node))) {
             return Err(Reject::Unauthorized("the guest has the id of a node that this one knows".into()));
         }
@@ -276,6 +280,7 @@ impl Inner {
         Ok(guest)
     }
 
+    /// Creates a guest with a new alias, and lists it under both its id and that alias.
     fn new_guest(&self, node: NodeId, user: Option<Arc<str>>) -> Arc<Guest> {
         // Derived from the node's random id, so that a simulated run can be repeated.
         let upper_half = u128::from(split_mix(self.mint_call())) << 64;
@@ -294,7 +299,7 @@ impl Inner {
         guest
     }
 
-    /// Returns `false` if no guest has this id.
+    /// Ends a guest's references and its connection. Returns `false` if no guest has this id.
     pub(crate) fn dismiss_guest(&self, node: NodeId) -> bool {
         let guest = self.guest(node);
         if let Some(guest) = &guest {

@@ -70,7 +70,8 @@ impl Node {
         }
     }
 
-    /// Returns the id under which a reference to a guest's actor is encoded now, unless that is its own.
+    /// Returns the id with the guest's alias, under which a reference to its actor is encoded. Returns `None` if the plain
+    /// id is encoded: if the actor is not a guest's, or if the message is for a guest.
     pub(crate) fn alias_of(&self, id: &ActorId) -> Option<ActorId> {
         let guest = self.guest_at(id.node())?;
         if is_for_guest() {
@@ -105,7 +106,7 @@ impl Node {
 }
 
 impl Inner {
-    /// Returns `true` if all addresses of a new service stand for connections of guests.
+    /// Returns `true` if all addresses of a new service stand for connections of guests. If so, also sets `has_services`.
     pub(crate) fn are_aliases(&self, addresses: &[Address]) -> bool {
         let is_alias = |address| self.peer_at(address).is_some_and(|node| self.guests.by_alias.get(&node).is_some());
         let are_aliases = addresses.iter().all(is_alias);
@@ -123,7 +124,8 @@ impl Link {
         Some(Node::towards(&self.inner, Some(guest)))
     }
 
-    /// Has a guest's references checked also where a method decodes them later, as a dynamic supervisor does.
+    /// Gives the `Peer` of a guest this link's decode context. The guest's references are then checked even if a method
+    /// decodes them later, as a dynamic supervisor does.
     pub(crate) fn with_check_of_references(&self, peer: Peer) -> Peer {
         if self.guest.is_some() { peer.with_context(self.context.clone()) } else { peer }
     }

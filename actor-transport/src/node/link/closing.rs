@@ -56,8 +56,10 @@ impl Link {
         self.end(&CloseReason::OwnGoodbye(goodbye));
     }
 
-    /// Says goodbye for a shutdown, and reads on. Returns `false` if it waits for a moment at which all calls of the
-    /// peer are answered. The peer then knows that the later ones were not executed.
+    /// Says goodbye for a shutdown, and reads on.
+    ///
+    /// With `only_if_idle`, it does nothing and returns `false` while calls of the peer are unanswered. A goodbye at an
+    /// idle moment tells the peer that its later calls were not executed.
     pub(crate) fn leave(&self, only_if_idle: bool) -> bool {
         if !self.is_attached() {
             if !self.is_closed() {
@@ -85,6 +87,8 @@ impl Link {
         self.close_with(&why, &|session| session.refuse_all(error.clone(), self.peer));
     }
 
+    /// Closes the session with `close`, and then ends all that depends on the link: casts become dead letters, running
+    /// calls are cancelled, and watchers, loans and extensions learn of the loss.
     fn close_with(&self, why: &CloseReason, close: &dyn Fn(&mut Session)) {
         if self.side().is_some() && !self.is_closed() {
             self.inner.connector.own_users.note_loss(self.peer);
@@ -153,6 +157,7 @@ impl Link {
 pub(crate) struct ClosingLinks(Mutex<HashMap<usize, Weak<Link>>>);
 
 impl ClosingLinks {
+    /// Lists a closed link, unless it never had a connection or has dropped it already.
     fn add(&self, link: &Link) {
         let mut links = lock(&self.0);
         if link.identity.get().is_some() && !link.ended.load(Ordering::Acquire) {

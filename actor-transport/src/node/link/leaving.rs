@@ -40,7 +40,8 @@ impl Link {
     }
 }
 
-/// The peers that have something to confirm. Each has the number of its next receipt, and the time since which that is so.
+/// The peers that have something to confirm. Each has the number of the receipt that it owes, and the time since which
+/// the node has been waiting for that one.
 #[derive(Default)]
 pub(crate) struct AwaitedReceipts(BTreeMap<NodeId, (u64, Instant)>);
 
@@ -56,6 +57,7 @@ impl AwaitedReceipts {
         deadline.max(later(now(), ROUND_TRIP_MAX))
     }
 
+    /// Returns `true` if the peer has owed the same receipt for `ROUND_TRIP_MAX`, and has never sent a cast on this link.
     fn is_overdue(&self, link: &Link) -> bool {
         // A healthy sender holds its receipt back while its messages to services and entities wait for room.
         let (_, latest_cast) = link.latest_arrivals();
@@ -65,6 +67,7 @@ impl AwaitedReceipts {
         self.0.get(&link.peer).is_some_and(|(_, since)| now() >= later(*since, ROUND_TRIP_MAX))
     }
 
+    /// Records which receipt the peer owes now, if any. The time starts over with each new number.
     fn update(&mut self, link: &Link) {
         if link.session.peek(Session::has_delivered) {
             self.0.remove(&link.peer);

@@ -134,6 +134,7 @@ impl Link {
         self.identity.get().is_some_and(PeerIdentity::is_relayed)
     }
 
+    /// Returns whether the node or the program has made the connection. Without a connection, it counts as the node's.
     pub(crate) fn made_by(&self) -> MadeBy {
         self.origin.get().map_or(MadeBy::Node, |(made_by, ..)| *made_by)
     }
@@ -155,6 +156,7 @@ impl Link {
         *token
     }
 
+    /// Returns the scope in which the peer's calls run: its identity and its user. `None` until there is a connection.
     pub(crate) fn caller(&self) -> Option<&CallScope> {
         self.caller.get()
     }
@@ -204,6 +206,7 @@ impl Link {
         self.with(|session| if session.is_closed() { session.watch(0).err() } else { None })
     }
 
+    /// Returns `true` if the session has a connection, and is not closed.
     pub(crate) fn is_attached(&self) -> bool {
         self.session.peek(|session| session.is_attached() && !session.is_closed())
     }
@@ -293,6 +296,7 @@ impl Link {
         self.until(Self::is_closed).await;
     }
 
+    /// Waits until `is_so` holds. It is checked again each time `changed` is notified.
     async fn until(&self, is_so: fn(&Self) -> bool) {
         wait_for(&self.changed, || is_so(self).then_some(())).await;
     }
@@ -304,6 +308,7 @@ impl Link {
         self.running_count.store(running.count(), Ordering::Release);
     }
 
+    /// Forgets an incoming call that is being answered. After the last one, the writer need not wait for more replies.
     #[inline]
     pub(crate) fn no_longer_running(&self, key: InboundKey) {
         if self.running_count.load(Ordering::Acquire) > 0 {
@@ -338,6 +343,7 @@ impl Link {
         }
     }
 
+    /// Remembers the reader's task, so that closing the link aborts it. If the link has closed meanwhile, aborts it now.
     pub(crate) fn set_reader(&self, reader: AbortHandle) {
         *lock(&self.reader) = Some(reader);
         if self.is_closed()
@@ -361,7 +367,8 @@ impl Link {
         self.guest.as_ref().is_none_or(|guest| guest.may_reach(&self.inner, instance))
     }
 
-    /// Returns the notes with which a message for the peer begins.
+    /// Returns the list with which `noting_into` begins a message for the peer. For a guest, it marks the message, so that
+    /// references and errors are encoded as a guest may see them.
     #[inline]
     pub(crate) fn first_notes(&self) -> Option<Vec<Passed>> {
         if self.guest.is_some() { Some(for_guest()) } else { None }
@@ -385,6 +392,7 @@ impl Link {
     /// Calls the `authorize` hook. Without a hook, peers without a certificate on a transport that uses certificates
     /// may do only what is `public`. All other peers may do everything. No hook gives a guest more than what is `public`.
     pub(crate) fn authorize(&self, method: &MethodInfo, public: bool) -> Result<(), SystemError> {
+        // Each arm either allows the method, or gives the text that follows its name in the error.
         let why = match (self.identity.get(), &self.inner.authorize) {
             (None, _) => "",
             _ if !public && self.guest.is_some() => ": guests may only look up, call and watch actors",

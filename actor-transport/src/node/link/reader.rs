@@ -36,6 +36,7 @@ enum ReaderStart {
     Takeover,
 }
 
+/// Starts the reader of a new connection. `rest` is what has arrived behind the handshake.
 pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
     link.set_receiver(receiver);
     spawn(ReaderState::new(link, rest, carries), ReaderStart::NewConnection);
@@ -59,18 +60,22 @@ fn spawn(reader: Box<ReaderState>, start: ReaderStart) {
     link.set_reader(task.abort_handle());
 }
 
-/// Reads until the link ends, or until another task takes over.
+/// Reads until the link ends, or until another task takes over. The result is always `None`: it only lets `?` end the
+/// task after a takeover.
+///
+/// Each pass of the loop processes the data that is there, wakes callers, serves requests, and then waits for more data.
 async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
+    // After a takeover, requests are left that have to be served before more data is processed.
     let mut is_serving = start == ReaderStart::Takeover;
     let link = &reader.guard.link.clone();
     // Set when callers were woken for their replies, until the next read has returned.
     let mut has_woken = false;
     let mut turn = TimeSlice::begin();
     if !is_serving {
+        // The calls of an earlier connection of this peer must not run after those of this one.
         link.session_order.comes().await;
     }
-    // Number of streams for large messages that were checked for waiting data since the first stream has last received
-    // something.
+    // The index of the next stream for large messages to retry. It starts over whenever the first stream receives data.
     let mut looked = 0;
     loop {
         if is_serving || !reader.incoming().bytes.is_empty() {
@@ -141,6 +146,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         if waits {
             turn = TimeSlice::begin();
         }
+        // A read of 0 bytes is the end of the stream. If bytes are left over, it has ended in the middle of a frame.
         let why = match received {
             Ok(0) if streams.get(*stream).bytes.is_empty() => CloseReason::EndOfStream,
             Ok(0) => CloseReason::Truncated,
@@ -160,7 +166,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
     }
 }
 
-/// Processes what was read, and sends the answers to the peer's calls in one write.
+/// Passes what was read to the session, serves the peer's requests in it, and sends their replies in one write.
 ///
 /// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
 fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {

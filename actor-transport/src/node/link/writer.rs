@@ -86,7 +86,7 @@ async fn write(guard: LinkGuard, number: u32) {
         }
         if is_timer && link.session.peek(Session::can_rest) && !is_depended_on(link) {
             link.session.update(SentBy::NextOperation, Session::rest);
-            // A watch may have begun meanwhile.
+            // The link now rests, which means that it pings less often. Undo that if a watch has begun meanwhile.
             if link.watches.waiting() > 0 {
                 link.with(Session::end_rest);
             }
@@ -175,6 +175,7 @@ fn is_depended_on(link: &Link) -> bool {
         || inner.extensions.iter().any(|extension| extension.depends_on(link))
 }
 
+/// Why the writer has begun a turn.
 #[derive(Clone, Copy, PartialEq)]
 enum WokenBy {
     Work,

@@ -74,6 +74,7 @@ pub enum SlowSubscriber {
     IsDropped,
 }
 
+/// The items that one subscriber has not read yet.
 struct Queue<T> {
     /// The items, each with the change of an entity that it has to wait for.
     items: VecDeque<(T, Option<PendingChange>)>,
@@ -82,6 +83,7 @@ struct Queue<T> {
     end: Option<End>,
 }
 
+/// How a subscription ends, after the items in its queue.
 enum End {
     Finished,
     /// A method of an entity has dropped the publisher.
@@ -142,7 +144,7 @@ impl<T> Publisher<T> {
         lock(&self.subscribers).iter().filter(|queue| is_subscribed(queue)).count()
     }
 
-    /// Adds an item to a queue. Returns `false` if the subscription has ended.
+    /// Adds an item to a queue, and sets `has_woken` if its subscriber was waiting. Returns `false` if the subscription has ended.
     fn push(&self, queue: &Mutex<Queue<T>>, item: (T, Option<PendingChange>), has_woken: &mut bool) -> bool {
         let mut queue = lock(queue);
         if queue.waker.is_some() {
@@ -208,6 +210,7 @@ impl<T> Stream for Subscription<T> {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let mut queue = lock(&self.0);
+        // An item of an entity waits until its change is saved, and is skipped if the change is lost.
         while let Some((_, change)) = queue.items.front() {
             let is_saved = match change {
                 Some(change) => ready!(change.poll_saved(cx.waker())),

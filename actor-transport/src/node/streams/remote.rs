@@ -1,4 +1,7 @@
 //! Streams of items between nodes: the task that sends one, and the end that reads one.
+//!
+//! In a message, a stream is written as its position among the message's streams. Behind the last value comes a *list*:
+//! the session's number for each stream, and then their count, each as 8 bytes in little-endian order.
 
 use std::{
     any::type_name,
@@ -61,8 +64,8 @@ pub(crate) fn has_unfinished_streams(link: &Link) -> bool {
     link.session.peek(Session::sends_streams) || link.state::<Uploads>().0.load(Ordering::Relaxed) > 0
 }
 
-/// Dropped together with the argument or the result that the stream was part of. If that was an argument of a call, the
-/// call has ended, and will not refer to the stream any more.
+/// Stays in a `Streaming` that was sent, and is dropped with it. For an argument, that happens when the call has ended. The
+/// drop then ends the stream unless the peer reads it, and stops counting it among the `Uploads`.
 pub(crate) struct Ticket(Arc<SentStream>);
 
 impl Departing {
@@ -132,7 +135,7 @@ pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeB
         {
             let Departing { source, sent } = *stream;
             let number = link.with(|session| session.open_items(now())).map_err(|error| error.to_string())?;
-            // Without its ticket, nothing would end the count.
+            // The ticket holds the other reference, and its drop lowers the count. If it is gone already, nothing would.
             if sent.ends_with_call.load(Ordering::Relaxed) && Arc::strong_count(&sent) > 1 {
                 link.state::<Uploads>().0.fetch_add(1, Ordering::Relaxed);
             }
@@ -177,7 +180,9 @@ struct ItemSender {
     source: Box<dyn ItemSource>,
     /// Items that the reader had no room for.
     items: OutgoingItems,
+    /// `true` once the session takes no more items for this stream.
     is_over: bool,
+    /// `true` once the source has called `note_endless`.
     is_endless: bool,
     /// `true` if the source had no item ready in this poll, and all earlier ones are queued.
     is_dry: bool,
@@ -190,8 +195,8 @@ impl Future for ItemSender {
         let began = now();
         loop {
             let queued = self.poll_queue(cx, began);
-            // On this task, because waking the writer for each batch takes longer than to send it.
             let has_items = !mem::take(&mut self.is_dry);
+            // This update also sends the queued batches, from this task. Waking the writer for them would take longer.
             self.link.session.update(SentBy::ThisTask, |session| {
                 if self.is_endless {
                     session.note_endless(self.number, has_items);
@@ -276,7 +281,7 @@ impl Drop for ItemSender {
 }
 
 impl Arriving {
-    /// Begins to read the stream from those of a local call.
+    /// Connects this stream to its items, which it takes from the `streams` of a local call with encoded arguments.
     pub(crate) fn read_here(&self, streams: &mut [Option<EncodedItems>], context: &DecodeContext) {
         if let Some(items) = streams.get_mut(self.position).and_then(Option::take) {
             let _ = self.from.set(Ok(Feed::Here(Mutex::new(items), context.clone())));
@@ -310,8 +315,10 @@ impl Reading {
         Some(Self { stream, items: None, written, failed: None, is_over: false })
     }
 
-    /// Returns the next item, or the end. Items that have arrived together are decoded together: those behind the next one
-    /// join `more`, the last one first. It has to be empty.
+    /// Returns the next item, or the end.
+    ///
+    /// Items that have arrived together are decoded together. Those after the returned one are left in `more`, in reverse
+    /// order. The caller takes them from there, and calls this again only when `more` is empty.
     pub(crate) fn poll_next<T>(
         &mut self,
         cx: &mut Context<'_>,
@@ -388,6 +395,7 @@ impl Reading {
         Poll::Ready(more.pop().map(Ok).or_else(|| self.failed.take().map(Err)))
     }
 
+    /// Tells the peer that no more items are wanted, unless the stream has ended already.
     fn close(&mut self) {
         let was_over = mem::replace(&mut self.is_over, true);
         if !was_over && let Some(Ok(Feed::Peer(link, number))) = self.stream.from.get() {

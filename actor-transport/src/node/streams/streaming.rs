@@ -110,10 +110,11 @@ pub struct Streaming<T> {
 
 type Boxed<T> = Pin<Box<dyn Stream<Item = T> + Send>>;
 
+/// Where the items of a `Streaming` come from, or what has become of them.
 enum Items<T> {
     Plain(Boxed<T>),
     Results(Boxed<Result<T, SystemError>>),
-    /// The last field has items that have arrived with an earlier one, the next one last.
+    /// A stream from another node. The `Vec` has decoded items in reverse order, so that `pop` returns the next one.
     Remote(Reading, DecodeItems<T>, Vec<T>),
     /// The items of an array in a gateway's JSON.
     Listed(std::vec::IntoIter<T>),
@@ -159,7 +160,8 @@ impl<T> Streaming<T> {
     /// # Cancel safety
     /// No item is lost if the future is dropped.
     pub async fn next(&mut self) -> Option<Result<T, SystemError>> {
-        // Apart from the others, because the result would otherwise be copied together with the room for an error.
+        // A fast path for an item that is decoded already. Through `poll_next`, it would be copied together with the room
+        // for an error.
         if !IN_PAGE
             && let Some(item) = self.items.get_mut().unwrap_or_else(|poisoned| poisoned.into_inner()).take_arrived()
         {
@@ -179,7 +181,7 @@ impl<T> Streaming<T> {
 }
 
 impl<T> Items<T> {
-    /// Returns the next item if it has arrived with an earlier one, like most.
+    /// Returns the next item if it was decoded together with an earlier one. That holds for most items from a peer.
     #[inline]
     fn take_arrived(&mut self) -> Option<T> {
         if let Self::Remote(_, _, more) = self { more.pop() } else { None }
@@ -242,6 +244,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut items = lock(&self.items);
         let only_sent = || S::Error::custom("a stream can only be part of a message from one node to another");
+        // The codec may write a value more than once, in trials that examine it. Only the real pass takes the items.
         match &*items {
             Items::Sent(sent) if Trial::is_running() => {
                 Trial::meets_stream(&sent.is_named);
@@ -283,14 +286,17 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
     }
 }
 
-/// Encodes the items of a stream, all with names if the flag is set.
+/// Encodes the items of a stream that is sent. If `is_named` is set, they all get the encoding with names.
 struct Encoding<T> {
     items: Items<T>,
     is_named: Arc<AtomicBool>,
 }
 
 impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
-    /// Keeps references that the source serializes for itself apart from those in its items. A guest may use only the latter.
+    /// Encodes items that need names, or that go to a guest.
+    ///
+    /// The source is polled with notes of its own, which are discarded. References that it serializes for other purposes
+    /// would otherwise count as part of the message, and a guest would get the right to use them.
     #[cold]
     fn poll_slowly(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
         while batch.has_room() {
