@@ -39,7 +39,7 @@ pub(crate) async fn within<F: Future + Unpin>(time: Duration, mut future: F) -> 
 pub(crate) enum Encoding {
     /// In the encoding that nodes use among themselves. The schemas say which fields of the arguments may be absent.
     Compact(Option<WrittenArguments>),
-    /// As the pieces of JSON.
+    /// As JSON that is split into its tokens, which are called *pieces* (see `http/json/`).
     Json,
 }
 

@@ -13,6 +13,7 @@ pub(crate) const KEY_LENGTH_MAX: usize = 1024;
 
 type ByKey = dyn Fn(&str) -> AnyRef<Node> + Send + Sync;
 
+/// Makes references to the entities of one type, without naming that type.
 #[derive(Clone)]
 pub(crate) struct Entities {
     pub(crate) by_key: Arc<ByKey>,
@@ -21,7 +22,7 @@ pub(crate) struct Entities {
     pub(crate) by_id: fn(&Node, ActorId) -> AnyRef<Node>,
 }
 
-/// Returns the key of an entity that a client has sent.
+/// Checks the key that a client has sent for an entity, and returns it as text.
 pub(crate) fn key(sent: &[u8]) -> Result<&str, Failure> {
     let why = match std::str::from_utf8(sent) {
         // In gRPC, a key that was forgotten looks like an empty one.

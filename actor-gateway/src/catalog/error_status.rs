@@ -110,6 +110,7 @@ impl Statuses {
         self.0.is_empty()
     }
 
+    /// Returns the first status that a function chooses for this error. A function that panics chooses none.
     pub(crate) fn of(&self, error: &dyn Any) -> Option<ErrorStatus> {
         self.0.iter().find_map(|choose| catch_panic(|| choose(error)).ok()?)
     }

@@ -31,6 +31,7 @@ pub(crate) const REFUSALS: [&str; 6] = [
 /// What is needed to report the errors of a method.
 #[derive(Default)]
 pub(crate) struct ErrorForm {
+    /// How the error is printed as JSON.
     layout: Layout,
     /// The schema of the error, if it can hold a [`SystemError`] that the method passes on.
     relaying: Option<Schema>,
@@ -53,6 +54,7 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     pub(crate) outcome: Outcome,
     pub(crate) headers: Vec<(HeaderName, HeaderValue)>,
+    /// Set if the method itself has returned the error.
     pub(crate) own: Option<Box<OwnError>>,
 }
 
@@ -84,6 +86,7 @@ impl Failure {
         failure.with_http(StatusCode::METHOD_NOT_ALLOWED).with_header(header::ALLOW, allowed)
     }
 
+    /// Creates the 401 for a request or a stream whose admission is no longer valid.
     pub(crate) fn expired() -> Self {
         Self::new(Code::Unauthenticated, "the admission of the request has expired").named("expired")
     }
@@ -104,8 +107,8 @@ impl Failure {
             Ok(_) => return Self::bad_result("the error contains a stream"),
             Err(why) => return Self::bad_result(why),
         };
-        // The default message is the error's JSON, or its text if that is a string. It is for people, so it has no
-        // marks.
+        // The default message is the error's JSON, or its text if that is a string. It is for people, so its
+        // numbers lack the marks for the generated client.
         let text = print(Style { is_marked: false, ..style }).unwrap_or_default();
         let message = serde_json::from_str(&text).unwrap_or(text);
         let relayed = || relayed::find(form.relaying.as_ref()?, &print(Style::default()).ok()?);
@@ -126,6 +129,7 @@ impl Failure {
         failure.with_status(chosen)
     }
 
+    /// Reports a call that the actor system has failed. The outcome is that of the error.
     pub(crate) fn of_system(error: &SystemError) -> Self {
         let outcome = error.outcome();
         let code = match error {
@@ -166,6 +170,7 @@ impl Failure {
         Self { outcome, ..self }
     }
 
+    /// Replaces the codes and the headers by those of `status`, and also the message if it has one.
     pub(crate) fn with_status(self, status: Option<ErrorStatus>) -> Self {
         let Some(ErrorStatus { code, http, message, headers }) = status else { return self };
         Self { code, http: Some(http), message: message.unwrap_or(self.message), headers, ..self }
@@ -203,6 +208,7 @@ impl Failure {
         format!(r#"{{"status":{},{wait}{after_opening_brace}"#, self.status().as_u16())
     }
 
+    /// Returns the `code` of the JSON, such as `not-found`.
     fn name(&self) -> String {
         self.name.map_or_else(|| format!("{:?}", self.code).to_kebab_case(), Into::into)
     }
@@ -224,6 +230,7 @@ impl Failure {
         self.own.is_none() && (matches!(self.status().as_u16(), 503 | 504) || self.code == Code::Unknown)
     }
 
+    /// Returns the status in HTTP.
     pub(crate) fn status(&self) -> StatusCode {
         self.http.unwrap_or(match self.code {
             Code::InvalidArgument => StatusCode::BAD_REQUEST,

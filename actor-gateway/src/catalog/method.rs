@@ -14,6 +14,7 @@ use crate::{
 /// The message in which gRPC reports errors.
 pub(crate) const STATUS: &str = "google.rpc.Status";
 
+/// A method of an actor, with the translation between its values and the messages of gRPC.
 pub(crate) struct Method {
     pub(crate) info: &'static MethodInfo,
     /// The method's name in gRPC.
@@ -31,6 +32,7 @@ pub(crate) struct Method {
 pub(crate) struct Signature<'a> {
     pub(crate) parameters: Vec<(&'a str, Type)>,
     pub(crate) value: Type,
+    /// `None` if the method has no error of its own. Holds the reason if Protocol Buffers cannot express the error.
     pub(crate) error: Option<Result<Type, String>>,
 }
 

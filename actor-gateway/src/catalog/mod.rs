@@ -57,7 +57,9 @@ pub(crate) struct Service {
     methods: Vec<Arc<Method>>,
     /// The methods that gRPC cannot call: their names in gRPC, and why.
     refused: Vec<(&'static MethodInfo, String, String)>,
+    /// The descriptor from an existing `.proto` file, if the actor serves one.
     contract: Option<ServiceDescriptor>,
+    /// Without a contract, the descriptor that the gateway generates when it is first needed.
     generated: OnceLock<Result<ServiceDescriptor, String>>,
 }
 
@@ -171,6 +173,7 @@ impl Catalog {
         self.settings.exposed.as_ref().is_none_or(|exposed| exposed.contains(name))
     }
 
+    /// Returns a service from the cache. The caller has to check whether it is stale.
     fn known(&self, full_name: &str) -> Option<Arc<Service>> {
         self.known.read().unwrap_or_else(PoisonError::into_inner).get(full_name).cloned()
     }
@@ -245,6 +248,7 @@ impl Catalog {
 }
 
 impl Service {
+    /// Matches the actor's methods with its contract. Without one, generates a gRPC method for each that allows it.
     fn new(
         node: &Node,
         (name, actor): (&str, &NamedActor),
@@ -296,6 +300,7 @@ impl Service {
         self.described().ok()
     }
 
+    /// Returns the contract's descriptor or the generated one, or the reason why generating it has failed.
     fn described(&self) -> Result<&ServiceDescriptor, &String> {
         if let Some(contract) = &self.contract {
             return Ok(contract);

@@ -33,7 +33,7 @@ pub(crate) fn identifier(name: &str) -> String {
     identifier
 }
 
-/// Returns a name in a form that is the same in all styles.
+/// Returns only the letters and digits of a name, in lower case. So `GetUser` and `get_user` compare as equal.
 pub(crate) fn plain(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect()
 }

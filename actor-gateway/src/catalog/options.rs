@@ -30,7 +30,7 @@ const USER: &str = "user";
 pub(crate) struct Options {
     scope: CallScope,
     address: SocketAddr,
-    /// A copy of the passed headers and the hook's metadata in `scope`. Live values are shared by it.
+    /// A copy of the passed headers and the hook's metadata in `scope`. It decides who may share a live value.
     metadata: Vec<(String, String)>,
     timeout: Option<Duration>,
     trace: Option<TraceParent>,
@@ -194,6 +194,7 @@ impl Options {
         Ok(())
     }
 
+    /// Returns the lease for a request that stays open. Fails if its user has too many streams.
     fn grant(&self, shared: &Shared, expires: Option<Instant>) -> Result<Lease, Failure> {
         shared.leases.grant(
             self.user(),
@@ -239,6 +240,7 @@ impl Options {
         Ok((options, format!("{} {:?}", self.address, self.metadata)))
     }
 
+    /// Returns the time for the call: what the client has asked for, or the default, but at most the node's limit.
     pub(crate) fn timeout(&self, shared: &Shared) -> Duration {
         let settings = shared.node_settings();
         let usual = if self.reads_stream { settings.call_timeout_max } else { settings.call_timeout };
@@ -253,6 +255,7 @@ impl Options {
         call
     }
 
+    /// Sets a value in the call's scope, and in the copy that `for_sharing` reads.
     fn set_metadata(&mut self, key: &str, value: &str) -> Result<(), Failure> {
         self.scope = self.scope.clone().and_metadata(key, value).map_err(invalid)?;
         self.metadata.retain(|(known, _)| known != key);
@@ -260,7 +263,7 @@ impl Options {
         Ok(())
     }
 
-    /// As W3C requires, a `traceparent` that is malformed or repeated is ignored, and then the state is, too.
+    /// Reads `traceparent` and `tracestate`. As W3C requires, both are ignored if the first is malformed or repeated.
     fn read_trace(&mut self, headers: &HeaderMap) {
         let mut parents = headers.get_all("traceparent").iter();
         let Some(parent) = parents.next() else { return };

@@ -26,7 +26,7 @@ const NO_ERROR_MESSAGE: &str = "its error matches no message. It may be a `GrpcS
     fields `code: i32` and `message: String`, or have the name and the fields of a message that the server sends as a \
     detail";
 
-/// The end of a method's calls at which this program is.
+/// Whether this program calls a gRPC service, or serves it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Role {
     Client,
@@ -147,6 +147,7 @@ fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>
     for field in message.fields() {
         let name = field.full_name();
         let mut owners = members.iter().filter(|(_, member)| member.numbers.contains(&field.number()));
+        // The owner of a field is the first member that stands for it.
         let Some((ty, owner)) = owners.next() else {
             match usage {
                 Use::Serves => return Err(format!("nothing takes `{name}`: add it, with the type `()` to ignore it")),
@@ -161,6 +162,7 @@ fn check(usage: Use, message: &MessageDescriptor, members: Vec<(&Type, &Member)>
         {
             return Err(format!("both `{}` and `{}` stand for `{name}`", owner.name(), other.name()));
         }
+        // A rival is a member that stands for another field of the same `oneof`. A message has only one of them.
         let has_rival = members.iter().any(|(ty, other)| is_beside(ty) && owner.rivals.contains(&other.number()));
         let is_optional = matches!(ty.node(owner.node), TypeNode::Option(_) | TypeNode::Ignored);
         if has_rival && usage != Use::Receives && !is_optional {
@@ -185,6 +187,7 @@ impl Binder {
         Self { ty: Type { is_foreign: true, ..ty }, usage, known: Vec::new() }
     }
 
+    /// Matches a parameter or an error that is called `name` with a message.
     fn part(mut self, name: &str, message: &MessageDescriptor, occupancy: Occupancy) -> Result<Part, String> {
         let message = self.place(0, name, message, occupancy)?;
         Ok(Part { ty: self.ty, message, envelope: None })
@@ -258,6 +261,7 @@ impl Binder {
         }
     }
 
+    /// Checks that the members of the node `at` fit the message together, if it has any.
     fn check(&self, at: u32, message: &MessageDescriptor) -> Result<(), String> {
         match self.ty.members(at) {
             [] => Ok(()),
@@ -373,6 +377,7 @@ impl Binder {
             }
             _ => return Err(format!("`{}` is a `oneof` there: use an enum", member.name())),
         };
+        // The member is an `Option` of the enum, so its new node is one, too.
         if inner != member.node {
             node = TypeNode::Option(self.ty.push(node));
         }
@@ -489,6 +494,7 @@ fn is_time(named: &Named, known: &str) -> bool {
     names == expected
 }
 
+/// Returns the field with a member's name or alias. Without an exact match, ignores case and underscores.
 fn find_field(member: &Member, message: &MessageDescriptor) -> Option<FieldDescriptor> {
     member.names.iter().find_map(|name| {
         let exact = message.get_field_by_json_name(name).or_else(|| message.get_field_by_name(name));
@@ -501,6 +507,7 @@ fn no_field(member: &Member, message: &MessageDescriptor) -> String {
     format!("the message has no field `{}`, but {}", member.name(), names.join(", "))
 }
 
+/// Returns the number of the enum's value that has the name of a variant.
 fn find_value(variant: &Member, values: &EnumDescriptor) -> Result<u32, String> {
     // `VERY_LARGE` and `SIZE_VERY_LARGE` are both common.
     let mut names = variant.names.iter().map(|name| [plain(name), plain(&format!("{}{name}", values.name()))]);

@@ -130,6 +130,7 @@ pub(super) async fn first(messages: &mut Streaming<Bytes>, count: MessageCount) 
     within(BODY_TIME_MAX, reading).await.unwrap_or_else(late).map_err(|status| unread(&status, Outcome::NotExecuted))
 }
 
+/// Returns a response with a single message.
 pub(super) fn once(message: Bytes) -> Response<ResponseMessages> {
     Response::new(stream::iter([Ok(message)]).boxed())
 }

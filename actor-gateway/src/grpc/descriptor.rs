@@ -79,6 +79,7 @@ enum MessageForm {
     Choice,
 }
 
+/// Collects the messages and enums of one generated file, and gives each a name of its own.
 #[derive(Default)]
 struct FileBuilder {
     file: FileDescriptorProto,
@@ -91,6 +92,7 @@ struct FileBuilder {
 }
 
 impl FileBuilder {
+    /// Adds a message with a field for each member, and the types that those fields need.
     fn add_message(&mut self, name: &str, members: &[(&Type, &Member)], form: MessageForm) {
         let is_choice = form == MessageForm::Choice;
         // Reserve the position, so that the message comes before those of its fields.
@@ -253,6 +255,8 @@ impl FileBuilder {
         let styled = |style: fn(&str) -> String, variant| format!("{}_{}", style(&name), style(variant));
         let wanted = variants().map(|(variant, number)| {
             let is_corrected = styled(upper, variant) != styled(former_upper, variant);
+            // If names collide, the lowest rank keeps its name: first a variant that version 0.1.0 spelled in the
+            // same way, then any other variant, and `UNSPECIFIED` last.
             let rank = if number == 0 {
                 2
             } else if is_corrected {
@@ -328,6 +332,7 @@ fn distinct(mut wanted: Vec<(u8, u32, String)>) -> Vec<String> {
     wanted.into_iter().map(|(.., name)| name).collect()
 }
 
+/// Returns a field of this type, still without a name and a number.
 fn typed(kind: Kind, type_name: Option<String>) -> FieldDescriptorProto {
     FieldDescriptorProto {
         label: Some(Label::Optional.into()),

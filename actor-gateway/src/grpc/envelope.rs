@@ -154,6 +154,7 @@ pub(crate) fn encode_metadata(metadata: &MetadataMap) -> Vec<u8> {
     message
 }
 
+/// Reads the message that stands for a `GrpcMetadata`. Fails if it has a header of the protocol.
 pub(crate) fn decode_metadata(message: Option<&[u8]>) -> Result<MetadataMap, Invalid> {
     let mut metadata = MetadataMap::new();
     for entry in Fields::read(message.unwrap_or_default())?.all_bytes(1) {
@@ -180,6 +181,7 @@ pub(crate) fn encode_status(status: &Status) -> Vec<u8> {
     message
 }
 
+/// Splits the message that stands for a `GrpcStatus` into the status and its metadata.
 pub(crate) fn decode_status(message: &[u8]) -> Result<(tonic_types::Status, MetadataMap), Invalid> {
     let status = tonic_types::Status::decode(message).map_err(Invalid::new)?;
     let metadata = decode_metadata(Fields::read(message)?.bytes(4))?;

@@ -15,6 +15,7 @@ use crate::{Client, server::shared::Shared};
 /// The time between two looks at a service that a client watches.
 const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 
+/// Serves `Check`, which reports the status of a service once.
 pub(super) async fn check(
     shared: Arc<Shared>,
     client: Client,
@@ -27,6 +28,8 @@ pub(super) async fn check(
     }
 }
 
+/// Serves `Watch`, which reports the status of a service and each change. It sends `NOT_SERVING` when the gateway
+/// stops.
 pub(super) async fn watch(
     shared: Arc<Shared>,
     client: Client,
@@ -49,6 +52,7 @@ pub(super) async fn watch(
     Ok(Response::new(changes.map(|status| Ok(answer(status))).boxed()))
 }
 
+/// Reads the name of the service from the request.
 async fn service(mut messages: Box<Streaming<Bytes>>) -> Result<String, Status> {
     let request = HealthCheckRequest::decode(first(&mut messages, MessageCount::One).await?);
     request.map(|request| request.service).map_err(|error| Status::invalid_argument(error.to_string()))

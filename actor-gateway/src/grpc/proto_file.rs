@@ -69,6 +69,7 @@ pub(crate) fn proto_file(actor: &str, service: &ServiceDescriptor, methods: &[Ar
     text
 }
 
+/// Returns the type of a field, as a `.proto` file spells it.
 fn kind(field: &FieldDescriptor, service: &ServiceDescriptor) -> String {
     match field.kind() {
         Kind::Message(entry) if field.is_map() => {

@@ -19,6 +19,7 @@ use crate::{Client, grpc::pool::STANDARD, server::shared::Shared};
 
 const BUILT_IN: [&str; 2] = ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection"];
 
+/// Answers each request of a reflection stream, until the client ends it or the gateway stops.
 pub(super) async fn answer_all(
     shared: Arc<Shared>,
     client: Client,
@@ -43,6 +44,7 @@ pub(super) async fn answer_all(
     Ok(Response::new(answers.boxed()))
 }
 
+/// Answers one request from the services that the client may use. Returns `None` if it asks for anything else.
 fn answer(shared: &Shared, client: &Client, question: &MessageRequest) -> Option<MessageResponse> {
     let services = shared.catalog.services(client);
     let pools = services.iter().filter_map(|service| service.descriptor()).map(ServiceDescriptor::parent_pool);

@@ -64,7 +64,7 @@ impl Endpoints {
 /// One method, with all that is needed to read its arguments from JSON and to print its results.
 pub(crate) struct Endpoint {
     pub(crate) info: &'static MethodInfo,
-    /// Why JSON cannot carry the method's types.
+    /// Why JSON cannot carry the method's types, or `None` if it can.
     pub(crate) refusal: Option<&'static str>,
     /// The types in their human-readable forms, in which a stream is a list.
     pub(crate) schema: MethodSchema,

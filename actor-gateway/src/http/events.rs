@@ -73,6 +73,7 @@ impl Events {
         response
     }
 
+    /// Returns the next event, or a comment if the timer for one has expired and no event is ready.
     fn poll_bytes(&mut self, cx: &mut Context<'_>) -> Poll<Option<Bytes>> {
         let Some(items) = &mut self.items else { return Poll::Ready(None) };
         let over = || if self.client == EventClient::EventSource { format!("id: {OVER}\n") } else { String::new() };

@@ -20,6 +20,7 @@ const THREADS_MAX: usize = 4;
 pub(crate) type Hook =
     Arc<dyn Fn(Box<Admission>) -> LocalBoxFuture<'static, Result<Box<Admission>, Denied>> + Send + Sync>;
 
+/// Wraps the application's closure, so that its future owns the request, and returns it if it is admitted.
 pub(crate) fn hook(admit: impl AsyncFn(&mut Admission) -> Result<(), Denied> + Send + Sync + 'static) -> Hook {
     let admit = Arc::new(admit);
     Arc::new(move |mut request| {
@@ -38,6 +39,7 @@ struct HookThread {
     load: Arc<()>,
 }
 
+/// A request that waits for the hook's decision.
 struct Question {
     request: Box<Admission>,
     answer: oneshot::Sender<Result<Box<Admission>, Denied>>,
@@ -78,6 +80,7 @@ impl HookThreads {
     }
 }
 
+/// Runs the hook for one request. Cancels it if `ask` no longer waits for the decision.
 async fn answer(hook: &Hook, question: Question) {
     let Question { request, mut answer, _load } = question;
     let decide = async move {

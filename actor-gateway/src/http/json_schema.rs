@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-/// The types that have names.
+/// The schemas of the types that have names. Other schemas refer to them with `$ref`.
 pub(crate) struct Components {
     style: Style,
     /// The names of the components, by the full name of their type and its name in serde.
@@ -130,6 +130,7 @@ impl Components {
         schema
     }
 
+    /// Describes the structure of a form. Unlike `hidden`, it never makes a component for the form itself.
     fn form(&mut self, hidden: &Hidden, at: usize, outer: &str, open: &mut Vec<usize>) -> Value {
         let mut part = |at: &usize| self.hidden(hidden, *at, outer, open);
         match hidden.form(at) {
@@ -312,6 +313,7 @@ fn variants(all: Vec<(&str, Option<Value>)>) -> Value {
     choice("oneOf", plain.into_iter().chain(others).collect())
 }
 
+/// Returns the schema of an object with one combination of tags. `part` describes the form of a field.
 fn case(Case { tags, fields, rest }: &Case, part: &mut impl FnMut(&usize) -> Value) -> Value {
     let tagged = tags.iter().map(|(tag, variant)| (tag.clone(), json!({ "type": "string", "enum": [variant] })));
     let properties: Map<_, _> =
@@ -325,6 +327,7 @@ fn case(Case { tags, fields, rest }: &Case, part: &mut impl FnMut(&usize) -> Val
     object
 }
 
+/// Returns the schema of an integer type, or `None` for any other shape.
 fn integer(shape: &Shape, style: Style) -> Option<Value> {
     let (is_signed, bits) = shape.integer()?;
     let format = format!("{}int{bits}", if is_signed { "" } else { "u" });
@@ -382,6 +385,7 @@ fn kinds(values: &[&Value]) -> Vec<Value> {
     kinds.into_iter().map(|kind| json!({ "type": kind })).collect()
 }
 
+/// Returns the name that JSON Schema has for the type of a value.
 fn kind(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
@@ -394,6 +398,7 @@ fn kind(value: &Value) -> &'static str {
     }
 }
 
+/// Joins schemas with `oneOf` or `anyOf`. A single one stands for itself, and none gives a schema that allows nothing.
 fn choice(keyword: &str, mut choices: Vec<Value>) -> Value {
     match choices.len() {
         0 => json!({ "not": {} }),

@@ -82,6 +82,7 @@ struct LiveQuery {
 }
 
 impl LiveQuery {
+    /// Calls the method, and makes the event for its result or its own error. An error of the system has no event.
     async fn evaluate(self: Arc<Self>, actor: NamedActor) -> Result<LiveValue, actor_core::SystemError> {
         let Self { shared, endpoint, arguments, options } = &*self;
         let arguments = Encoded::new(arguments.clone(), Vec::new());

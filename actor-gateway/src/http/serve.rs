@@ -125,6 +125,7 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
     let mut entity = None;
     // Split before it is decoded, so that a slash in a key cannot lead to another name.
     let before_method = sent.rsplit_once('/').unwrap_or_default().0;
+    // Both a name and a key may contain slashes. The longest name of entities that the path begins with wins.
     let keyed = if all.is_empty() {
         None
     } else {
@@ -147,6 +148,7 @@ fn find<'a>(shared: &'a Shared, client: &Client, path: &'a str, sent: &str) -> R
     Ok(HttpTarget { name, actor, entity, endpoint })
 }
 
+/// Returns a method of an actor, if the client may call it and JSON can carry its types.
 fn endpoint(
     shared: &Shared,
     client: &Client,
@@ -283,6 +285,7 @@ async fn answer(
     }
 }
 
+/// Returns the header `Accept`, or no bytes if the request has none.
 fn accepted(headers: &HeaderMap) -> &[u8] {
     headers.get(header::ACCEPT).map_or(&[], HeaderValue::as_bytes)
 }

@@ -56,6 +56,7 @@ impl Foreign for ForeignService {
 }
 
 impl ForeignService {
+    /// Translates the arguments, and decides the headers and the deadline. Nothing is sent yet.
     fn prepare(&self, call: ForeignCall) -> Result<(OutgoingCall, Reports), SystemError> {
         let ForeignCall { method: info, mut arguments, options, .. } = call;
         let known = self.methods.get(&info.hash()).cloned();
@@ -75,6 +76,7 @@ impl ForeignService {
         Ok((OutgoingCall { context, method, path, headers, deadline, requests }, reports))
     }
 
+    /// Returns the service's fixed headers. The call's trace and passed metadata replace those of the same names.
     fn headers(&self, options: &RemoteCall) -> Result<MetadataMap, String> {
         let mut headers = self.headers.clone();
         let trace = options.trace.map(|trace| trace.to_string());

@@ -22,6 +22,7 @@ pub(super) async fn ask(
     headers: &MetadataMap,
 ) -> Result<Vec<FileDescriptorProto>, Status> {
     let symbol = || MessageRequest::FileContainingSymbol(service.into());
+    // A server that lacks version 1 of reflection may have `v1alpha`.
     let (path, mut files) = match answer(server, headers, REFLECTION[0], symbol()).await {
         Err(status) if status.code() == Code::Unimplemented => {
             (REFLECTION[1], answer(server, headers, REFLECTION[1], symbol()).await?)
@@ -38,6 +39,7 @@ pub(super) async fn ask(
     Err(Status::resource_exhausted(format!("the service consists of over {FILES_MAX} files")))
 }
 
+/// Sends one request of server reflection, and returns the files in its reply.
 async fn answer(
     server: &ServerConnection,
     headers: &MetadataMap,

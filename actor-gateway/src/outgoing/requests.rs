@@ -30,6 +30,7 @@ pub(super) struct Requests {
     cancellation: Option<CancellationHandle>,
 }
 
+/// The items of a stream argument, which all attempts of a call share.
 struct ItemSource {
     method: Arc<Method>,
     items: Option<EncodedItems>,

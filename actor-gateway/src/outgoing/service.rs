@@ -226,6 +226,7 @@ impl GrpcService {
         })))
     }
 
+    /// Checks the address, and prepares TLS if it begins with `https`.
     fn dialer(&self) -> Result<Dialer, SystemError> {
         let bad = |why: &str| SystemError::BadAddress { address: self.address.as_str().into(), why: why.into() };
         let is_usable =
@@ -259,6 +260,7 @@ impl GrpcService {
         Ok(headers)
     }
 
+    /// Returns the service's descriptor: from the given sets, or else by server reflection.
     async fn describe(&self, dialer: &Dialer, headers: &MetadataMap) -> Result<ServiceDescriptor, String> {
         let mut files = self.descriptors.iter().map(|set| pool::files(set)).collect::<Result<Vec<_>, _>>()?.concat();
         if self.descriptors.is_empty() {

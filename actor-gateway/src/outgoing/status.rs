@@ -68,6 +68,7 @@ impl CallContext {
         if is_own { part.to_value(&encode_status(status)).ok() } else { None }
     }
 
+    /// Converts a status that is not the method's own error. A gateway's header `outcome` tells whether the method ran.
     pub(super) fn to_system_error(&self, status: &Status) -> SystemError {
         let method = self.method.info.name().into();
         let known = outcome(status);

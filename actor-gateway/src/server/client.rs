@@ -47,7 +47,7 @@ impl Client {
         self.scope.clone()
     }
 
-    /// Describes the client of one request.
+    /// Adds the token of one request: from its header `Authorization`, or else from the query of a `GET`.
     pub(crate) fn with_token<B>(mut self, request: &Request<B>) -> Self {
         let header = request.headers().get(header::AUTHORIZATION).and_then(|header| header.to_str().ok());
         self.token = match header.and_then(|header| header.split_once(' ')) {
@@ -157,7 +157,7 @@ impl Access {
         Ok(())
     }
 
-    /// Returns a site that no browser would send.
+    /// Returns an allowed origin that no browser would send, if there is one.
     pub(crate) fn bad_site(&self) -> Option<&str> {
         let is_host = |host: &str| !host.is_empty() && host.is_ascii() && !host.contains(['/', '*', '?', '#', ' ']);
         let is_site = |site: &str| site.split_once("://").is_some_and(|(_, host)| is_host(host.trim_end_matches('/')));
@@ -196,7 +196,7 @@ fn is_own(headers: &HeaderMap, origin: &str) -> bool {
     }
 }
 
-/// Browsers send a site without a slash at its end, and without the usual port.
+/// Compares a known site with a page's `Origin`. Browsers send that without a final slash, and without the usual port.
 fn is_same_site(known: &str, origin: &str) -> bool {
     let known = known.trim_end_matches('/');
     let usual_port = if known.starts_with("https:") { ":443" } else { ":80" };

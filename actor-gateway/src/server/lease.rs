@@ -95,8 +95,9 @@ pub(crate) struct Lease {
     keeper: Option<AbortHandle>,
 }
 
-/// The part of a lease that its stream shares with those who may end it.
+/// The part of a lease that its stream shares with the keeper's task and with `Leases`, so that either can end it.
 struct SharedLease {
+    /// The table that lists this lease, and the user under which it does. `None` if the request has no user.
     user: Option<(Arc<Leases>, Arc<str>)>,
     state: Mutex<LeaseState>,
 }
@@ -105,10 +106,12 @@ struct SharedLease {
 struct LeaseState {
     /// Taken out while it is polled, because it may run code that ends leases.
     held: Option<HeldStream>,
+    /// Why the lease has ended, once it has.
     end: Option<Box<Failure>>,
     /// `true` once the stream has yielded `end`. After that, it is over.
     is_reported: bool,
     waker: Option<Waker>,
+    /// Counts the stream in the gateway's metrics, until the lease ends.
     counted: Option<Counted>,
 }
 
@@ -213,6 +216,7 @@ impl SharedLease {
         items
     }
 
+    /// Removes the lease from those of its user, so that it no longer counts against their limit.
     fn unlist(&self) {
         let Some((leases, user)) = &self.user else { return };
         let mut open = lock(&leases.open);

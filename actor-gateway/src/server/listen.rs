@@ -123,6 +123,7 @@ async fn limit_refusals(refusals: &mut VecDeque<JoinHandle<()>>, newest: JoinHan
     }
 }
 
+/// Serves one accepted connection, after its TLS handshake if the gateway encrypts.
 async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, router: Router, checks: watch::Receiver<()>) {
     // Answers are short, and should not wait for more.
     let _ = stream.set_nodelay(true);
@@ -140,6 +141,7 @@ async fn connection(stream: TcpStream, address: SocketAddr, tls: &Tls, router: R
     }
 }
 
+/// Serves the requests of a connection. After a handover, sends the rest of the last response without hyper.
 async fn http_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     router: Router,
@@ -148,6 +150,7 @@ async fn http_connection(
     // Boxed, so that hyper's state is freed at a handover instead of staying a part of this future.
     let Some((stream, body)) = Box::pin(serve_requests(stream, router, &mut checks)).await? else { return Ok(()) };
     let overdue = async {
+        // The sender is dropped when the gateway stops.
         while checks.changed().await.is_ok() {}
         tokio::time::sleep(DRAIN_TIME_MAX).await;
     };

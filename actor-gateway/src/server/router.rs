@@ -30,6 +30,7 @@ pub(crate) struct Router {
 }
 
 impl Router {
+    /// Answers one request. Probes come first, because they are answered without any check.
     pub(crate) async fn answer(self, request: Request<Body>) -> Result<Response<Body>, Infallible> {
         let is_head = *request.method() == Verb::HEAD;
         // Rare and large futures are boxed, because hyper moves the future of each request several times.
@@ -96,6 +97,7 @@ impl Router {
         response
     }
 
+    /// Passes a request to the WebSocket's handshake, or by its content type to HTTP with JSON, gRPC or gRPC-Web.
     async fn route(self, request: Request<Body>) -> Response<Body> {
         let Self { shared, client, is_turned_away } = self;
         if is_turned_away {
@@ -148,6 +150,7 @@ const PAGE_HEADERS: &str = "authorization content-type content-encoding grpc-tim
                             x-grpc-web x-user-agent grpc-encoding grpc-accept-encoding idempotency-key \
                             idempotency-oldest last-event-id";
 
+/// Checks the client's token, unless the method needs none, and serves a call of gRPC.
 async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body::Body>) -> Response<tonic::body::Body> {
     match shared.settings.access.authenticate(&client) {
         Err(failure) if !grpc::is_public(request.uri().path()) => {
@@ -158,6 +161,7 @@ async fn grpc(shared: Arc<Shared>, client: Client, request: Request<tonic::body:
     }
 }
 
+/// Serves a call of gRPC-Web, which tonic-web translates to and from gRPC.
 async fn grpc_web(
     shared: Arc<Shared>,
     client: Client,

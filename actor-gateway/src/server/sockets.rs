@@ -37,6 +37,7 @@ struct SocketTable {
 enum SocketKey {
     /// The secret name that the client has given the socket.
     Name(Box<str>),
+    /// The value of `events` at the handshake, for a socket whose name is missing, invalid or taken.
     Number(u64),
 }
 
@@ -66,6 +67,7 @@ pub(crate) struct ListedSocket {
 }
 
 impl Sockets {
+    /// Adds a socket at its handshake. With its secret `name`, the client can later report it as lost.
     pub(crate) fn list(self: &Arc<Self>, name: Option<&str>, has_credentials: bool) -> ListedSocket {
         let mut table = lock(&self.0);
         table.events += 1;
@@ -100,6 +102,7 @@ impl Sockets {
         }
     }
 
+    /// Closes the socket with this name, because its client has found it silent.
     pub(crate) fn report_lost(&self, name: &str) {
         let table = lock(&self.0);
         if let Some(state) = table.open.get(&SocketKey::Name(name.into())) {
@@ -143,6 +146,7 @@ impl Drop for ListedSocket {
 }
 
 impl SocketState {
+    /// Asks the socket's task to close it, unless it has a more urgent reason already.
     fn end(&self, fate: SocketFate) {
         self.fate.send_modify(|known| *known = fate.max(*known));
     }

@@ -63,6 +63,7 @@ pub(super) fn with_names(ty: &Type, compact: &[u8]) -> Result<Bytes, Invalid> {
     Ok(named.into_bytes())
 }
 
+/// Returns `true` for `()`, and for tuples and structs that contain nothing else. Their encoding is empty.
 fn takes_no_bytes(ty: &Type, at: u32, depth: usize) -> bool {
     let is_empty = |part: u32| depth < 64 && takes_no_bytes(ty, part, depth + 1);
     match ty.node(at) {
@@ -194,6 +195,7 @@ fn read(ty: &Type, at: u32, input: &mut Reader<'_>) -> Result<Tree, Invalid> {
     })
 }
 
+/// Converts a tree to a `google.protobuf.Value`. Fails for an integer that its `double` might round.
 fn to_value(tree: &Tree) -> Result<Value, Invalid> {
     let unfit = |what: &dyn fmt::Display| Invalid::new(format!("a `google.protobuf.Value` cannot hold {what}"));
     let entry = |(key, value): &(Tree, Tree)| match key {
@@ -221,6 +223,7 @@ fn to_value(tree: &Tree) -> Result<Value, Invalid> {
     Ok(Value { kind: Some(kind) })
 }
 
+/// Converts a `google.protobuf.Value` to a tree. A whole number becomes an integer, if a `double` holds it exactly.
 fn from_value(value: Value) -> Result<Tree, Invalid> {
     Ok(match value.kind {
         None | Some(Kind::NullValue(_)) => Tree::Unit,
@@ -271,6 +274,7 @@ impl<'de> Deserialize<'de> for Tree {
     }
 }
 
+/// The visitor that reads any value into a `Tree`.
 struct Anything;
 
 macro_rules! simple {

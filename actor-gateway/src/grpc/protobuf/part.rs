@@ -48,6 +48,7 @@ impl Part {
         self.ty.members(self.message).iter().map(|member| (&self.ty, member))
     }
 
+    /// Returns `true` if the message has one of this part's fields.
     pub(crate) fn is_in(&self, fields: &Fields<'_>) -> bool {
         self.members().any(|(_, member)| fields.number_of(member).is_some())
     }
@@ -77,12 +78,14 @@ impl Part {
         Ok(())
     }
 
+    /// Translates a whole message to the nodes' encoding.
     pub(crate) fn to_value(&self, message: &[u8]) -> Result<Vec<u8>, Invalid> {
         let mut value = Vec::with_capacity(message.len());
         self.read(&Fields::read(message)?, &mut value)?;
         Ok(value)
     }
 
+    /// Translates one whole value in the nodes' encoding to a message.
     pub(crate) fn to_message(&self, value: &[u8]) -> Result<Vec<u8>, Invalid> {
         let mut input = Reader(value);
         let mut message = Vec::with_capacity(value.len() + 8);

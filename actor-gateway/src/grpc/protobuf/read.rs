@@ -13,6 +13,7 @@ use super::{
 /// The seconds of the years 1 to 9999.
 const TIMESTAMPS: std::ops::Range<i64> = -62_135_596_800..253_402_300_800;
 
+/// Follows a type through one message, and appends the value to `out`. A nested message gets a reader of its own.
 pub(super) struct MessageReader<'a> {
     pub(super) ty: &'a Type,
     pub(super) out: &'a mut Vec<u8>,
@@ -75,6 +76,7 @@ impl MessageReader<'_> {
         Ok(())
     }
 
+    /// Reads one member of a struct or a request. If the message lacks it, `member.absent` decides what happens.
     fn member(&mut self, member: &Member, fields: &Fields<'_>) -> Done {
         let read = match (fields.number_of(member), &member.absent) {
             (None, Absent::Refused) => Err(missing()),
@@ -165,6 +167,7 @@ impl MessageReader<'_> {
             | TypeNode::Bytes => false,
             _ => true,
         };
+        // An absent field is valid only if its type has a zero or an empty value to stand for it.
         let has_zero = match node {
             TypeNode::Char => false,
             TypeNode::Enum(_) => !is_message && ty.is_foreign,
@@ -184,6 +187,7 @@ impl MessageReader<'_> {
         }
     }
 
+    /// Returns the content that stands for an absent field: no bytes, or the number 0.
     fn zero(&self, at: u32) -> Content<'static> {
         match self.ty.wire_type(at) {
             WireType::LengthDelimited => Content::Bytes(&[]),

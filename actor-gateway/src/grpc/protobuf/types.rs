@@ -16,6 +16,7 @@ pub(crate) struct Type {
     pub(crate) has_tagged_content: bool,
 }
 
+/// One part of a `Type`. Except in `Any`, each `u32` is the index of another node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TypeNode {
     Unit,
@@ -94,7 +95,7 @@ pub(crate) struct Member {
     pub(crate) numbers: Vec<u32>,
     pub(crate) node: u32,
     pub(crate) absent: Absent,
-    /// The other fields of its `oneof`.
+    /// The numbers of the other fields of its `oneof`.
     pub(crate) rivals: Vec<u32>,
 }
 
@@ -193,6 +194,7 @@ impl Type {
         }
     }
 
+    /// Returns `true` if two nodes describe the same type. `depth` ends the search in a type that contains itself.
     fn is_same(&self, a: u32, b: u32, depth: usize) -> bool {
         let is_same = |a: &u32, b: &u32| depth < 64 && self.is_same(*a, *b, depth + 1);
         match (self.node(a), self.node(b)) {
@@ -218,6 +220,7 @@ struct Translation<'a> {
 }
 
 impl Translation<'_> {
+    /// Translates a node of the schema, unless it is translated already. Returns its index in the new type.
     fn add(&mut self, at: u32) -> Result<u32, String> {
         let at = self.inner(at);
         if let Some(known) = self.known.iter().position(|known| *known == at) {
@@ -281,11 +284,13 @@ impl Translation<'_> {
         if let Shape::Follows(item) = self.schema.shape(items) { Some(*item) } else { None }
     }
 
-    /// serde reads the tag of an adjacently tagged enum as an enum of the same name.
+    /// Returns `true` if the node is the tag of the adjacently tagged enum `of`. serde reads that tag as an enum of the
+    /// same name.
     fn is_tag(&self, at: u32, of: &str) -> bool {
         matches!(self.schema.shape(at), Shape::Enum(name, _) if **name == *of)
     }
 
+    /// Translates a struct or an enum, and numbers its members. Fails if two of them would have the same number.
     fn named(&mut self, at: u32, name: &str, members: &[actor_core::Member]) -> Result<Named, String> {
         let path = self.schema.type_name(at).unwrap_or_default();
         let is_open = self.schema.is_open(at);

@@ -13,6 +13,7 @@ use super::{
     wire::{DEPTH_MAX, Fields, VALUE, put_field},
 };
 
+/// Follows a type through the encoded value in `input`, and appends its fields to `out`.
 pub(super) struct MessageWriter<'a> {
     pub(super) ty: &'a Type,
     pub(super) input: Reader<'a>,
@@ -66,6 +67,7 @@ impl<'a> MessageWriter<'a> {
         Ok(())
     }
 
+    /// Writes one member. Fails if the message that begins at `start` has another field of its `oneof` already.
     fn member(&mut self, member: &'a Member, start: usize) -> Written {
         let before = self.out.len();
         let mut written = if member.numbers.len() > 1 && !self.ty.is_foreign {
@@ -100,6 +102,7 @@ impl<'a> MessageWriter<'a> {
         Ok(())
     }
 
+    /// Writes an enum as the field of its variant.
     fn variant(&mut self, named: &'a Named) -> Written {
         let variant = self.choice(named)?;
         self.element(variant.node, variant.number()).map_err(|error| error.within(variant.name()))
@@ -115,6 +118,7 @@ impl<'a> MessageWriter<'a> {
         Ok(variant)
     }
 
+    /// Writes a value as the field with this number. `None` writes nothing, and a list or a map may repeat the field.
     fn field(&mut self, at: u32, number: u32) -> Written {
         match self.ty.node(at) {
             TypeNode::Ignored => Ok(()),
@@ -154,6 +158,7 @@ impl<'a> MessageWriter<'a> {
         })
     }
 
+    /// Writes one occurrence of a field, with its key.
     fn element(&mut self, at: u32, number: u32) -> Written {
         match (self.ty.node(at), self.ty.wire_type(at)) {
             (TypeNode::Integer(integer, Format::Text), _) => {

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::http::json::Layout;
 
-/// The values that are tried for one type.
+/// The maximum number of values that are tried for one type.
 const TRIALS_MAX: usize = 200_000;
 const DEPTH_MAX: usize = 32;
 const TUPLE_LENGTH_MAX: usize = 32;
@@ -40,9 +40,11 @@ pub(super) enum Json {
 pub(super) enum TrialResult {
     /// Holds the JSON that the type writes for the decoded value, or `null` if it cannot write it.
     Accepted(Value),
-    /// With the path of a field that is missing, or that occurs twice.
+    /// Holds the path of a field that is missing.
     Missing(String),
+    /// Holds the path of a field that occurs twice.
     Twice(String),
+    /// Holds the reason, which is empty if a limit of the draft was reached.
     Refused(String),
 }
 
@@ -166,6 +168,7 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// Puts a value at the place, and lets the type decode the draft.
     fn judge_with(&mut self, value: Json) -> TrialResult {
         *self.here() = value;
         self.judge()
@@ -184,6 +187,7 @@ impl<'a> Draft<'a> {
     /// Returns what the type writes for the value at the place.
     pub(super) fn written(&mut self) -> Option<Value> {
         let TrialResult::Accepted(mut written) = self.judge() else { return None };
+        // Follow the path to the place in both values: in the draft, and in what the type has written.
         let mut json = &self.root;
         for at in &self.path {
             (json, written) = match (json, written) {
@@ -247,6 +251,7 @@ impl<'a> Draft<'a> {
         self.fill_as(&expected)
     }
 
+    /// Puts a valid value of the expected kind at the place. Returns `false` if none was found.
     pub(super) fn fill_as(&mut self, expected: &Expected) -> bool {
         match expected {
             Expected::Any | Expected::Plain(Shape::Bool) => self.accepts(Json::True),
@@ -285,7 +290,8 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// Puts a variant of an enum without a tag at the place. Returns `None` if there is none with this index.
+    /// Puts a variant of an enum without a tag at the place. Returns whether a valid content was found for it, or
+    /// `None` if there is no variant with this index.
     pub(super) fn fill_variant(&mut self, index: u8) -> Option<bool> {
         if self.lacks_variant(Json::variant(index)) {
             return None;
@@ -293,6 +299,7 @@ impl<'a> Draft<'a> {
         Some(self.at(0, Self::fill))
     }
 
+    /// Puts a variant at the place. Returns `true` if the type has none with that index, or a limit was reached.
     fn lacks_variant(&mut self, variant: Json) -> bool {
         matches!(self.judge_with(variant), TrialResult::Refused(why) if why.is_empty() || why.contains("variant index"))
     }
@@ -317,6 +324,7 @@ impl<'a> Draft<'a> {
         }
     }
 
+    /// Appends a part to the list or the object at the place, and looks for a valid value for it.
     pub(super) fn push_valid(&mut self, key: Json) -> bool {
         let position = self.push(key, Json::Null);
         self.at(position, Self::fill)
@@ -326,6 +334,7 @@ impl<'a> Draft<'a> {
     fn complete(&mut self) -> bool {
         while let Some((position, expected)) = self.add_missing() {
             if let Some(tag) = self.as_tag(&expected) {
+                // Try each variant of the tag, until one can be completed.
                 let before = self.here().clone();
                 for index in INDEXES {
                     *self.here() = before.clone();
@@ -398,6 +407,7 @@ impl<'a> Draft<'a> {
 }
 
 impl Json {
+    /// Returns the variant with this index, with `null` as its content.
     fn variant(index: u8) -> Self {
         Self::Object(vec![(Self::Index(index), Self::Null)])
     }
@@ -406,6 +416,7 @@ impl Json {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
+    /// Appends the pieces of this value, from which a type decodes it.
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Null => Piece::Null.put(out),

@@ -107,6 +107,7 @@ impl Explorer<'_> {
         result
     }
 
+    /// Keeps a form, and returns the position by which other forms refer to it.
     fn add(&mut self, form: Form) -> usize {
         self.found.forms.push(form);
         self.found.forms.len() - 1
@@ -201,6 +202,7 @@ impl Explorer<'_> {
             && self.draft.accepts(Json::List(vec![Json::Number("1"); written.len()]))
     }
 
+    /// Finds out the form of the elements of the list, or of the values of the map, at the place.
     fn form_of_part(&mut self, collection: Collection) -> usize {
         if self.draft.fill_part(collection) { self.at(0, Self::form) } else { self.add(Form::Any) }
     }
@@ -318,6 +320,7 @@ impl Explorer<'_> {
     }
 }
 
+/// Returns `true` if the schema does not show the structure of this node.
 fn is_hidden(schema: &Schema, node: u32) -> bool {
     let is_opaque = |node| matches!(schema.shape(node), Shape::Opaque(name) if **name != *"Never");
     match schema.shape(node) {
@@ -339,6 +342,7 @@ fn parts(shape: &Shape) -> Vec<u32> {
     }
 }
 
+/// Returns `true` if a type has written the kind of JSON value that belongs to this shape.
 fn fits(shape: &Shape, written: &Value) -> bool {
     match shape {
         Shape::Unit => written.is_null(),

@@ -37,6 +37,7 @@ pub(crate) enum Form {
     Enum(Vec<(String, Option<usize>)>),
 }
 
+/// The fields that an object has with one combination of its tags. A struct without tags has a single case.
 #[derive(Default, PartialEq)]
 pub(crate) struct Case {
     /// The names and the values of the fields that tell this case from the others.

@@ -16,6 +16,7 @@ pub(crate) static FORMS: JsonForms = JsonForms { bytes: decode_base64, text };
 // For the JSON that gateways on other nodes pass on.
 inventory::submit!(GatewayForms(&FORMS));
 
+/// Prints pieces as JSON, without knowing their type.
 fn text(pieces: &[u8]) -> Result<String, String> {
     Layout::default().print(pieces, Style::default())
 }

@@ -103,6 +103,7 @@ fn is_unordered(schema: &Schema, node: u32) -> bool {
     }
 }
 
+/// Prints the pieces in `input` as JSON, and follows their position in the type while it does so.
 struct Printer<'a> {
     layout: &'a Layout,
     style: Style,
@@ -328,6 +329,7 @@ impl<'a> Printer<'a> {
         }
     }
 
+    /// Returns the form that was found out for a position inside a hidden type, and `Form::Any` anywhere else.
     fn form(&self, position: Position) -> &'a Form {
         match (&self.layout.hidden, position) {
             (Some(hidden), Position::Hidden(at)) => hidden.form(at),
@@ -335,7 +337,8 @@ impl<'a> Printer<'a> {
         }
     }
 
-    /// JSON has no numbers that are not finite. They are written as Protocol Buffers do.
+    /// Prints a float. JSON has no NaN or infinity, so these become texts, as in the JSON of Protocol Buffers. The
+    /// generated client gets marked numbers instead.
     fn float(&mut self, number: impl Into<f64> + Serialize + Copy) {
         match number.into() {
             wide if wide.is_finite() => self.put(number),

@@ -61,10 +61,12 @@ enum Closing {
     Stopping,
 }
 
+/// One WebSocket, with the requests that are open on it.
 struct ServedSocket<S> {
     socket: WebSocketStream<S>,
     handshake: Handshake,
     exchanges: SelectAll<Exchange>,
+    /// The open requests, by the ids that the client has given them.
     open: HashMap<u64, Arc<Control>>,
     /// Each request that waits for the head of its answer holds a clone. The count of references, less one, is their
     /// number.
@@ -191,6 +193,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
         self.flow.is_paced && self.closing == Some(Closing::Aged)
     }
 
+    /// Returns `true` once a socket that is closing has nothing more to wait for.
     fn is_done(&self) -> bool {
         match self.closing {
             None => false,
@@ -198,6 +201,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
             // instead of being cut off.
             Some(_) if self.lets_streams_finish() => false,
             Some(Closing::Stopping) => self.open.is_empty(),
+            // Wait only for calls. Open streams are cut off.
             Some(_) => Arc::strong_count(&self.calls) == 1,
         }
     }
@@ -326,6 +330,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
         Ok(None)
     }
 
+    /// Begins a request, unless the socket is closing or has reached a limit. `post` is `None` after an invalid header.
     fn begin(&mut self, id: u64, post: Option<Box<PostRequest>>) -> Result<(), Failure> {
         match self.closing {
             Some(Closing::Stopping) => return Err(Failure::of_system(&SystemError::ShuttingDown)),

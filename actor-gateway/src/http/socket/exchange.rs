@@ -141,7 +141,7 @@ enum ExchangeStage {
     Over,
 }
 
-/// Dropping it cancels the call.
+/// The task that runs a call. Dropping it cancels the call.
 struct CallTask(JoinHandle<BegunResponse>);
 
 /// A response whose head is known.
@@ -192,6 +192,7 @@ impl Exchange {
         Ok((exchange, control))
     }
 
+    /// Returns the next message: first the head, then the parts of a long body or a stream, and then their end.
     fn poll_message(&mut self, cx: &mut Context<'_>) -> Poll<Vec<u8>> {
         if let ExchangeStage::Calling(task) = &mut self.stage {
             let Ok(BegunResponse { first, rest, held, stream }) = ready!(task.0.poll_unpin(cx)) else {
@@ -289,6 +290,7 @@ fn part_length(text: &[u8]) -> usize {
     length.min(text.len())
 }
 
+/// Makes the first message of a response, and counts its body as held until that is written.
 async fn answer(id: u64, response: Response<Body>, flow: &Arc<Flow>) -> BegunResponse {
     let (head, body) = response.into_parts();
     let (mut rest, stream) = match body.size_hint().exact() {

@@ -72,6 +72,7 @@ pub(super) struct Waiter {
 pub(super) enum NextPart {
     /// It has yet to be taken from its stream, which adds to the held bytes.
     InStream,
+    /// It is in memory, and counts among the held bytes already.
     Held,
 }
 
@@ -100,6 +101,7 @@ impl Flow {
         call.await
     }
 
+    /// Counts the bytes of an answer against the socket's memory, until the result is dropped.
     pub(super) fn hold(self: &Arc<Self>, length: usize) -> HeldBytes {
         self.held.send_modify(|held| *held += length);
         HeldBytes(self.clone(), length)

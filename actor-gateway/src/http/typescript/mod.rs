@@ -96,6 +96,7 @@ fn runtime() -> String {
     lines.join("\n") + "\n"
 }
 
+/// Groups the methods by their actor. They have to be sorted by its name.
 fn actors(listed: &[Listed]) -> impl Iterator<Item = &[Listed]> {
     listed.chunk_by(|one, other| one.name == other.name)
 }
@@ -136,6 +137,7 @@ fn order(Listed { is_entity, endpoint, .. }: &Listed) -> &'static str {
     }
 }
 
+/// Returns the declaration of a method in the interface `Api`, with its documentation.
 fn member(method: &Listed, components: &mut Components) -> String {
     let endpoint: &Endpoint = &method.endpoint;
     let arguments = type_of(&components.request(endpoint));
