@@ -206,6 +206,7 @@ pub(crate) async fn reports(node: &Node, of: Vec<(NodeId, String)>, questions: &
     reports
 }
 
+/// Asks one node. After an error or a timeout, the report keeps what has arrived, and has the reason in `error`.
 async fn report(node: Node, id: NodeId, name: String, questions: Questions) -> NodeReport {
     let mut report = NodeReport {
         node: id.to_string(),

@@ -56,6 +56,8 @@ impl Requests {
         response
     }
 
+    /// Checks a request as far as its path needs it: probes not at all, files for their host, and data also for its
+    /// origin and its token.
     #[cfg_attr(not(feature = "entities"), expect(unused_variables, reason = "only an import has a body"))]
     async fn route(&self, request: &Request<()>, body: Incoming) -> Result<TextResponse, TextResponse> {
         let path = request.uri().path();
@@ -132,6 +134,7 @@ impl Requests {
     }
 }
 
+/// Returns the parameter `search`, or fails if it is too long.
 fn search(request: &Request<()>, length_max: usize) -> Result<String, TextResponse> {
     let search = parameter(request.uri().query().unwrap_or_default(), "search");
     if search.len() > length_max {

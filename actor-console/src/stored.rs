@@ -93,6 +93,7 @@ pub(crate) async fn posts(
     json(StatusCode::OK, &answer?)
 }
 
+/// Fails unless the console may do what this HTTP method stands for: reading entities, or changing them.
 fn check_method(permissions: Permissions, method: &Method) -> Result<(), TextResponse> {
     let (is_allowed, verb, setting) = match *method {
         Method::GET | Method::HEAD => (permissions.may_read_entities, "read", "allow_reading_entities"),
@@ -106,6 +107,7 @@ fn check_method(permissions: Permissions, method: &Method) -> Result<(), TextRes
     Ok(())
 }
 
+/// Reads the body of an import, within the limits on its length and its time.
 async fn text(body: Incoming) -> Result<String, TextResponse> {
     match timeout(BODY_TIME_MAX, Limited::new(body, BODY_LENGTH_MAX).collect()).await {
         Ok(Ok(body)) => String::from_utf8(body.to_bytes().into()).map_err(|_| bad("the body is not UTF-8")),

@@ -83,6 +83,7 @@ fn up(reports: &[NodeReport]) -> impl Iterator<Item = &NodeSnapshot> {
     reports.iter().filter_map(|report| report.snapshot.as_ref())
 }
 
+/// Returns the nodes that have reported both a snapshot and a diagnosis.
 fn diagnosed(reports: &[NodeReport]) -> impl Iterator<Item = (&NodeSnapshot, &Diagnosis)> {
     reports.iter().filter_map(|report| report.snapshot.as_ref().zip(report.diagnosis.as_ref()))
 }
@@ -254,6 +255,7 @@ fn supervision(now: &[NodeReport]) -> String {
     table.text(ROWS_MAX * 3, "no supervisors")
 }
 
+/// Returns a table of the actors that `list` picks from each node, or `otherwise` if there are none.
 fn actor_rows<'a>(
     now: &'a [NodeReport],
     list: impl Fn(&'a NodeSnapshot) -> &'a [ActorSummary],
@@ -303,6 +305,7 @@ fn failures(now: &[NodeReport], rows_max: usize) -> String {
     table.text(rows_max, "no failures")
 }
 
+/// Lists how often each type of actor has called each other one, with the most calls first.
 fn calls(now: &[NodeReport]) -> String {
     let mut all = BTreeMap::<_, u64>::new();
     for flow in up(now).flat_map(|node| &node.flows) {
