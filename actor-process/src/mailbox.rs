@@ -192,6 +192,7 @@ pub(crate) type Body = Box<dyn Any + Send>;
 #[doc(hidden)]
 pub struct GlobalMailbox {
     name: &'static str,
+    /// Returns the type of the messages. It is a function, because `TypeId::of` is not `const` in Rust 1.88.
     message: fn() -> TypeId,
     pub(crate) encode: fn(&(dyn Any + Send), reads_names: bool) -> Result<Bytes, CodecError>,
     pub(crate) decode: fn(Bytes, &DecodeContext) -> Result<Body, CodecError>,

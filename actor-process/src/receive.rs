@@ -220,6 +220,7 @@ trait Case<R> {
     fn take(self: Box<Self>, handle: &mut Handle, number: u64) -> Option<R>;
 }
 
+/// The case for the messages of `mailbox` that `guard` accepts. `then` makes the result of one.
 struct On<T, G, F> {
     mailbox: Mailbox<T>,
     guard: G,
