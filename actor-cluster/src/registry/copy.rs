@@ -168,6 +168,7 @@ impl EntriesCopy {
             length += entry.length();
             added.push((*number, entry.clone()));
         }
+        // Removals come first, then additions. Each stretch begins where the one before it ends.
         let mut stretches = Vec::new();
         for removed in pieces(removed, |_| REMOVAL_LENGTH) {
             let reached = removed.last().map_or(at.as_of, |(version, _)| *version);
@@ -184,6 +185,7 @@ impl EntriesCopy {
         if stretches.is_empty() {
             stretches.push(Stretch { from: at, to: now, asks: false, removed: Vec::new(), added: Vec::new() });
         }
+        // If entries are left over, the receiver has to ask for them. Otherwise its copy is complete with this stretch.
         if let Some(last) = stretches.last_mut() {
             last.asks = entries.peek().is_some();
             last.to.as_of = now.as_of;
@@ -220,6 +222,7 @@ impl EntriesCopy {
         self.remembered_since = as_of;
     }
 
+    /// Applies a stretch that continues this copy. `index` is `None` for a new copy that is still arriving.
     fn apply_stretch(&mut self, mut index: Option<&mut Index>, node: NodeId, stretch: Stretch) {
         for removed in stretch.removed {
             self.remove(index.as_deref_mut(), node, removed);
@@ -241,6 +244,7 @@ impl EntriesCopy {
         self.entries.insert(number, entry);
     }
 
+    /// Removes an entry, and remembers in which version, for nodes that have missed it.
     fn remove(&mut self, index: Option<&mut Index>, node: NodeId, (version, number): (u64, u64)) {
         if let Some(entry) = self.entries.remove(&number)
             && let Some(index) = index
@@ -256,6 +260,7 @@ impl EntriesCopy {
     }
 }
 
+/// Returns the keys of the entries that are names, and not groups.
 fn names<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<String> {
     entries.filter(|entry| entry.kind.is_name()).map(|entry| entry.key.clone()).collect()
 }

@@ -112,7 +112,8 @@ impl Directory {
         self.remove_within((instance, 0, 0)..=(instance, u64::MAX, u64::MAX), most, choose)
     }
 
-    /// Acts like [`remove`](Self::remove) for the entries under one key, without a look at the actor's other ones.
+    /// Removes up to `most` entries that an actor of this node has under one key, if `choose` accepts their kind.
+    /// Returns how many were removed. It does not look at the actor's other entries.
     pub(crate) fn remove_under(
         &mut self,
         instance: u64,
@@ -125,6 +126,7 @@ impl Directory {
         self.remove_within(range, most, |entry| entry.key == key && choose(entry.kind))
     }
 
+    /// Removes up to `most` of the entries in a range of `own_numbers` that `choose` accepts. Returns their count.
     fn remove_within(
         &mut self,
         range: RangeInclusive<(u64, u64, u64)>,
@@ -268,6 +270,7 @@ impl Directory {
         self.nodes.keys().copied().collect()
     }
 
+    /// Applies the changes that a node has made after its version `after`. If earlier ones are missing, asks for them.
     fn receive_changes(&mut self, now: Instant, from: NodeId, after: u64, changes: Vec<Change>) -> Vec<Packet> {
         let copy = self.nodes.entry(from).or_default();
         if !copy.continues(after) {
@@ -290,6 +293,7 @@ impl Directory {
         Vec::new()
     }
 
+    /// Applies requested entries of `node`, and asks for the next ones if the stretch says so.
     fn receive_since(&mut self, now: Instant, node: NodeId, stretch: Stretch) -> Vec<Packet> {
         let copy = self.nodes.entry(node).or_default();
         let former = copy.version();

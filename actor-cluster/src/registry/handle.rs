@@ -196,6 +196,7 @@ impl Registry {
         found.flatten().ok_or_else(|| SystemError::UnknownName { name: name.to_owned().into() })
     }
 
+    /// Waits until an actor on a reachable node has the name. Returns `None` if this node ends before.
     async fn find_reachable<A: Callable<System = Node> + ?Sized + 'static>(&self, name: &str) -> Option<ActorRef<A>> {
         let mut subscription = self.shared.changes_of(name);
         loop {
@@ -257,6 +258,7 @@ impl Registry {
         (digest::of_node(self.node.id(), taken) >> 1) as usize
     }
 
+    /// Returns the ids of a group's actors in their order, each as often as it has joined.
     pub(super) fn ids(&self, group: &str) -> Vec<ActorId> {
         self.shared.with(|state| {
             let actors = state.directory.actors(Kind::Group, group);
@@ -273,6 +275,7 @@ impl Registry {
         self.shared.remove(most, kind, key, actor)
     }
 
+    /// Adds an actor of this node to a group, or gives it a name. A task removes its entries when it ends.
     pub(super) fn enter<A: Callable<System = Node> + ?Sized>(
         &self,
         kind: Kind,
@@ -312,6 +315,7 @@ impl Registry {
             if kind.is_name() && !state.directory.has_caught_up() {
                 entry.kind = Kind::ProvisionalName;
             }
+            // A restarted actor joins again in its `#[on_start]`. That takes the place of its earlier join.
             if let Some(life) = starting_life
                 && state.start_joins_of(id, key).is_some_and(|joins| joins.take_over(life))
             {

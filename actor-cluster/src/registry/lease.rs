@@ -181,7 +181,7 @@ async fn keep_name(shared: Arc<Shared>, mut lease: NameLease, name: String, acto
     shared.change(|state| state.leases -= 1);
 }
 
-/// A node's share in a name, which is kept in a store.
+/// One node's attempt to get and keep a name whose holder is recorded in a store.
 ///
 /// The holder claims the name again and again, which raises its epoch. So others see that it is there, without a clock
 /// that all agree on.
@@ -235,7 +235,7 @@ impl NameLease {
         now().saturating_duration_since(self.created)
     }
 
-    /// Asks the store if it is time to. A failure shows when the lease is no longer held.
+    /// Asks the store, at most once in each `PERIOD`. After an error, which is logged, the lease is not extended.
     async fn renew(&mut self) {
         if self.asked.is_some_and(|asked| now().saturating_duration_since(asked) < PERIOD) {
             return;
@@ -255,11 +255,13 @@ impl NameLease {
         let asked = now();
         self.asked = Some(asked);
         let is_free = |since: Instant| asked.saturating_duration_since(since) >= SILENCE_MAX;
+        // The claim replaces this lease's own epoch, or one that has not changed for `SILENCE_MAX`.
         let replaces = match self.latest {
             Some((epoch, since)) if self.is_own || is_free(since) => Some(epoch),
             _ => None,
         };
         let claim = self.store.claim(self.owner, vec![StoreClaim { id: self.id.clone(), replaces }]);
+        // A holder waits no longer than its lease lasts, so that it notices the loss in time.
         let remaining = self.until.map(|until| until.saturating_duration_since(asked)).filter(|time| !time.is_zero());
         let answer = timeout(remaining.unwrap_or(ANSWER_TIME_MAX).min(ANSWER_TIME_MAX), claim).await;
         let answer = answer.map_err(|_| StoreError::new("the store has not answered in time"))?;

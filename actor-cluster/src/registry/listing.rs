@@ -36,6 +36,7 @@ use super::{handle::Registry, key::Key, watchers::Subscription};
 pub struct Listing<A: ?Sized + Callable<System = Node>> {
     registry: Registry,
     key: Key<A>,
+    /// The actors in the latest item, so that the same list is not reported twice in a row.
     told: Option<Vec<ActorId>>,
     changes: Watched<u64>,
     _subscription: Subscription,

@@ -11,6 +11,7 @@ use actor_transport::cluster::{ClusterView, Member};
 
 use super::{directory::Directory, packet::Kind};
 
+/// The lists and counts that all routers of a node share.
 #[derive(Default)]
 pub(crate) struct Routing {
     /// The groups among which a router has chosen, until they are empty.
@@ -87,6 +88,7 @@ impl Routing {
         Some(actor)
     }
 
+    /// Counts one job less for an actor that `assign` has chosen.
     pub(super) fn end_job(&mut self, actor: ActorId) {
         if let Some(jobs) = self.assigned.get(&actor) {
             self.set_jobs(actor, jobs - 1);
@@ -110,6 +112,7 @@ impl Routing {
         }
     }
 
+    /// Updates the lists and the ranking of a group for an actor that has now joined it `joins` times, or has left.
     fn set_joins(&mut self, group: &Arc<str>, actor: ActorId, joins: usize) {
         let Some(choices) = self.groups.get_mut(group) else { return };
         let had_reachable = !choices.reachable.is_empty();
@@ -147,6 +150,7 @@ impl Routing {
         }
     }
 
+    /// Notes that the group's ranking no longer has this actor.
     fn unrank(&mut self, group: &str, actor: ActorId) {
         if let Some(groups) = self.ranked_in.get_mut(&actor) {
             groups.retain(|other| **other != *group);
@@ -156,6 +160,7 @@ impl Routing {
         }
     }
 
+    /// Sets an actor's pending jobs, and moves it to its new level in each ranking that has it.
     fn set_jobs(&mut self, actor: ActorId, jobs: usize) {
         if jobs == 0 {
             self.assigned.remove(&actor);

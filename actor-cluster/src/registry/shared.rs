@@ -141,6 +141,7 @@ impl Shared {
         self.to_send.notified().await;
     }
 
+    /// Returns the packets that are waiting to be sent: those of the elections, and this node's own changes.
     pub(crate) fn take_outgoing(&self) -> Vec<Outgoing> {
         let mut state = self.lock();
         let mut outgoing = state.elections.take_outgoing();
@@ -210,6 +211,7 @@ impl Shared {
         until.is_some()
     }
 
+    /// Passes a packet to the elections or to the directory, and returns what has to be sent as a result.
     pub(crate) fn receive(
         &self,
         from: NodeId,

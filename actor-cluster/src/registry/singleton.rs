@@ -40,7 +40,7 @@ pub struct Singleton {
 }
 
 impl Singleton {
-    /// Creates an offer, and what tells its singleton that it was withdrawn.
+    /// Creates an offer, and a receiver that becomes ready when the offer is dropped.
     pub(super) fn new() -> (Self, oneshot::Receiver<()>) {
         let (offer, withdrawn) = oneshot::channel();
         (Self { _offer: offer }, withdrawn)
@@ -240,6 +240,7 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         }
     }
 
+    /// Makes and spawns the actor after a won election. Gives the votes back if `make` panics or takes too long.
     fn start(&self, vacancy: &mut Vacancy) -> SingletonStage<A> {
         let shared = self.registry.shared();
         // `make` is application code. It may panic, or take so long that this member is no longer the holder.

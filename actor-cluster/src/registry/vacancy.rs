@@ -84,12 +84,14 @@ impl Vacancy {
         }
     }
 
+    /// Records that the singleton has had a host, so the wait for the next one starts anew.
     fn end(&mut self) {
         self.since = None;
         self.failure = None;
         self.clear();
     }
 
+    /// Removes this offer's message from the node's health, if it has put one there.
     fn clear(&mut self) {
         if self.is_reported {
             self.is_reported = false;

@@ -178,7 +178,7 @@ impl Voter {
         }
     }
 
-    /// Returns `false` if there are too many votes.
+    /// Records a vote. Returns `false` if this member votes on too many singletons already.
     fn give(&mut self, now: Instant, name: &str, vote: Vote) -> bool {
         // A member that has just started has to remember which singletons were reported vacant.
         if self.votes.len() >= VOTES_MAX && now.saturating_duration_since(self.started) >= PROMISE {
