@@ -11,10 +11,10 @@ use actor_core::{
     SystemError, reserve, spawn, spawn_with, try_spawn_with,
 };
 
-use super::{Guard, HandleRole, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
+use super::{CloseGuard, HandleRole, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
 use crate::{Address, IntoAddress};
 
-impl Drop for Guard {
+impl Drop for CloseGuard {
     fn drop(&mut self) {
         let was_open = self.inner.stage() != NodeStage::Closed;
         self.inner.was_dropped.store(was_open, Ordering::Relaxed);
@@ -25,7 +25,7 @@ impl Drop for Guard {
 impl Node {
     /// Creates a handle that keeps the node open. When its last clone is dropped, the node closes.
     pub(crate) fn guarded(inner: Arc<Inner>) -> Self {
-        Self::with_role(inner.clone(), Some(HandleRole::Guards(Guard { inner })))
+        Self::with_role(inner.clone(), Some(HandleRole::Guards(CloseGuard { inner })))
     }
 
     /// Creates a handle that does not keep the node open, as the node's own actors have.

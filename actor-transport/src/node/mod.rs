@@ -40,7 +40,7 @@ use tokio::sync::Notify;
 
 use self::{
     actors::{held::HeldActors, kept::KeptActors, lent::LentActors, table::Actors, watches::Watches},
-    calls::{callee_versions::CalleeVersions, error_policy::ErrorPolicy, running::Running},
+    calls::{callee_versions::CalleeVersions, error_policy::ErrorPolicy, running::CancellableCalls},
     connect::{
         connector::Connector,
         identity::{Authorize, PeerIdentity},
@@ -79,7 +79,7 @@ pub struct Node {
 /// What a handle is for, beside giving access to the node.
 enum HandleRole {
     /// It keeps the node running.
-    Guards(#[allow(dead_code, reason = "it is there to be dropped")] Guard),
+    Guards(#[allow(dead_code, reason = "it is there to be dropped")] CloseGuard),
     /// It decodes the references that this guest sends, and checks that the guest may pass them.
     ReadsGuest(Arc<Guest>),
     /// It belongs to a reference to an actor of this guest.
@@ -87,7 +87,7 @@ enum HandleRole {
 }
 
 /// Closes the node when the last handle is dropped.
-struct Guard {
+struct CloseGuard {
     inner: Arc<Inner>,
 }
 
@@ -191,7 +191,7 @@ pub(crate) struct Link {
     /// When the latest cast has arrived, in the same unit.
     cast_arrived: AtomicU64,
     /// The incoming calls that are queued or running.
-    running: Mutex<Running>,
+    running: Mutex<CancellableCalls>,
     /// Number of calls in `running`. A call that was run at once is not among them, and need not take the lock to find
     /// out.
     running_count: AtomicUsize,

@@ -42,12 +42,12 @@ pub(crate) struct HeldActors {
 
 #[derive(Default)]
 struct HeldTable {
-    actors: HashMap<ActorId, Entry>,
+    actors: HashMap<ActorId, HeldEntry>,
     /// The actors that each peer keeps alive for this node.
     by_lender: HashMap<NodeId, HashSet<ActorId>>,
     /// How many of the actors run on each node.
     counts: HashMap<NodeId, usize>,
-    /// The actors that have become [suspect](Entry::is_suspect), and that no task works on yet.
+    /// The actors that have become [suspect](HeldEntry::is_suspect), and that no task works on yet.
     suspects: HashSet<ActorId>,
     /// Dropped references that were not reported to the peers yet.
     released: BTreeMap<NodeId, ReferenceCounts>,
@@ -57,7 +57,7 @@ struct HeldTable {
 
 /// The loans by which this node holds one actor.
 #[derive(Default)]
-struct Entry {
+struct HeldEntry {
     actor: Weak<HeldActor>,
     /// The lenders: the peers that have sent references to the actor, each with their number.
     received: HashMap<NodeId, u64>,
@@ -84,7 +84,7 @@ impl HeldActors {
         let table = &mut *lock(&self.table);
         let entry = table.actors.entry(*id).or_insert_with(|| {
             *table.counts.entry(id.node()).or_default() += 1;
-            Entry::default()
+            HeldEntry::default()
         });
         if let Some(held) = entry.actor.upgrade() {
             return (held, false);
@@ -159,7 +159,7 @@ impl HeldActors {
     }
 
     /// Releases the references of the lenders that `choose` returns, and stops suspecting the actor.
-    fn release_lenders(&self, id: &ActorId, choose: impl FnOnce(&Entry) -> Vec<NodeId>) {
+    fn release_lenders(&self, id: &ActorId, choose: impl FnOnce(&HeldEntry) -> Vec<NodeId>) {
         self.release(|table| {
             let Some(entry) = table.actors.get_mut(id) else { return };
             let chosen = choose(entry);
@@ -223,7 +223,7 @@ impl HeldTable {
     }
 }
 
-impl Entry {
+impl HeldEntry {
     fn clear_suspicion(&mut self) {
         self.late = HashSet::new();
         self.is_suspect = false;

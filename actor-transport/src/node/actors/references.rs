@@ -461,16 +461,16 @@ fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
 /// Returns the handlers for a peer's messages about references.
 pub(super) fn operations() -> [Handler; 3] {
     [
-        HOLD.handler(|link, actors, reply| match batch(&HOLD, actors) {
+        HOLD.handler(|link, actors, reply| match check_batch(&HOLD, actors) {
             Ok(actors) => reply.send(link.lend_own(&actors)),
             Err(error) => reply.send(Err(error)),
         }),
-        HOLDS.handler(|link, actors, reply| match batch(&HOLDS, actors) {
+        HOLDS.handler(|link, actors, reply| match check_batch(&HOLDS, actors) {
             Ok(actors) => answer_holds(link, &actors, reply),
             Err(error) => reply.send(Err(error)),
         }),
         RELEASE.handler(|link, released, reply| {
-            let released = match batch(&RELEASE, released) {
+            let released = match check_batch(&RELEASE, released) {
                 Ok(released) => released,
                 Err(error) => return reply.send(Err(error)),
             };
@@ -509,7 +509,7 @@ fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>
 }
 
 /// Returns the actors of a peer's request, or an error if there are more than `BATCH_MAX`.
-fn batch<T, R: Payload>(operation: &Operation<Vec<T>, R>, actors: Vec<T>) -> Result<Vec<T>, SystemError>
+fn check_batch<T, R: Payload>(operation: &Operation<Vec<T>, R>, actors: Vec<T>) -> Result<Vec<T>, SystemError>
 where
     Vec<T>: Payload,
 {

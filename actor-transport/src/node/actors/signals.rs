@@ -40,7 +40,7 @@ pub(crate) enum Signal {
 }
 
 /// Completes if a peer refuses to stop an actor, and never otherwise.
-type Refusal = BoxFuture<'static, NetworkError>;
+type StopRefusal = BoxFuture<'static, NetworkError>;
 
 /// Asks an actor to stop, wherever it runs, even if the result is dropped.
 ///
@@ -64,17 +64,17 @@ pub(crate) fn request(node: &Node, target: &ActorId, time: StopTime) -> BoxFutur
 /// Sends a signal to an actor, wherever it runs, even if the result is dropped. A signal that cannot be delivered is lost.
 ///
 /// Returns `None` if there can be no refusal to wait for.
-pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refusal> {
+pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<StopRefusal> {
     let inner = &node.inner;
     let instance = target.instance();
     if let Some(route) = inner.extensions.route(target) {
         // The id is not that of a plain actor. The signal goes to the actor that the route's locator finds for it.
         let locator = route.signals_through(target)?.ok()?;
         let sending = forward_signal(inner, locator, move |node, actor| signal(node, &actor, sent.clone()));
-        let (tell, told) = oneshot::channel();
-        begin(inner, Box::pin(async { drop(tell.send(sending.await)) }));
+        let (sender, receiver) = oneshot::channel();
+        begin(inner, Box::pin(async { drop(sender.send(sending.await)) }));
         return Some(Box::pin(async {
-            match told.await {
+            match receiver.await {
                 Ok(Ok(Some(refusal))) => refusal.await,
                 _ => pending().await,
             }
@@ -109,7 +109,7 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Refu
 ///
 /// Such a message has no reply, and so reports no refusal. If the result is awaited, it sends a second request as a call.
 /// That one names no actor and stops nothing, but needs the same permission.
-fn send_stop(link: Arc<Link>, instance: u64) -> Refusal {
+fn send_stop(link: Arc<Link>, instance: u64) -> StopRefusal {
     STOP.tell(&link, &instance);
     Box::pin(async move {
         match STOP.ask_within(&link, &NODE_INSTANCE, link.inner.settings.call_timeout_max).await {
@@ -121,14 +121,14 @@ fn send_stop(link: Arc<Link>, instance: u64) -> Refusal {
 
 /// Asks a peer to stop an actor after its queue. The request stays behind this node's earlier calls and casts to the
 /// actor. A task waits for the reply, so that dropping the result does not cancel the request.
-fn send_stop_after_queue(link: &Arc<Link>, instance: u64) -> Refusal {
+fn send_stop_after_queue(link: &Arc<Link>, instance: u64) -> StopRefusal {
     let header = Header::new(link.inner.settings.call_timeout_max);
     let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &header);
-    let (tell, told) = oneshot::channel();
-    link.inner.runtimes.run(Box::pin(async { drop(tell.send(asking.await)) }));
+    let (sender, receiver) = oneshot::channel();
+    link.inner.runtimes.run(Box::pin(async { drop(sender.send(asking.await)) }));
     let peer = link.peer();
     Box::pin(async move {
-        match told.await {
+        match receiver.await {
             // A node that shuts down stops the actor anyway.
             Ok(Err(SystemError::ShuttingDown)) => pending().await,
             Ok(Err(error)) if error.outcome() == Outcome::NotExecuted => NetworkError::new(peer, error.to_string()),
@@ -167,16 +167,16 @@ pub(crate) fn kill(node: &Node, target: &ActorId) -> BoxFuture<'static, Result<(
 
 /// Runs a request as a task, so that it goes on even if the returned future is dropped.
 fn detach(inner: &Inner, request: Result<Killing, SystemError>) -> BoxFuture<'static, Result<(), SystemError>> {
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let task = Box::pin(async move {
         let result = match request {
             Ok(ending) => ending.await,
             Err(error) => Err(error),
         };
-        drop(tell.send(result));
+        drop(sender.send(result));
     });
     begin(inner, task);
-    Box::pin(async { told.await.unwrap_or(Err(SystemError::ShuttingDown)) })
+    Box::pin(async { receiver.await.unwrap_or(Err(SystemError::ShuttingDown)) })
 }
 
 /// Begins to kill an actor: through its route, on this node, or by a request to its node. The result waits for the end.

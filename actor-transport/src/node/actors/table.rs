@@ -53,7 +53,7 @@ struct ThreadNumber(AtomicU64);
 #[repr(align(64))]
 #[derive(Default)]
 struct TablePart {
-    actors: Shard<Node>,
+    actors: ActorsByInstance<Node>,
     /// By type, how many actors were added so far. The latest type comes first.
     started: Vec<(&'static str, u64)>,
     /// The memory of actors that have ended. The next thread that starts an actor frees it. That is mostly the thread
@@ -80,7 +80,7 @@ impl TablePart {
 }
 
 /// Actors by instance number.
-pub(crate) type Shard<S> = HashMap<u64, WeakAnyLocal<S>, BuildHasherDefault<InstanceHasher>>;
+pub(crate) type ActorsByInstance<S> = HashMap<u64, WeakAnyLocal<S>, BuildHasherDefault<InstanceHasher>>;
 
 impl Actors {
     pub(crate) fn new(kept: Arc<KeptActors>) -> Self {

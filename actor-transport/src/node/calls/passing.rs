@@ -201,11 +201,11 @@ pub(crate) struct Arriving {
     /// The position among the message's streams.
     pub(crate) position: usize,
     /// Where the items come from, once the message is decoded.
-    pub(crate) from: OnceLock<Result<Feed, SystemError>>,
+    pub(crate) from: OnceLock<Result<StreamInput, SystemError>>,
 }
 
 /// Where the items of a stream come from.
-pub(crate) enum Feed {
+pub(crate) enum StreamInput {
     /// The link, and the stream's number on it.
     Peer(Arc<Link>, u64),
     /// The items of a local call with encoded arguments.

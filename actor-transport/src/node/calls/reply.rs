@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// What a peer has sent: a call that waits for a reply, or a cast that takes up room.
-pub(crate) enum Origin {
+pub(crate) enum InboundKind {
     Call(InboundKey),
     /// The key is `None` once the cast's room was freed.
     Cast(Option<InboundCastKey>),
@@ -30,7 +30,7 @@ pub(crate) enum Origin {
 /// Answers one call of a peer, exactly once. If it is dropped without an answer, the call fails.
 pub struct NodeReply {
     pub(crate) link: Arc<Link>,
-    origin: Origin,
+    kind: InboundKind,
     instance: u64,
     method: Arc<RemoteMethod>,
     /// The method as this node knows it, once it was found.
@@ -40,11 +40,11 @@ pub struct NodeReply {
 
 impl NodeReply {
     #[inline]
-    pub(crate) fn new(link: Arc<Link>, origin: Origin, instance: u64, method: Arc<RemoteMethod>) -> Self {
-        if matches!(origin, Origin::Cast(_)) {
+    pub(crate) fn new(link: Arc<Link>, kind: InboundKind, instance: u64, method: Arc<RemoteMethod>) -> Self {
+        if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }
-        Self { link, origin, instance, method, info: None, answered: false }
+        Self { link, kind, instance, method, info: None, answered: false }
     }
 
     /// Sets the method as this node knows it.
@@ -63,9 +63,9 @@ impl NodeReply {
 
     /// Returns the call's key, if the call can be cancelled.
     pub(crate) fn key(&self) -> Option<InboundKey> {
-        match self.origin {
-            Origin::Call(key) => Some(key),
-            Origin::Cast(_) | Origin::Once(_) => None,
+        match self.kind {
+            InboundKind::Call(key) => Some(key),
+            InboundKind::Cast(_) | InboundKind::Once(_) => None,
         }
     }
 
@@ -85,15 +85,15 @@ impl NodeReply {
         let link = self.link.clone();
         let method = self.method.clone();
         // A second `NodeReply` takes over the peer's call. `Cast(None)` is only a placeholder until `once` exists.
-        let origin = std::mem::replace(&mut self.origin, Origin::Cast(None));
-        let to_peer = Self { link, origin, method, ..*self };
+        let kind = std::mem::replace(&mut self.kind, InboundKind::Cast(None));
+        let to_peer = Self { link, kind, method, ..*self };
         let once = OnceReply::new(id, move |result| match result {
             Ok(result) => to_peer.send_recorded(result),
             Err(error) => to_peer.fail(error),
         });
         let link = self.link.clone();
         once.on_repeat(Box::new(move |encode| link.pass_again(encode)));
-        self.origin = Origin::Once(once.clone());
+        self.kind = InboundKind::Once(once.clone());
         once
     }
 
@@ -128,7 +128,7 @@ impl NodeReply {
 
     /// Answers with the value that `encode` writes: the result, or the method's own error if `thrown` is set.
     pub(crate) fn answer(&mut self, thrown: bool, encode: impl FnOnce(&mut EncodeBuffer) -> Result<(), CodecError>) {
-        if matches!(self.origin, Origin::Cast(_)) {
+        if matches!(self.kind, InboundKind::Cast(_)) {
             return self.done();
         }
         let mut buffer = EncodeBuffer::new();
@@ -161,8 +161,8 @@ impl NodeReply {
         self.answered = true;
         self.count_failure(ErrorType::of(&error), &|| error.to_string());
         let error = self.link.inner.without_panic_text(error);
-        match &self.origin {
-            &Origin::Call(key) => {
+        match &self.kind {
+            &InboundKind::Call(key) => {
                 let is_gone = matches!(
                     error,
                     SystemError::UnknownActor { .. } | SystemError::ActorStopped { outcome: Outcome::NotExecuted }
@@ -176,8 +176,8 @@ impl NodeReply {
                 let error = self.link.as_shown(error);
                 self.link.with(|session| session.reply(key, Reply::System(error)));
             }
-            Origin::Once(once) => once.fail(error),
-            Origin::Cast(_) => {
+            InboundKind::Once(once) => once.fail(error),
+            InboundKind::Cast(_) => {
                 let actor = ActorId::new(self.link.inner.id, self.instance).to_string();
                 self.link.inner.dead_letter(&DeadLetter::new(actor, &*self.method.name, error));
                 self.done();
@@ -189,15 +189,15 @@ impl NodeReply {
     /// or if the peer cannot read its encoding.
     fn send(&mut self, thrown: bool, body: &mut EncodeBuffer) {
         self.answered = true;
-        let key = match &self.origin {
-            Origin::Call(key) => *key,
-            Origin::Once(once) => {
+        let key = match &self.kind {
+            InboundKind::Call(key) => *key,
+            InboundKind::Once(once) => {
                 let (reads, limit) =
                     self.link.session.peek(|session| (session.reads(), session.agreed().message_length_max));
                 body.fit(reads, limit);
                 return once.record(!thrown, &std::mem::take(body).into_bytes());
             }
-            Origin::Cast(_) => return,
+            InboundKind::Cast(_) => return,
         };
         self.link.no_longer_running(key);
         let is_taken = self.link.with(|session| {
@@ -222,7 +222,7 @@ impl NodeReply {
     /// Marks a cast as done, and frees its room.
     fn done(&mut self) {
         self.answered = true;
-        if let Origin::Cast(key) = &mut self.origin
+        if let InboundKind::Cast(key) = &mut self.kind
             && let Some(key) = key.take()
         {
             self.link.cast_ended();
@@ -254,7 +254,7 @@ impl ResultHandler for NodeReply {
     }
 
     fn is_one_way(&self) -> bool {
-        matches!(self.origin, Origin::Cast(_))
+        matches!(self.kind, InboundKind::Cast(_))
     }
 
     fn on_forwarded(mut self) {

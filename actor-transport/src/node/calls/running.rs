@@ -6,12 +6,12 @@ use crate::protocol::InboundKey;
 
 /// The calls by slot. There are never more slots than calls in flight.
 #[derive(Default)]
-pub(crate) struct Running {
+pub(crate) struct CancellableCalls {
     slots: Vec<Option<(InboundKey, CancelToken)>>,
     count: usize,
 }
 
-impl Running {
+impl CancellableCalls {
     /// Adds a call. If it was already answered on another thread, its entry stays until the slot is used again.
     pub(crate) fn insert(&mut self, key: InboundKey, token: CancelToken) {
         let position = key.slot();

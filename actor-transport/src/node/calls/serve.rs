@@ -18,8 +18,8 @@ use super::{
     encoded::WrittenArguments,
     json,
     operation::{NODE_INSTANCE, OPERATION_PREFIX},
-    reply::{NodeReply, Origin},
-    serving::{Arrived, LONG_ARGUMENTS, PeerRequests},
+    reply::{InboundKind, NodeReply},
+    serving::{ArrivedCall, LONG_ARGUMENTS, PeerRequests},
 };
 use crate::{
     node::{
@@ -36,21 +36,21 @@ use crate::{
 const REPORTED_BLOCK_MIN: Duration = Duration::from_secs(1);
 
 /// The reader's state after it has served, and the result. `None` if another task has taken over the reading.
-pub(crate) type Served = Option<(Box<ReaderState>, Result<(), CloseReason>)>;
+pub(crate) type AfterServing = Option<(Box<ReaderState>, Result<(), CloseReason>)>;
 
 /// Serves the events taken from the session, or as many of them as the budget allows. The rest is served next time.
-pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
+pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> AfterServing {
     let _runtime = link.inner.runtimes.enter_users_runtime();
     let in_order = link.session_order.begin();
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
     let served = turn.serve(in_order.is_last());
     let Some(mut reader) = turn.reader else {
-        // Another task has taken over the reading, and has ended this round. Dropping the guard would end it twice.
+        // Another task has taken over the reading, and has ended this turn. Dropping the guard would end it twice.
         std::mem::forget(in_order);
         link.inner.runtimes.stalls.reader_returned();
         return None;
     };
-    reader.serving.end_round();
+    reader.serving.end_turn();
     Some((reader, served))
 }
 
@@ -61,7 +61,7 @@ struct ReaderTurn<'a> {
     /// `None` once another task has taken over.
     reader: Option<Box<ReaderState>>,
     /// What was called last. Most calls go to the same actor and method as the one before.
-    last: Option<Callee>,
+    last: Option<CalledMethod>,
 }
 
 impl ReaderTurn<'_> {
@@ -100,14 +100,14 @@ impl ReaderTurn<'_> {
             served += 1;
             match event {
                 Event::Call(key, call) if cancelled.binary_search(&key).is_ok() => {
-                    NodeReply::new(self.link.clone(), Origin::Call(key), call.instance, call.method)
+                    NodeReply::new(self.link.clone(), InboundKind::Call(key), call.instance, call.method)
                         .fail(SystemError::Cancelled);
                 }
                 // The peer can no longer receive the answers, and may already be calling over its next connection.
                 // Calls that are left from this one would then run after the newer ones.
                 Event::Call(..) | Event::Cast(..) if !is_newest || self.link.is_closed() => {}
-                Event::Call(key, call) => self.call(Origin::Call(key), call, arrived, inline),
-                Event::Cast(key, call) => self.call(Origin::Cast(Some(key)), call, arrived, inline),
+                Event::Call(key, call) => self.call(InboundKind::Call(key), call, arrived, inline),
+                Event::Cast(key, call) => self.call(InboundKind::Cast(Some(key)), call, arrived, inline),
                 Event::Refused { instance, method, error } => {
                     let actor = ActorId::new(self.inner.id, instance).to_string();
                     self.inner.dead_letter(&DeadLetter::new(actor, &*method.name, error));
@@ -140,9 +140,9 @@ impl ReaderTurn<'_> {
     /// Begins to serve a call or a cast. Refuses it during a shutdown or if memory is low, passes an operation of the node to
     /// its handler, and otherwise decodes the header and runs the method.
     #[inline(always)]
-    fn call(&mut self, origin: Origin, call: InboundCall, arrived: Instant, inline: bool) {
+    fn call(&mut self, kind: InboundKind, call: InboundCall, arrived: Instant, inline: bool) {
         let InboundCall { instance, method, remaining, ancestry, body, .. } = call;
-        let reply = NodeReply::new(self.link.clone(), origin, instance, method);
+        let reply = NodeReply::new(self.link.clone(), kind, instance, method);
         if self.inner.stage() != NodeStage::Running && !self.inner.serves_while_leaving(instance, &reply, &body) {
             return reply.fail(SystemError::ShuttingDown);
         }
@@ -168,13 +168,13 @@ impl ReaderTurn<'_> {
                 return reply.fail(SystemError::BadArguments { method, why });
             }
         }
-        self.run(Arrived { instance, header, body, reply, inline, is_admitted: false });
+        self.run(ArrivedCall { instance, header, body, reply, inline, is_admitted: false });
     }
 
     /// Finds the actor and the method of a call, and runs it. The call waits if the peer has to send its version of the
     /// method first.
     #[inline(always)]
-    fn run(&mut self, mut call: Arrived) {
+    fn run(&mut self, mut call: ArrivedCall) {
         let Some(reader) = &mut self.reader else { return };
         let prepared = prepare(self.link, &mut reader.serving, &mut self.last, &mut call);
         match (prepared, &self.last) {
@@ -186,9 +186,9 @@ impl ReaderTurn<'_> {
 }
 
 /// A method that the peer has called.
-struct Callee {
+struct CalledMethod {
     instance: u64,
-    runner: Runner,
+    target: CallTarget,
     method: Arc<RemoteMethod>,
     info: &'static MethodInfo,
     types: MethodTypes,
@@ -197,7 +197,7 @@ struct Callee {
 }
 
 /// The target of a call: an actor, or an extension if no actor has the instance number.
-enum Runner {
+enum CallTarget {
     Actor(AnyLocal<Node>),
     Extension(BeginCall),
 }
@@ -211,8 +211,8 @@ enum Runner {
 fn prepare(
     link: &Link,
     serving: &mut PeerRequests,
-    callee: &mut Option<Callee>,
-    call: &mut Arrived,
+    callee: &mut Option<CalledMethod>,
+    call: &mut ArrivedCall,
 ) -> Result<(), SystemError> {
     let instance = call.instance;
     let method = call.reply.method();
@@ -224,7 +224,7 @@ fn prepare(
     {
         return admit(last.info);
     }
-    let (runner, info, types) = match find(link, serving, callee.take(), instance, method) {
+    let (target, info, types) = match find(link, serving, callee.take(), instance, method) {
         Ok(found) => found,
         Err(error) if is_admitted => return Err(error),
         Err(error) => return Err(refusal_of_unknown(link, call).unwrap_or(error)),
@@ -232,13 +232,13 @@ fn prepare(
     admit(info)?;
     call.is_admitted = true;
     let written = serving.compare(method, info, types)?;
-    *callee = written.map(|written| Callee { instance, runner, method: method.clone(), info, types, written });
+    *callee = written.map(|written| CalledMethod { instance, target, method: method.clone(), info, types, written });
     Ok(())
 }
 
 /// Asks the hooks about a call whose actor or method was not found. Returns the error for the caller if they refuse it.
 #[cold]
-fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
+fn refusal_of_unknown(link: &Link, call: &mut ArrivedCall) -> Option<SystemError> {
     let name = &call.reply.method().name;
     let is_for_node = call.instance == NODE_INSTANCE;
     let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
@@ -253,28 +253,28 @@ fn refusal_of_unknown(link: &Link, call: &mut Arrived) -> Option<SystemError> {
 fn find(
     link: &Link,
     serving: &mut PeerRequests,
-    last: Option<Callee>,
+    last: Option<CalledMethod>,
     instance: u64,
     method: &RemoteMethod,
-) -> Result<(Runner, &'static MethodInfo, MethodTypes), SystemError> {
+) -> Result<(CallTarget, &'static MethodInfo, MethodTypes), SystemError> {
     let unknown = || SystemError::UnknownMethod { method: method.name.clone() };
     let actor = match last {
-        Some(Callee { runner: Runner::Actor(actor), instance: same, .. }) if same == instance => Ok(actor),
+        Some(CalledMethod { target: CallTarget::Actor(actor), instance: same, .. }) if same == instance => Ok(actor),
         _ => serving.actor(instance),
     };
-    let (runner, info, types) = match actor {
+    let (target, info, types) = match actor {
         Ok(actor) => {
             let (info, types) = actor.method_and_types(method.hash).ok_or_else(unknown)?;
-            (Runner::Actor(actor), info, types)
+            (CallTarget::Actor(actor), info, types)
         }
         Err(error) => {
             let Some(found) = of_extension(link, instance, method) else { return Err(error) };
             let ExtensionMethod { info, types, begin } = found?;
-            (Runner::Extension(begin), info, types)
+            (CallTarget::Extension(begin), info, types)
         }
     };
     // The method was found by its hash, which another name may share.
-    if *info.name() == *method.name { Ok((runner, info, types)) } else { Err(unknown()) }
+    if *info.name() == *method.name { Ok((target, info, types)) } else { Err(unknown()) }
 }
 
 /// Finds a method for an instance number that no actor has.
@@ -289,9 +289,9 @@ fn of_extension(link: &Link, instance: u64, method: &RemoteMethod) -> Option<Fou
 
 /// Begins a call that is admitted.
 #[inline(always)]
-fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Callee, call: Arrived) {
-    let Callee { runner, info, written, .. } = callee;
-    let Arrived { instance, header, body, mut reply, inline, .. } = call;
+fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &CalledMethod, call: ArrivedCall) {
+    let CalledMethod { target, info, written, .. } = callee;
+    let ArrivedCall { instance, header, body, mut reply, inline, .. } = call;
     let is_json = header.rare.as_ref().is_some_and(|rare| rare.is_json);
     let once_id = header.rare.as_ref().and_then(|rare| rare.once);
     // The result of a call that is to take effect once is stored before it is sent.
@@ -302,7 +302,7 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
     let key = reply.key();
     // JSON works only for a plain call of an actor. Other versions of a method, extensions, casts and stored results all
     // need values with their types.
-    let takes_json = !IN_PAGE && matches!(runner, Runner::Actor(_)) && written.is_none() && key.is_some();
+    let takes_json = !IN_PAGE && matches!(target, CallTarget::Actor(_)) && written.is_none() && key.is_some();
     if is_json && !takes_json {
         return reply.fail(Refusal::NeedsTypes.error(info.name()));
     }
@@ -310,8 +310,8 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
     let is_slow = body.len() >= LONG_ARGUMENTS
         && (is_json || written.is_some() || !callee.types.has_flat_arguments(&link.context_of_arguments));
     let decoder = |body| NodeDecoder::of_peer(body, link.clone(), written.clone());
-    match runner {
-        Runner::Actor(actor) => {
+    match target {
+        CallTarget::Actor(actor) => {
             let _calling = note_call(link, info);
             reply.found(info);
             let (decoder, handler) =
@@ -319,7 +319,7 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
             let incoming = Incoming { header, inline, once };
             run_users_code(link, reader, info, key, is_slow, || actor.serve(info, decoder, handler, incoming));
         }
-        Runner::Extension(begin) => {
+        CallTarget::Extension(begin) => {
             let mut incoming = IncomingCall::of(header);
             incoming.inline = inline;
             incoming.once = once;

@@ -8,12 +8,12 @@ use bytes::Bytes;
 
 use super::{
     encoded::WrittenArguments,
-    reply::{NodeReply, Origin},
+    reply::{InboundKind, NodeReply},
     versions::CallerVersions,
 };
 use crate::{
     Address,
-    node::{Inner, Link, Node, actors::table::Shard, connect::announced::retain_meaningful},
+    node::{Inner, Link, Node, actors::table::ActorsByInstance, connect::announced::retain_meaningful},
     protocol::{Event, InboundCall, RemoteMethod, Session},
 };
 
@@ -29,12 +29,12 @@ pub(crate) struct PeerRequests {
     link: Arc<Link>,
     pub(crate) events: VecDeque<Event>,
     /// The actors that this peer has called, so that calling one again needs no lock.
-    actors: Shard<Node>,
+    actors: ActorsByInstance<Node>,
     /// Methods that were compared with the peer's.
-    checked: Vec<Checked>,
+    checked: Vec<ComparedMethod>,
     versions: CallerVersions,
     /// The call that waits for the peer's version of its method. Nothing after it is served before.
-    pub(crate) waiting: Option<Arrived>,
+    pub(crate) waiting: Option<ArrivedCall>,
     /// The index in `events` at which the latest read begins. `learn` has seen the events before it.
     learned: usize,
     /// The part of the node's memory that waiting requests take up, in bytes.
@@ -44,14 +44,14 @@ pub(crate) struct PeerRequests {
 }
 
 /// A method that the peer has in the same version, or in one that this node can read.
-struct Checked {
+struct ComparedMethod {
     method: Arc<RemoteMethod>,
     types: MethodTypes,
     written: Option<WrittenArguments>,
 }
 
 /// A call or a cast whose actor and method have to be found.
-pub(crate) struct Arrived {
+pub(crate) struct ArrivedCall {
     pub(crate) instance: u64,
     pub(crate) header: Header,
     pub(crate) body: Bytes,
@@ -71,7 +71,7 @@ impl PeerRequests {
             inner: link.inner.clone(),
             link,
             events: VecDeque::new(),
-            actors: Shard::default(),
+            actors: ActorsByInstance::default(),
             checked: Vec::new(),
             versions: CallerVersions::default(),
             waiting: None,
@@ -120,9 +120,9 @@ impl PeerRequests {
     /// too little.
     fn hold_back(&mut self) {
         for event in self.events.split_off(self.learned) {
-            let (origin, call) = match event {
-                Event::Call(key, call) if !self.has_room_for(&call) => (Origin::Call(key), call),
-                Event::Cast(key, call) if !self.has_room_for(&call) => (Origin::Cast(Some(key)), call),
+            let (kind, call) = match event {
+                Event::Call(key, call) if !self.has_room_for(&call) => (InboundKind::Call(key), call),
+                Event::Cast(key, call) if !self.has_room_for(&call) => (InboundKind::Cast(Some(key)), call),
                 mut event => {
                     // Short arguments must not keep their read buffer alive, which is not counted.
                     if let Event::Call(_, call) | Event::Cast(_, call) = &mut event
@@ -137,8 +137,7 @@ impl PeerRequests {
             let what = "the node is out of memory for calls that wait for a decision \
                  (see `Limits::inbound_bytes_per_node_max`)"
                 .into();
-            NodeReply::new(self.link.clone(), origin, call.instance, call.method)
-                .fail(SystemError::Overloaded { what });
+            NodeReply::new(self.link.clone(), kind, call.instance, call.method).fail(SystemError::Overloaded { what });
         }
     }
 
@@ -154,7 +153,7 @@ impl PeerRequests {
     }
 
     /// Frees the memory that was counted for waiting requests, unless they still wait.
-    pub(crate) fn end_round(&mut self) {
+    pub(crate) fn end_turn(&mut self) {
         if self.waiting.is_none() && self.held_back > 0 {
             self.link.session.inbound.give_back(std::mem::take(&mut self.held_back));
         }
@@ -203,7 +202,7 @@ impl PeerRequests {
         info: &'static MethodInfo,
         types: MethodTypes,
     ) -> Result<Option<Option<WrittenArguments>>, SystemError> {
-        let is_known = |known: &&Checked| Arc::ptr_eq(&known.method, method) && known.types.is(types);
+        let is_known = |known: &&ComparedMethod| Arc::ptr_eq(&known.method, method) && known.types.is(types);
         match self.checked.iter().find(is_known) {
             Some(known) => Ok(Some(known.written.clone())),
             None => self.compare_first(method, info, types),
@@ -223,7 +222,7 @@ impl PeerRequests {
         if self.checked.len() >= CHECKED_MAX {
             self.checked.clear();
         }
-        self.checked.push(Checked { method: method.clone(), types, written: written.clone() });
+        self.checked.push(ComparedMethod { method: method.clone(), types, written: written.clone() });
         Ok(Some(written))
     }
 }
@@ -255,7 +254,7 @@ const INLINE_TIME_MAX: Duration = Duration::from_millis(1);
 /// Number of calls and other events between two looks at the clock.
 const EVENTS_PER_LOOK: u32 = 16;
 /// Limits how long a reader serves what it has read, and whether it runs methods itself.
-pub(crate) struct Budget {
+pub(crate) struct ServingBudget {
     /// When the data was read.
     pub(crate) arrived: Instant,
     /// When the reader last let other tasks run.
@@ -265,7 +264,7 @@ pub(crate) struct Budget {
     spent: bool,
 }
 
-impl Budget {
+impl ServingBudget {
     pub(crate) fn new() -> Self {
         let now = now();
         Self { arrived: now, since: now, events: 0, spent: false }

@@ -23,7 +23,7 @@ const UNREAD_PAUSE: Duration = Duration::from_millis(100);
 
 /// The actors that a guest has released and may still reach, with the versions of their loans. `None` while no task works on them.
 #[derive(Default)]
-struct Released(Mutex<Option<BTreeMap<ActorId, u64>>>);
+struct ReleasedLoans(Mutex<Option<BTreeMap<ActorId, u64>>>);
 
 impl Guest {
     /// Handles the end of one of the guest's links. Its loans and its alias last a while, if it can prove who it is when it comes back.
@@ -54,7 +54,7 @@ impl Guest {
 /// The release alone is not enough. It may overtake a large message of the guest that needs the right. It may also concern
 /// a loan that the node has ended long ago, and arrive when there is a new loan of the same actor.
 pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
-    let released = link.state::<Released>();
+    let released = link.state::<ReleasedLoans>();
     let mut waiting = lock(&released.0);
     let has_task = waiting.is_some();
     waiting.get_or_insert_default().extend(actors);
@@ -66,7 +66,7 @@ pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
 }
 
 /// Asks the guest about the released actors, in batches, until none is left. Waits while messages of the guest are unread.
-async fn confirm(link: Arc<Link>, released: Arc<Released>) {
+async fn confirm(link: Arc<Link>, released: Arc<ReleasedLoans>) {
     // The loans that are left when the link ends are checked when the guest is back.
     while !link.is_closed() {
         if link.session.peek(Session::has_unread_data) {

@@ -16,8 +16,8 @@ use crate::{
     node::{
         Link,
         calls::{
-            serve::{self, Served},
-            serving::Budget,
+            serve::{self, AfterServing},
+            serving::ServingBudget,
         },
     },
     protocol::{CloseReason, Session},
@@ -46,8 +46,8 @@ pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMu
 pub(crate) fn take_over(mut reader: Box<ReaderState>) {
     let link = &reader.guard.link;
     link.inner.runtimes.stalls.reader_blocked();
-    // The blocked task cannot end its round, for which a newer session of the peer would wait.
-    link.session_order.end_round();
+    // The blocked task cannot end its turn, for which a newer session of the peer would wait.
+    link.session_order.end_turn();
     reader.budget.spend();
     spawn(reader, ReaderStart::Takeover);
 }
@@ -76,7 +76,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         link.session_order.comes().await;
     }
     // The index of the next stream for large messages to retry. It starts over whenever the first stream receives data.
-    let mut looked = 0;
+    let mut next_retry = 0;
     loop {
         if is_serving || !reader.incoming().bytes.is_empty() {
             let mut taken;
@@ -115,22 +115,22 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         }
         let ReaderState { inputs: streams, stream, news, .. } = &mut *reader;
         if stream.is_none() {
-            looked = 0;
+            next_retry = 0;
         }
         // What has arrived on the first stream may be what a stream for large messages waits for, so retry those.
-        if let Some(offset) = streams.bulk.iter().skip(looked).position(|bulk| bulk.waits) {
-            *stream = Some(looked + offset);
-            looked += offset + 1;
+        if let Some(offset) = streams.bulk.iter().skip(next_retry).position(|bulk| bulk.waits) {
+            *stream = Some(next_retry + offset);
+            next_retry += offset + 1;
             continue;
         }
-        looked = streams.bulk.len();
+        next_retry = streams.bulk.len();
         // Set if this task has let others run, which begins a new time slice.
-        let mut waits = false;
+        let mut has_yielded = false;
         let (received_on, received) = poll_fn(|cx| {
             let received = streams.poll_receive(cx);
             if received.is_pending() {
                 link.session.send_chunks(news);
-                waits = true;
+                has_yielded = true;
             }
             received
         })
@@ -138,12 +138,12 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
         *stream = received_on;
         // If more data is already there, the woken callers run first. Otherwise, they would wait until all of it is
         // processed.
-        if has_woken && !waits {
+        if has_woken && !has_yielded {
             yield_now().await;
-            waits = true;
+            has_yielded = true;
         }
         has_woken = false;
-        if waits {
+        if has_yielded {
             turn = TimeSlice::begin();
         }
         // A read of 0 bytes is the end of the stream. If bytes are left over, it has ended in the middle of a frame.
@@ -169,11 +169,11 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
 /// Passes what was read to the session, serves the peer's requests in it, and sends their replies in one write.
 ///
 /// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
-fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> Served {
+fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> AfterServing {
     let ReaderState { inputs, stream, serving, budget, news, .. } = &mut *reader;
     let stream = *stream;
     let incoming = inputs.get(stream);
-    *budget = Budget::new();
+    *budget = ServingBudget::new();
     link.has_arrived(budget.arrived);
     let received = link.session.receive(news, |session| {
         let received = session.receive_some(budget.arrived, stream, &mut incoming.bytes);
@@ -205,7 +205,7 @@ fn keep_to_share(link: &Link, session: &mut Session) -> Result<(), CloseReason> 
 }
 
 /// Serves what was read, or as much of it as fits into one turn.
-fn serve_turn(link: &Arc<Link>, reader: Box<ReaderState>) -> Served {
+fn serve_turn(link: &Arc<Link>, reader: Box<ReaderState>) -> AfterServing {
     link.session.set_reader(ReaderStage::Serving);
     let served = serve::serve(link, reader)?;
     link.session.set_reader(ReaderStage::Reading);

@@ -15,7 +15,7 @@ use super::{
 use crate::{
     node::{
         Link,
-        calls::serving::{Budget, PeerRequests},
+        calls::serving::{PeerRequests, ServingBudget},
     },
     protocol::ByteStreamId,
     transport::{TransportError, connection::Carries},
@@ -27,7 +27,7 @@ pub(crate) struct ReaderState {
     /// The stream whose data is being processed.
     pub(crate) stream: ByteStreamId,
     pub(crate) serving: PeerRequests,
-    pub(crate) budget: Budget,
+    pub(crate) budget: ServingBudget,
     pub(crate) news: Notifications,
 }
 
@@ -41,7 +41,7 @@ impl ReaderState {
             inputs: InboundStreams { link: link.clone(), main: incoming(rest), bulk, turn: 0 },
             stream: None,
             serving: PeerRequests::new(link.clone()),
-            budget: Budget::new(),
+            budget: ServingBudget::new(),
             news: Notifications::default(),
         })
     }

@@ -27,13 +27,13 @@ pub(crate) struct PeerSessions {
     next: AtomicU64,
     /// The number of the newest session that has begun.
     newest: AtomicU64,
-    /// Number of rounds in progress, over all sessions.
-    rounds: AtomicUsize,
+    /// Number of turns in progress, over all sessions.
+    turns: AtomicUsize,
     over: Notify,
 }
 
-/// A round in which a session serves what it has read.
-pub(crate) struct ServingRound<'a> {
+/// A turn in which a session serves what it has read.
+pub(crate) struct ServingGuard<'a> {
     session_order: &'a SessionOrder,
     is_last: bool,
 }
@@ -54,18 +54,18 @@ impl SessionOrder {
     /// If the future is dropped while it waits, the older sessions stay stopped.
     pub(crate) async fn comes(&self) {
         self.order.newest.fetch_max(self.number, SeqCst);
-        // A round that begins from now on sees that there is a newer session.
-        wait_for(&self.order.over, || (self.order.rounds.load(SeqCst) == 0).then_some(())).await;
+        // A turn that begins from now on sees that there is a newer session.
+        wait_for(&self.order.over, || (self.order.turns.load(SeqCst) == 0).then_some(())).await;
     }
 
-    pub(crate) fn begin(&self) -> ServingRound<'_> {
-        self.order.rounds.fetch_add(1, SeqCst);
-        ServingRound { session_order: self, is_last: self.is_last() }
+    pub(crate) fn begin(&self) -> ServingGuard<'_> {
+        self.order.turns.fetch_add(1, SeqCst);
+        ServingGuard { session_order: self, is_last: self.is_last() }
     }
 
-    /// Ends a round. Called directly only for a round that cannot be dropped, because a method blocks its thread.
-    pub(crate) fn end_round(&self) {
-        self.order.rounds.fetch_sub(1, SeqCst);
+    /// Ends a turn. Called directly only for a turn that cannot be dropped, because a method blocks its thread.
+    pub(crate) fn end_turn(&self) {
+        self.order.turns.fetch_sub(1, SeqCst);
         if !self.is_last() {
             self.order.over.notify_waiters();
         }
@@ -76,16 +76,16 @@ impl SessionOrder {
     }
 }
 
-impl ServingRound<'_> {
+impl ServingGuard<'_> {
     /// Returns `true` if there is no newer session. Calls of an older session must not begin.
     pub(crate) fn is_last(&self) -> bool {
         self.is_last
     }
 }
 
-impl Drop for ServingRound<'_> {
+impl Drop for ServingGuard<'_> {
     fn drop(&mut self) {
-        self.session_order.end_round();
+        self.session_order.end_turn();
     }
 }
 
@@ -104,8 +104,8 @@ mod tests {
         let new = SessionOrder::next(&orders, peer(1));
         let other = SessionOrder::next(&orders, peer(2));
         old.comes().await;
-        let round = old.begin();
-        assert!(round.is_last());
+        let turn = old.begin();
+        assert!(turn.is_last());
         // Other peers are not affected.
         other.comes().await;
         let mut coming = Box::pin(new.comes());
@@ -114,7 +114,7 @@ mod tests {
             std::task::Poll::Ready(())
         })
         .await;
-        let ((), ()) = tokio::join!(coming, async { drop(round) });
+        let ((), ()) = tokio::join!(coming, async { drop(turn) });
         assert!(new.begin().is_last());
         assert!(!old.begin().is_last());
     }
@@ -130,8 +130,8 @@ mod tests {
             std::thread::scope(|scope| {
                 scope.spawn(|| {
                     for _ in 0..20 {
-                        let round = old.begin();
-                        if round.is_last() {
+                        let turn = old.begin();
+                        if turn.is_last() {
                             served.lock().unwrap().push(1);
                         }
                     }

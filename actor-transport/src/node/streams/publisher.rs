@@ -58,7 +58,7 @@ use super::streaming::Streaming;
 /// # }
 /// ```
 pub struct Publisher<T> {
-    subscribers: Mutex<Vec<Arc<Mutex<Queue<T>>>>>,
+    subscribers: Mutex<Vec<Arc<Mutex<SubscriberQueue<T>>>>>,
     queue_length_max: usize,
     slow: SlowSubscriber,
 }
@@ -75,16 +75,16 @@ pub enum SlowSubscriber {
 }
 
 /// The items that one subscriber has not read yet.
-struct Queue<T> {
+struct SubscriberQueue<T> {
     /// The items, each with the change of an entity that it has to wait for.
     items: VecDeque<(T, Option<PendingChange>)>,
     waker: Option<Waker>,
     /// Set once no more items are added.
-    end: Option<End>,
+    end: Option<SubscriptionEnd>,
 }
 
 /// How a subscription ends, after the items in its queue.
-enum End {
+enum SubscriptionEnd {
     Finished,
     /// A method of an entity has dropped the publisher.
     FinishedIfSaved(PendingChange),
@@ -111,7 +111,7 @@ impl<T> Publisher<T> {
     where
         T: Send + 'static,
     {
-        let queue = Queue { items: VecDeque::new(), waker: None, end: None };
+        let queue = SubscriberQueue { items: VecDeque::new(), waker: None, end: None };
         let queue = Arc::new(Mutex::new(queue));
         push_and_tidy(&mut lock(&self.subscribers), queue.clone(), is_subscribed);
         Streaming::endless(Subscription(queue))
@@ -145,7 +145,7 @@ impl<T> Publisher<T> {
     }
 
     /// Adds an item to a queue, and sets `has_woken` if its subscriber was waiting. Returns `false` if the subscription has ended.
-    fn push(&self, queue: &Mutex<Queue<T>>, item: (T, Option<PendingChange>), has_woken: &mut bool) -> bool {
+    fn push(&self, queue: &Mutex<SubscriberQueue<T>>, item: (T, Option<PendingChange>), has_woken: &mut bool) -> bool {
         let mut queue = lock(queue);
         if queue.waker.is_some() {
             *has_woken = true;
@@ -154,7 +154,7 @@ impl<T> Publisher<T> {
             match self.slow {
                 SlowSubscriber::Skips => drop(queue.items.pop_front()),
                 SlowSubscriber::IsDropped => {
-                    queue.end(End::TooSlow);
+                    queue.end(SubscriptionEnd::TooSlow);
                     return false;
                 }
             }
@@ -166,12 +166,12 @@ impl<T> Publisher<T> {
 }
 
 /// Returns `true` while the subscriber's stream exists. It holds the only other reference to the queue.
-fn is_subscribed<T>(queue: &Arc<Mutex<Queue<T>>>) -> bool {
+fn is_subscribed<T>(queue: &Arc<Mutex<SubscriberQueue<T>>>) -> bool {
     Arc::strong_count(queue) > 1
 }
 
-impl<T> Queue<T> {
-    fn end(&mut self, end: End) {
+impl<T> SubscriberQueue<T> {
+    fn end(&mut self, end: SubscriptionEnd) {
         self.end = Some(end);
         wake(self.waker.take());
     }
@@ -193,9 +193,9 @@ impl<T> Drop for Publisher<T> {
     fn drop(&mut self) {
         for queue in mem::take(&mut *lock(&self.subscribers)) {
             lock(&queue).end(match PendingChange::current() {
-                Some(change) => End::FinishedIfSaved(change),
-                None if PendingChange::is_unloading() => End::Unloaded,
-                None => End::Finished,
+                Some(change) => SubscriptionEnd::FinishedIfSaved(change),
+                None if PendingChange::is_unloading() => SubscriptionEnd::Unloaded,
+                None => SubscriptionEnd::Finished,
             });
             release_woken_task();
         }
@@ -203,7 +203,7 @@ impl<T> Drop for Publisher<T> {
 }
 
 /// The subscriber's end of a queue.
-struct Subscription<T>(Arc<Mutex<Queue<T>>>);
+struct Subscription<T>(Arc<Mutex<SubscriberQueue<T>>>);
 
 impl<T> Stream for Subscription<T> {
     type Item = Result<T, SystemError>;
@@ -229,16 +229,18 @@ impl<T> Stream for Subscription<T> {
                 queue.waker = Some(cx.waker().clone());
                 return Poll::Pending;
             }
-            Some(End::Finished) => None,
-            Some(End::FinishedIfSaved(change)) => {
+            Some(SubscriptionEnd::Finished) => None,
+            Some(SubscriptionEnd::FinishedIfSaved(change)) => {
                 let is_saved = ready!(change.poll_saved(cx.waker()));
                 if is_saved { None } else { Some(stopped) }
             }
-            Some(End::Unloaded) => Some(stopped),
-            Some(End::TooSlow) => Some(SystemError::Overloaded { what: "the subscriber was too slow".into() }),
+            Some(SubscriptionEnd::Unloaded) => Some(stopped),
+            Some(SubscriptionEnd::TooSlow) => {
+                Some(SystemError::Overloaded { what: "the subscriber was too slow".into() })
+            }
         };
         // An error is reported only once. After it, the stream just ends.
-        queue.end = Some(End::Finished);
+        queue.end = Some(SubscriptionEnd::Finished);
         Poll::Ready(error.map(Err))
     }
 }

@@ -26,8 +26,8 @@ use crate::{
         calls::{
             encoded::EncodedItems,
             passing::{
-                Arriving, BATCH_TIME_MAX, Departing, Feed, ItemBatch, ItemSource, Passed, SentStream, is_noting, note,
-                note_departing, noting_into,
+                Arriving, BATCH_TIME_MAX, Departing, ItemBatch, ItemSource, Passed, SentStream, StreamInput, is_noting,
+                note, note_departing, noting_into,
             },
         },
         link::shared_session::SentBy,
@@ -66,15 +66,15 @@ pub(crate) fn has_unfinished_streams(link: &Link) -> bool {
 
 /// Stays in a `Streaming` that was sent, and is dropped with it. For an argument, that happens when the call has ended. The
 /// drop then ends the stream unless the peer reads it, and stops counting it among the `Uploads`.
-pub(crate) struct Ticket(Arc<SentStream>);
+pub(crate) struct StreamTicket(Arc<SentStream>);
 
 impl Departing {
     /// Adds a stream to the message that is being encoded. Returns its position among the message's streams, or `None`
     /// if there is no message.
-    pub(crate) fn depart(source: Box<dyn ItemSource>) -> Option<(usize, Ticket)> {
+    pub(crate) fn depart(source: Box<dyn ItemSource>) -> Option<(usize, StreamTicket)> {
         let sent = Arc::new(SentStream::default());
         let stream = Self { source, sent: sent.clone() };
-        note_departing(stream).map(|position| (position, Ticket(sent)))
+        note_departing(stream).map(|position| (position, StreamTicket(sent)))
     }
 }
 
@@ -88,7 +88,7 @@ pub(crate) fn end_with_call(passed: &[Passed]) {
     }
 }
 
-impl Drop for Ticket {
+impl Drop for StreamTicket {
     fn drop(&mut self) {
         if let Some((link, number)) = self.0.on.get()
             && self.0.ends_with_call.load(Ordering::Relaxed)
@@ -166,7 +166,7 @@ pub(crate) fn claim_stream(link: &Link, stream: &Arc<Arriving>, rest: &[u8]) {
     let Some(number) = in_list(rest, stream.position) else { return };
     let claimed = link.with(|session| session.claim_items(now(), number));
     let is_claimed = claimed.is_ok();
-    let _ = stream.from.set(claimed.map(|()| Feed::Peer(this, number)));
+    let _ = stream.from.set(claimed.map(|()| StreamInput::Peer(this, number)));
     // The value may have been dropped already, for example because a later part of the message is invalid.
     if is_claimed && Arc::strong_count(stream) == 1 {
         link.with(|session| session.close_items(number));
@@ -284,7 +284,7 @@ impl Arriving {
     /// Connects this stream to its items, which it takes from the `streams` of a local call with encoded arguments.
     pub(crate) fn read_here(&self, streams: &mut [Option<EncodedItems>], context: &DecodeContext) {
         if let Some(items) = streams.get_mut(self.position).and_then(Option::take) {
-            let _ = self.from.set(Ok(Feed::Here(Mutex::new(items), context.clone())));
+            let _ = self.from.set(Ok(StreamInput::Here(Mutex::new(items), context.clone())));
         }
     }
 }
@@ -332,8 +332,8 @@ impl Reading {
             return Poll::Ready(None);
         }
         let (link, number) = match self.stream.from.get() {
-            Some(Ok(Feed::Peer(link, number))) => (link, *number),
-            Some(Ok(Feed::Here(items, context))) => {
+            Some(Ok(StreamInput::Peer(link, number))) => (link, *number),
+            Some(Ok(StreamInput::Here(items, context))) => {
                 let next = lock(items).as_mut().poll_next(cx);
                 let item = ready!(next).map(|item| {
                     let mut item = item?;
@@ -398,7 +398,7 @@ impl Reading {
     /// Tells the peer that no more items are wanted, unless the stream has ended already.
     fn close(&mut self) {
         let was_over = mem::replace(&mut self.is_over, true);
-        if !was_over && let Some(Ok(Feed::Peer(link, number))) = self.stream.from.get() {
+        if !was_over && let Some(Ok(StreamInput::Peer(link, number))) = self.stream.from.get() {
             self.items = None;
             link.with(|session| session.close_items(*number));
         }

@@ -25,7 +25,7 @@ use serde::{
     ser::Error as _,
 };
 
-use super::remote::{DecodeItems, Reading, Ticket, note_endless};
+use super::remote::{DecodeItems, Reading, StreamTicket, note_endless};
 use crate::node::calls::passing::{Departing, ItemBatch, ItemSource, is_for_guest, noting};
 
 /// A stream that can be an argument or a result of a distributed method.
@@ -119,19 +119,19 @@ enum Items<T> {
     /// The items of an array in a gateway's JSON.
     Listed(std::vec::IntoIter<T>),
     /// The stream was sent to another node.
-    Sent(Box<Sent>),
+    Sent(Box<StreamInMessage>),
     Ended,
 }
 
 /// A stream in a message.
-struct Sent {
+struct StreamInMessage {
     /// The position among the streams of the message.
     position: usize,
     /// Set if the value around the stream is written with names. Then its types were not compared with the reader's, and
     /// the items need names, too.
     is_named: Arc<AtomicBool>,
     /// `None` for the copy that a trial has read.
-    _ticket: Option<Ticket>,
+    _ticket: Option<StreamTicket>,
 }
 
 impl<T> Streaming<T> {
@@ -144,12 +144,12 @@ impl<T> Streaming<T> {
     ///
     /// The reader gets the error as [`SystemError::Opaque`], with its text. A [`SystemError`] is passed on as it is.
     pub fn from_results<E: Display + 'static>(stream: impl Stream<Item = Result<T, E>> + Send + 'static) -> Self {
-        Self::of(Items::Results(inheriting(Results { stream: Box::pin(stream), is_endless: false })))
+        Self::of(Items::Results(inheriting(FallibleStream { stream: Box::pin(stream), is_endless: false })))
     }
 
     /// Creates a stream that lasts as long as its actor or its reader. A shutdown does not wait for its end.
     pub(crate) fn endless(stream: impl Stream<Item = Result<T, SystemError>> + Send + 'static) -> Self {
-        Self::of(Items::Results(Box::pin(Results { stream: Box::pin(stream), is_endless: true })))
+        Self::of(Items::Results(Box::pin(FallibleStream { stream: Box::pin(stream), is_endless: true })))
     }
 
     /// Returns the next item, or `None` if the stream has finished.
@@ -218,7 +218,7 @@ impl<T: Send + 'static> FromIterator<T> for Streaming<T> {
     /// Creates a stream of items that are all there.
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         let items: Vec<T> = items.into_iter().collect();
-        Self::of(Items::Plain(Box::pin(Ready(items.into_iter()))))
+        Self::of(Items::Plain(Box::pin(ReadyItems(items.into_iter()))))
     }
 }
 
@@ -259,9 +259,9 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
         }
         let is_named = Arc::new(AtomicBool::new(false));
         let taken = mem::replace(&mut *items, Items::Ended);
-        let source = Box::new(Encoding { items: taken, is_named: is_named.clone() });
+        let source = Box::new(ItemEncoder { items: taken, is_named: is_named.clone() });
         let (position, ticket) = Departing::depart(source).ok_or_else(only_sent)?;
-        *items = Items::Sent(Box::new(Sent { position, is_named, _ticket: Some(ticket) }));
+        *items = Items::Sent(Box::new(StreamInMessage { position, is_named, _ticket: Some(ticket) }));
         (position, Follows::<T>::new()).serialize(serializer)
     }
 }
@@ -277,7 +277,11 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
             return Ok(Self::of(Items::Ended));
         }
         if Trial::is_running() {
-            return Ok(Self::of(Items::Sent(Box::new(Sent { position, is_named: Arc::default(), _ticket: None }))));
+            return Ok(Self::of(Items::Sent(Box::new(StreamInMessage {
+                position,
+                is_named: Arc::default(),
+                _ticket: None,
+            }))));
         }
         let reading = Reading::arrive(position, items.written());
         let reading = reading.ok_or_else(|| D::Error::custom("a stream can only be read from a node's message"))?;
@@ -287,12 +291,12 @@ impl<'de, T: Serialize + DeserializeOwned + Send + 'static> Deserialize<'de> for
 }
 
 /// Encodes the items of a stream that is sent. If `is_named` is set, they all get the encoding with names.
-struct Encoding<T> {
+struct ItemEncoder<T> {
     items: Items<T>,
     is_named: Arc<AtomicBool>,
 }
 
-impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
+impl<T: Serialize + DeserializeOwned + 'static> ItemEncoder<T> {
     /// Encodes items that need names, or that go to a guest.
     ///
     /// The source is polled with notes of its own, which are discarded. References that it serializes for other purposes
@@ -327,7 +331,7 @@ impl<T: Serialize + DeserializeOwned + 'static> Encoding<T> {
     }
 }
 
-impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for Encoding<T> {
+impl<T: Serialize + DeserializeOwned + Send + 'static> ItemSource for ItemEncoder<T> {
     fn poll_encode(&mut self, cx: &mut Context<'_>, batch: &mut ItemBatch) -> Poll<()> {
         if self.is_named.load(Ordering::Relaxed) || is_for_guest() {
             return self.poll_slowly(cx, batch);
@@ -363,11 +367,11 @@ fn unencodable<T>(error: CodecError) -> SystemError {
 }
 
 /// The items of a list.
-struct Ready<T>(std::vec::IntoIter<T>);
+struct ReadyItems<T>(std::vec::IntoIter<T>);
 
-impl<T> Unpin for Ready<T> {}
+impl<T> Unpin for ReadyItems<T> {}
 
-impl<T> Stream for Ready<T> {
+impl<T> Stream for ReadyItems<T> {
     type Item = T;
 
     fn poll_next(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<T>> {
@@ -399,12 +403,12 @@ impl<S: Stream> Stream for Inheriting<S> {
 }
 
 /// A stream whose errors become system errors.
-struct Results<S> {
+struct FallibleStream<S> {
     stream: Pin<Box<S>>,
     is_endless: bool,
 }
 
-impl<T, E: Display + 'static, S: Stream<Item = Result<T, E>>> Stream for Results<S> {
+impl<T, E: Display + 'static, S: Stream<Item = Result<T, E>>> Stream for FallibleStream<S> {
     type Item = Result<T, SystemError>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
