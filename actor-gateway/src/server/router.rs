@@ -105,7 +105,8 @@ impl Router {
                 tracing::warn!(skipped = line.skipped, "refusing clients for lack of open files; raise `ulimit -n`");
             }
             let what = "the gateway's process is short of open files".into();
-            let failure = Failure::from(SystemError::Overloaded { what }).with_http(StatusCode::SERVICE_UNAVAILABLE);
+            let failure =
+                Failure::of_system(&SystemError::Overloaded { what }).with_http(StatusCode::SERVICE_UNAVAILABLE);
             shared.note(&failure);
             return failure
                 .with_header(header::RETRY_AFTER, "5")

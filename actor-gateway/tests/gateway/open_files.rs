@@ -80,6 +80,7 @@ fn probes_peers_and_stores_find_files_while_more_clients_connect_than_the_limit_
             assert_eq!(web.send(Request::get("/livez"), "").await.status, 200);
             let refused = web.send(Request::get("/openapi.json"), "").await;
             assert!(refused.status == 503 && refused.text().contains("open files"), "{refused:?}");
+            assert_eq!(refused.json()["outcome"], "not-executed");
             Node::builder().start().await.unwrap().connect(node.address()).await.unwrap();
         });
         let files: Result<Vec<_>, _> = (0..60).map(|_| File::open(std::env::current_exe().unwrap())).collect();
