@@ -12,7 +12,7 @@ use actor_core::{
 use bytes::Bytes;
 
 use super::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     calls::{
         arguments::NodeDecoder, operation::Handler, passing::Passed, reply::NodeReply, request::Request, send::Replying,
     },
@@ -54,23 +54,23 @@ pub(crate) trait Extension: Any + Send + Sync {
     }
 
     /// Called when a link has got its connection, unless the peer is a guest.
-    fn peer_connected(&self, link: &Link) {}
+    fn peer_connected(&self, link: &PeerLink) {}
 
     /// Returns `true` if the extension loses something with this link, even while it is idle. It is then pinged more often.
-    fn depends_on(&self, link: &Link) -> bool {
+    fn depends_on(&self, link: &PeerLink) -> bool {
         false
     }
 
     /// Called when a link has closed, with or without a connection, unless the peer is a guest.
-    fn peer_lost(&self, link: &Link, why: &CloseReason) {}
+    fn peer_lost(&self, link: &PeerLink, why: &CloseReason) {}
 
     /// Takes an introduction that is not about a node. Returns `false` for any other.
-    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
+    fn takes_introduction(&self, link: &PeerLink, id: NodeId, addresses: &[String]) -> bool {
         false
     }
 
     /// Called for each system message of a peer.
-    fn system_message(&self, link: &Link, payload: &Bytes) {}
+    fn system_message(&self, link: &PeerLink, payload: &Bytes) {}
 
     /// Finds the method that a peer calls, for an instance number that no actor has.
     fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
@@ -124,7 +124,7 @@ pub(crate) trait Route: Send + Sync {
     /// Fails with the reason if the message cannot be sent to this peer.
     fn send_references(
         &self,
-        link: &Link,
+        link: &PeerLink,
         references: &mut Vec<Passed>,
         names: &mut EntityNames,
     ) -> Result<(), Box<str>> {
@@ -202,7 +202,7 @@ pub(crate) struct ExtensionMethod {
 pub(crate) type FoundMethod = Result<ExtensionMethod, SystemError>;
 
 /// Begins a call that is authorized. Returns the token that cancels it, unless it has ended.
-pub(crate) type BeginCall = Box<dyn Fn(&Arc<Link>, NodeDecoder, NodeReply, IncomingCall) -> Option<CancelToken>>;
+pub(crate) type BeginCall = Box<dyn Fn(&Arc<PeerLink>, NodeDecoder, NodeReply, IncomingCall) -> Option<CancelToken>>;
 
 /// The steps of a graceful shutdown, in their order.
 #[derive(Clone, Copy)]

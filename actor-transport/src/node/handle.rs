@@ -11,7 +11,7 @@ use actor_core::{
     SystemError, reserve, spawn, spawn_with, try_spawn_with,
 };
 
-use super::{CloseGuard, HandleRole, Inner, Link, Node, NodeStage, actors::lookup, connect::peers::PeerInfo};
+use super::{CloseGuard, HandleRole, Inner, Node, NodeStage, PeerLink, actors::lookup, connect::peers::PeerInfo};
 use crate::{Address, IntoAddress};
 
 impl Drop for CloseGuard {
@@ -40,13 +40,13 @@ impl Node {
 
     /// Returns the remembered link if it leads to `node` and is open.
     #[inline]
-    pub(crate) fn known_link(&self, node: NodeId) -> Option<&Arc<Link>> {
+    pub(crate) fn known_link(&self, node: NodeId) -> Option<&Arc<PeerLink>> {
         self.link.get().filter(|link| link.peer() == node && !link.is_closed())
     }
 
     /// Remembers a link for [`known_link`](Self::known_link). Only the first link is kept. Once its connection is lost,
     /// each call looks up the new link in the peer table.
-    pub(crate) fn remember_link(&self, link: &Arc<Link>) {
+    pub(crate) fn remember_link(&self, link: &Arc<PeerLink>) {
         let _ = self.link.set(link.clone());
     }
 

@@ -3,7 +3,7 @@
 //! This module is a thin layer around [`protocol`](crate::protocol). It owns connections, clocks and tasks.
 //!
 //! Its three main types refer to each other, so all of them are defined here: [`Node`] is what users hold, `Inner` is
-//! the state that all handles of a node share, and a `Link` leads to a peer. Features are [extensions](extension),
+//! the state that all handles of a node share, and a `PeerLink` leads to a peer. Features are [extensions](extension),
 //! which this module never names.
 
 pub(crate) mod actors;
@@ -73,7 +73,7 @@ pub struct Node {
     role: Option<Arc<HandleRole>>,
     /// The link that this handle used for its first call. Each reference to a remote actor has a handle of its own,
     /// shared with the reference's clones. Its calls find the link here, and need not take the lock of the peer table.
-    link: OnceLock<Arc<Link>>,
+    link: OnceLock<Arc<PeerLink>>,
 }
 
 /// What a handle is for, beside giving access to the node.
@@ -155,9 +155,9 @@ pub(crate) enum NodeStage {
 }
 
 /// The link to a peer, from the first call that needs it until its connection is lost.
-pub(crate) struct Link {
+pub(crate) struct PeerLink {
     /// The link itself, for what outlives the borrow of a caller.
-    this: Weak<Link>,
+    this: Weak<PeerLink>,
     peer: NodeId,
     /// Set if the peer is a guest.
     pub(crate) guest: Option<Arc<Guest>>,

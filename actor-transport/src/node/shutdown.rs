@@ -21,7 +21,7 @@ use actor_wire::{
 };
 
 use super::{
-    Inner, Link, Node, NodeStage, actors::watch::tell_ends, calls::reply::NodeReply, extension::ShutdownStep,
+    Inner, Node, NodeStage, PeerLink, actors::watch::tell_ends, calls::reply::NodeReply, extension::ShutdownStep,
     forwarder::promise::await_promises, link::leaving, runtimes::before, streams::remote::has_unfinished_streams,
     watchdog,
 };
@@ -173,7 +173,7 @@ impl Inner {
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
     async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>) -> Instant {
         let _ = runtime::timeout_at(deadline.into(), await_promises(self)).await;
-        self.drain(deadline, actors, Link::serves_calls).await;
+        self.drain(deadline, actors, PeerLink::serves_calls).await;
         let time = self.limits.drain_time_max;
         if now() >= deadline && !time.is_zero() {
             tracing::warn!(
@@ -208,7 +208,7 @@ impl Inner {
     }
 
     /// Waits until no link `is_busy`, and the calls and messages that were accepted have run.
-    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>, is_busy: fn(&Link) -> bool) {
+    async fn drain(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>, is_busy: fn(&PeerLink) -> bool) {
         while now() < deadline && self.peers.links().iter().any(|link| is_busy(link)) {
             runtime::sleep(DRAIN_POLL).await;
         }
@@ -246,7 +246,7 @@ impl Inner {
     }
 
     /// Stops everything but the connections, and returns those.
-    fn stop_all(self: &Arc<Self>) -> Vec<Arc<Link>> {
+    fn stop_all(self: &Arc<Self>) -> Vec<Arc<PeerLink>> {
         self.state.store(NodeStage::Closed as u8, Ordering::Release);
         self.closed.notify_waiters();
         watchdog::forget(self);

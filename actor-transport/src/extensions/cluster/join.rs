@@ -13,7 +13,7 @@ use super::{
 use crate::{
     Address,
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         calls::operation::Permission,
         connect::transports::Transports,
         extension::{Extension, ShutdownStep},
@@ -130,19 +130,19 @@ impl ClusterState {
 }
 
 impl Extension for ClusterState {
-    fn peer_connected(&self, link: &Link) {
+    fn peer_connected(&self, link: &PeerLink) {
         self.queue.connection(link.peer(), None);
     }
 
-    fn depends_on(&self, link: &Link) -> bool {
+    fn depends_on(&self, link: &PeerLink) -> bool {
         self.board.view().get(link.peer()).is_some()
     }
 
-    fn peer_lost(&self, link: &Link, _: &CloseReason) {
+    fn peer_lost(&self, link: &PeerLink, _: &CloseReason) {
         self.queue.connection(link.peer(), link.failure());
     }
 
-    fn system_message(&self, link: &Link, payload: &Bytes) {
+    fn system_message(&self, link: &PeerLink, payload: &Bytes) {
         // The message of a peer that may not take part in the cluster is dropped, without an answer.
         if GOSSIP.check(link).is_ok() {
             self.queue.message(link.peer(), payload.clone(), &link.inner.limits);

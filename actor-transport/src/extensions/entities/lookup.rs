@@ -15,7 +15,7 @@ use super::{
     types::with_current_kind,
 };
 use crate::node::{
-    Inner, Link, Node, NodeStage,
+    Inner, Node, NodeStage, PeerLink,
     actors::lookup::{Sought, serve},
     calls::operation::Responder,
     extension::Extension,
@@ -25,7 +25,7 @@ use crate::node::{
 const LET_GO_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Learns the name of an entity that the peer has sent a reference to. Returns `false` if this is not an entity.
-pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) -> bool {
+pub(crate) fn hear_of_entity(link: &PeerLink, node: NodeId, addresses: &[String]) -> bool {
     let Some(id) = addresses.first().and_then(|address| entity_named(address)) else { return false };
     // A peer cannot give an entity the id of another one.
     let entities = Entities::of(&link.inner);
@@ -40,7 +40,7 @@ pub(crate) fn hear_of_entity(link: &Link, node: NodeId, addresses: &[String]) ->
 }
 
 /// Answers a peer's look-up of an entity. Any other name is passed to the ordinary look-up.
-pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<ActorId>) {
+pub(crate) fn look_up_entity(link: &Arc<PeerLink>, sought: Sought, reply: Responder<ActorId>) {
     let name = &*sought.0;
     if !is_about_entities(name) {
         return serve(link, sought, reply);
@@ -65,7 +65,7 @@ pub(crate) fn look_up_entity(link: &Arc<Link>, sought: Sought, reply: Responder<
 /// Returns the id under which peers call an entity, and its handle, which keeps it alive until the peer does.
 /// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first, and the messages
 /// that have followed it arrive first.
-async fn find_entity(link: &Link, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
+async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
     let inner = &link.inner;
     Entities::of(inner).check_access(link, id.kind())?;
     let host = Entities::of(inner).host(id.kind());

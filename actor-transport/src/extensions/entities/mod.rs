@@ -36,7 +36,7 @@ use self::{
     table::Entities,
 };
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     actors::lookup::LOOK_UP,
     calls::{operation::Handler, reply::NodeReply},
     extension::{Extension, ShutdownStep},
@@ -78,7 +78,7 @@ impl Extension for Entities {
         own.into_iter().chain(replaced).chain(requests::handlers()).collect()
     }
 
-    fn takes_introduction(&self, link: &Link, id: NodeId, addresses: &[String]) -> bool {
+    fn takes_introduction(&self, link: &PeerLink, id: NodeId, addresses: &[String]) -> bool {
         hear_of_entity(link, id, addresses)
     }
 

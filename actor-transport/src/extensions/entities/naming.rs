@@ -10,7 +10,7 @@ use super::{
     table::{Introduced, table_name},
 };
 use crate::{
-    node::{Link, actors::lent::KeepAlive, calls::passing::Passed},
+    node::{PeerLink, actors::lent::KeepAlive, calls::passing::Passed},
     protocol::{ADDRESS_LENGTH_MAX, feature::ENTITY_NAMES},
 };
 
@@ -23,7 +23,7 @@ const INTRODUCTIONS_MAX: usize = 10_000;
 /// # Errors
 /// If the peer takes only introductions, and there are too many.
 pub(crate) fn name_entities(
-    link: &Link,
+    link: &PeerLink,
     references: &mut Vec<Passed>,
     names: &mut EntityNames,
 ) -> Result<(), Box<str>> {

@@ -18,7 +18,7 @@ use super::{
     transfer::{self, Part, Step, Transfer},
 };
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     calls::{
         arguments::{NodeDecoder, NodeEncoder},
         operation::{Needs, Operation, Permission, Responder},
@@ -118,7 +118,7 @@ pub(crate) fn deliver(
 }
 
 /// Sends as many posts to a peer as fit into a message, and at least one.
-async fn send(link: Arc<Link>, to: PostAddress, mut delivery: Delivery) -> Result<Receipt, SystemError> {
+async fn send(link: Arc<PeerLink>, to: PostAddress, mut delivery: Delivery) -> Result<Receipt, SystemError> {
     if link.is_attached() {
         let limit = link.session.peek(|session| session.agreed().message_length_max);
         let head = HEAD_LENGTH + to.kind().map_or(0, str::len) + to.name().len();
@@ -139,12 +139,12 @@ async fn send(link: Arc<Link>, to: PostAddress, mut delivery: Delivery) -> Resul
 }
 
 /// Runs the posts that a peer has sent.
-pub(crate) fn serve_posts(link: &Arc<Link>, request: (PostAddress, Delivery), reply: Responder<Receipt>) {
+pub(crate) fn serve_posts(link: &Arc<PeerLink>, request: (PostAddress, Delivery), reply: Responder<Receipt>) {
     reply.later(receive_from(link.clone(), request));
 }
 
 /// Takes one step of a peer's delivery that travels in parts.
-pub(crate) fn serve_long_posts(link: &Arc<Link>, step: (u64, Step), reply: Responder<Part>) {
+pub(crate) fn serve_long_posts(link: &Arc<PeerLink>, step: (u64, Step), reply: Responder<Part>) {
     let link = link.clone();
     reply.later(async move {
         transfer::serve(&LONG_POST, &link, step, transfer::LENGTH_MAX, |request| receive_from(link.clone(), request))
@@ -152,7 +152,7 @@ pub(crate) fn serve_long_posts(link: &Arc<Link>, step: (u64, Step), reply: Respo
     });
 }
 
-async fn receive_from(link: Arc<Link>, (to, delivery): (PostAddress, Delivery)) -> Result<Receipt, SystemError> {
+async fn receive_from(link: Arc<PeerLink>, (to, delivery): (PostAddress, Delivery)) -> Result<Receipt, SystemError> {
     let kind = to.kind().ok_or_else(|| POST.bad_arguments(&"only entities take posts from other nodes"))?;
     receive(&link.inner, &EntityId::new(kind, to.name()), Some(&link), &delivery).await
 }
@@ -161,7 +161,7 @@ async fn receive_from(link: Arc<Link>, (to, delivery): (PostAddress, Delivery)) 
 async fn receive(
     inner: &Arc<Inner>,
     id: &EntityId,
-    link: Option<&Link>,
+    link: Option<&PeerLink>,
     delivery: &Delivery,
 ) -> Result<Receipt, SystemError> {
     let host = Entities::of(inner).host(id.kind()).ok_or_else(|| not_hosted(id))?;
@@ -172,7 +172,7 @@ async fn receive(
 fn run(
     inner: &Arc<Inner>,
     actor: &AnyLocal<Node>,
-    link: Option<&Link>,
+    link: Option<&PeerLink>,
     attempt: Attempt<'_>,
 ) -> Result<Signature, SystemError> {
     let signature = &attempt.call().signature;

@@ -9,7 +9,7 @@ use super::{names::label, placement::owner_of, table::Entities};
 use crate::{
     extensions::cluster::state::{ClusterState, board},
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         calls::operation::{Needs, Operation, Permission, Responder},
         extension::Extension,
     },
@@ -68,7 +68,7 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
 }
 
 /// Calls the reminders of the entities that a member has found to be due.
-pub(crate) fn remind(link: &Arc<Link>, (kind, keys): (String, Vec<String>), reply: Responder<()>) {
+pub(crate) fn remind(link: &Arc<PeerLink>, (kind, keys): (String, Vec<String>), reply: Responder<()>) {
     if keys.len() > KEYS_MAX {
         return reply.send(Err(REMIND.bad_arguments(&format_args!("more than {KEYS_MAX} keys"))));
     }

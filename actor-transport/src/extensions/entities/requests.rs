@@ -18,7 +18,7 @@ use super::{
     transfer::{self, Part, Step, Transfer},
 };
 use crate::node::{
-    Inner, Link, Node, NodeStage,
+    Inner, Node, NodeStage, PeerLink,
     actors::signals::STOP,
     calls::operation::{Handler, Needs, Operation, Permission},
     extension::Extension,
@@ -222,7 +222,7 @@ where
         self.operation.handler(move |link, step, reply| reply.later(self.serve(link.clone(), step)))
     }
 
-    async fn serve(&'static self, link: Arc<Link>, step: (u64, Step)) -> Result<Part, SystemError> {
+    async fn serve(&'static self, link: Arc<PeerLink>, step: (u64, Step)) -> Result<Part, SystemError> {
         let run = async |(kind, key, fields): (String, String, A)| {
             let served = self.run_here(&link.inner, &EntityId::new(&kind, &key), fields, link.peer()).await?;
             if let Served::Elsewhere(other) = served {

@@ -18,7 +18,7 @@ use super::{
     table::{Entities, table_name},
 };
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     calls::{
         here::run_here,
         passing::Passed,
@@ -83,7 +83,7 @@ impl Route for Entities {
 
     fn send_references(
         &self,
-        link: &Link,
+        link: &PeerLink,
         references: &mut Vec<Passed>,
         names: &mut EntityNames,
     ) -> Result<(), Box<str>> {

@@ -7,7 +7,7 @@ use actor_entity::EntityId;
 
 use super::{guesses::release_found, names::moving, route::ask_at_entity, search::ask_behind, table::Entities};
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     actors::signals::{self, STOP, STOP_AFTER_QUEUE},
     calls::operation::{Handler, Responder},
     extension::{Extension, StopTime},
@@ -70,7 +70,7 @@ pub(super) fn handlers() -> [Handler; 2] {
     ]
 }
 
-fn serve(link: &Arc<Link>, instance: u64, reply: Responder<()>, time: StopTime) {
+fn serve(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>, time: StopTime) {
     match (link.inner.actors.open_to_peers(instance).filter(AnyLocal::is_stored), time) {
         (Some(entity), _) => reply.later(stop_here(entity, time)),
         (None, StopTime::AfterMethod) => signals::stop(link, instance, reply),

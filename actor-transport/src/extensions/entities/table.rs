@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 
 use super::{guesses::Guesses, moves::Moves, search::Whereabouts};
 use crate::{
-    node::{Link, Node},
+    node::{Node, PeerLink},
     snapshot::EntityTypeSnapshot,
     weak_table::WeakTable,
 };
@@ -66,7 +66,7 @@ impl Entities {
     }
 
     /// Checks that the peer may reach entities of this kind. A guest does not learn which other kinds there are.
-    pub(crate) fn check_access(&self, link: &Link, kind: &str) -> Result<(), SystemError> {
+    pub(crate) fn check_access(&self, link: &PeerLink, kind: &str) -> Result<(), SystemError> {
         if link.guest.is_none() || self.is_open(kind) {
             return Ok(());
         }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::{sync::oneshot, time::timeout};
 
 use crate::node::{
-    Link,
+    PeerLink,
     calls::operation::{Operation, Payload},
 };
 
@@ -49,7 +49,7 @@ pub(crate) struct Part {
 /// Sends a request to a peer in parts, and fetches all parts of the answer.
 pub(crate) async fn ask<R: Payload>(
     operation: &'static Transfer,
-    link: &Arc<Link>,
+    link: &Arc<PeerLink>,
     request: &impl Payload,
 ) -> Result<R, SystemError> {
     static NUMBERS: AtomicU64 = AtomicU64::new(0);
@@ -81,7 +81,7 @@ pub(crate) async fn ask<R: Payload>(
 /// Takes a step of a peer's transfer. Passes the request to `run` when it is whole, unless it is longer than `length_max`.
 pub(crate) async fn serve<A: Payload, R: Payload, F: Future<Output = Result<R, SystemError>>>(
     operation: &'static Transfer,
-    link: &Arc<Link>,
+    link: &Arc<PeerLink>,
     (number, step): (u64, Step),
     length_max: usize,
     run: impl FnOnce(A) -> F,
@@ -127,7 +127,7 @@ fn encode(operation: &Transfer, value: &impl Payload) -> Result<Vec<u8>, SystemE
 
 impl Part {
     /// Returns the part of `whole` from `offset` on that fits into a message for this peer.
-    fn of(link: &Link, whole: &[u8], offset: usize) -> Self {
+    fn of(link: &PeerLink, whole: &[u8], offset: usize) -> Self {
         // Until there is a connection, the peer's limit is unknown.
         let limit = if link.is_attached() { link.session.peek(|it| it.agreed().message_length_max) } else { 1024 };
         let rest = whole.get(offset..).unwrap_or_default();
@@ -158,7 +158,7 @@ impl Transfers {
     }
 
     /// Keeps the bytes of a transfer until its next step, for at most `PAUSE_MAX`.
-    fn keep(self: Arc<Self>, link: &Link, key: TransferKey, bytes: Vec<u8>) -> Result<(), SystemError> {
+    fn keep(self: Arc<Self>, link: &PeerLink, key: TransferKey, bytes: Vec<u8>) -> Result<(), SystemError> {
         let (is_kept, is_taken) = oneshot::channel();
         {
             let mut all = lock(&self.0);

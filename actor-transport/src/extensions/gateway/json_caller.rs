@@ -15,7 +15,7 @@ use bytes::Bytes;
 
 use crate::{
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         calls::{
             arguments::{NodeDecoder, NodeEncoder},
             encoded::{Encoded, EncodedItems, ErrorJudge, ErrorReport},
@@ -143,7 +143,7 @@ fn not_json(method: &MethodInfo) -> SystemError {
 }
 
 /// Reads a result, and begins to read its streams.
-fn read_value(link: &Link, mut body: Bytes) -> Option<Encoded> {
+fn read_value(link: &PeerLink, mut body: Bytes) -> Option<Encoded> {
     link.decode(&mut body, |rest| {
         let value = take_value(rest)?;
         let count = if rest.is_empty() { 0 } else { list_length(rest)? };
@@ -158,7 +158,7 @@ fn read_value(link: &Link, mut body: Bytes) -> Option<Encoded> {
 
 /// Reads a method's own error: its JSON, followed by the error as nodes encode it.
 fn read_error(
-    link: &Link,
+    link: &PeerLink,
     actor: &AnyRef<Node>,
     method: &'static MethodInfo,
     mut body: Bytes,

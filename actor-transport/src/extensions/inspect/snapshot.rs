@@ -11,7 +11,7 @@ use actor_wire::{Instant, lock, now, runtime::yield_now};
 
 use crate::{
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         calls::operation::{Needs, Operation, Permission},
         extension::Extension,
     },
@@ -233,7 +233,7 @@ fn flows(inner: &Inner) -> Vec<Flow> {
 }
 
 fn connections(inner: &Inner) -> Vec<ConnectionSnapshot> {
-    let describe = |link: Arc<Link>| {
+    let describe = |link: Arc<PeerLink>| {
         let stats = link.session.peek(|session| session.stats());
         ConnectionSnapshot {
             peer: link.peer().to_string(),

@@ -17,7 +17,7 @@ use super::{
 use crate::{
     Address,
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         calls::operation::Responder,
         connect::{accept::welcome_unlisted, terms::Terms},
         extension::Extension,
@@ -52,7 +52,7 @@ pub(crate) async fn connect(inner: &Arc<Inner>, relay: NodeId, to: NodeId) -> Re
 }
 
 /// Relays a packet, or processes it if this node is the last on its route.
-pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Responder<Hops>) {
+pub(super) fn relay(link: &Arc<PeerLink>, Relayed(packet, rest): Relayed, reply: Responder<Hops>) {
     // A tunnel that ends here would make its peer trusted. So an untrusted peer gets only the result of the permission
     // check.
     if !link.is_trusted() {
@@ -87,7 +87,7 @@ pub(super) fn relay(link: &Arc<Link>, Relayed(packet, rest): Relayed, reply: Res
 struct PacketsInFlight;
 
 /// Sends a packet of a peer to the next node, and the answer back to the peer.
-fn pass_on(link: &Link, next: &Arc<Link>, packet: Packet, rest: Bytes, reply: Responder<Hops>) {
+fn pass_on(link: &PeerLink, next: &Arc<PeerLink>, packet: Packet, rest: Bytes, reply: Responder<Hops>) {
     let in_flight = link.state::<PacketsInFlight>();
     // The link's own clone is not a packet.
     if Arc::strong_count(&in_flight) - 1 > link.inner.limits.relayed_per_peer_max {
@@ -106,7 +106,11 @@ fn pass_on(link: &Link, next: &Arc<Link>, packet: Packet, rest: Bytes, reply: Re
 
 /// Returns the route including this node, and the link to the next node. The link is `None` if this node is the
 /// last.
-fn find_way(link: &Link, to: NodeId, mut route: Vec<NodeId>) -> Result<(Vec<NodeId>, Option<Arc<Link>>), SystemError> {
+fn find_way(
+    link: &PeerLink,
+    to: NodeId,
+    mut route: Vec<NodeId>,
+) -> Result<(Vec<NodeId>, Option<Arc<PeerLink>>), SystemError> {
     let inner = &link.inner;
     if route.last() != Some(&link.peer()) || route.contains(&inner.id) || route.len() > RELAYS_MAX + 1 {
         return Err(RELAY.bad_arguments(&"the route is too long or does not lead here"));
@@ -123,7 +127,7 @@ fn find_way(link: &Link, to: NodeId, mut route: Vec<NodeId>) -> Result<(Vec<Node
 }
 
 /// Opens this node's end of a tunnel that another node has asked for, and accepts a session over it.
-fn accept_tunnel(link: &Arc<Link>, route: Vec<NodeId>, number: u64, reply: Responder<Hops>) {
+fn accept_tunnel(link: &Arc<PeerLink>, route: Vec<NodeId>, number: u64, reply: Responder<Hops>) {
     // A peer that holds no reference from this node has none to pass on, so no node has a reason to connect through
     // it.
     if !link.inner.lent.has(link.peer()) {
@@ -142,6 +146,6 @@ fn accept_tunnel(link: &Arc<Link>, route: Vec<NodeId>, number: u64, reply: Respo
 }
 
 /// Returns the link to a node, if it is connected directly, without a relay.
-fn direct(inner: &Inner, node: NodeId) -> Option<Arc<Link>> {
+fn direct(inner: &Inner, node: NodeId) -> Option<Arc<PeerLink>> {
     inner.peers.attached(node).filter(|link| !link.is_relayed())
 }

@@ -16,7 +16,7 @@ use self::{
 use crate::{
     Address,
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         calls::{
             operation::{Handler, NODE_INSTANCE},
             reply::NodeReply,
@@ -44,7 +44,7 @@ impl Extension for Tunnels {
             && matches!(Postcard::take_own(body), Ok((Packet::Data { route, .. }, _)) if route.last() == Some(&inner.id))
     }
 
-    fn peer_lost(&self, link: &Link, why: &CloseReason) {
+    fn peer_lost(&self, link: &PeerLink, why: &CloseReason) {
         self.lost(link.peer(), &why.to_string());
     }
 }

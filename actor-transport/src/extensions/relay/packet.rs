@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::node::{
-    Link,
+    PeerLink,
     calls::operation::{Asking, Needs, Operation, Payload, Permission},
 };
 
@@ -63,6 +63,6 @@ impl Payload for Hops {
 }
 
 /// Queues a packet, and waits for the answer as long as any connection may stall.
-pub(super) fn send_packet(link: &Arc<Link>, packet: Packet, bytes: Bytes) -> Asking<Hops> {
+pub(super) fn send_packet(link: &Arc<PeerLink>, packet: Packet, bytes: Bytes) -> Asking<Hops> {
     RELAY.ask_within(link, &Relayed(packet, bytes), link.inner.limits.write_stall_max)
 }

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     Proof,
-    node::{Link, extension::Extension},
+    node::{PeerLink, extension::Extension},
     transport::{
         Connection, Receiver, Sender, TransportError,
         connection::{Carries, Proven},
@@ -32,14 +32,14 @@ const PACKET_LENGTH: usize = 32 * 1024;
 const PACKET_OVERHEAD: u64 = 256;
 
 struct TunnelReceiver {
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     end: Arc<TunnelEnd>,
     incoming: mpsc::Receiver<IncomingPacket>,
 }
 
 struct TunnelSender {
     /// The link to the first node on the route.
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     /// The nodes from this one to the other end.
     route: Vec<NodeId>,
     end: Arc<TunnelEnd>,
@@ -52,7 +52,7 @@ struct TunnelSender {
 /// # Errors
 /// [`SystemError::Overloaded`] if there are too many tunnels.
 pub(super) fn open(
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     route: Vec<NodeId>,
     number: TunnelNumber,
 ) -> Result<Box<dyn Connection>, SystemError> {

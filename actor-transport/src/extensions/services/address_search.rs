@@ -21,7 +21,7 @@ use super::{role::Role, search::Holder};
 use crate::{
     Address,
     node::{
-        Link,
+        PeerLink,
         connect::{backoff, known_addresses::Endpoint, peers::Ownership},
         runtimes::before,
     },
@@ -150,7 +150,12 @@ impl<'a> AddressSearch<'a> {
     }
 
     /// Asks the server at an endpoint. If it lacks the name, decides whether to dial there again.
-    async fn ask(&self, endpoint: &Endpoint, link: Option<&Arc<Link>>, position: usize) -> Result<Holder, SystemError> {
+    async fn ask(
+        &self,
+        endpoint: &Endpoint,
+        link: Option<&Arc<PeerLink>>,
+        position: usize,
+    ) -> Result<Holder, SystemError> {
         let error = match self.role.ask(link, position).await {
             Ok(holder) => return Ok(holder),
             Err(error) => error,

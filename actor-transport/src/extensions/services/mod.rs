@@ -14,7 +14,7 @@ use actor_wire::{IN_PAGE, runtime::sleep};
 use self::role::Role;
 use crate::{
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         actors::lent::KeepAlive,
         calls::{
             here::run_here,
@@ -107,7 +107,7 @@ impl Route for Services {
     /// Services are described, and never lent.
     fn send_references(
         &self,
-        link: &Link,
+        link: &PeerLink,
         references: &mut Vec<Passed>,
         names: &mut EntityNames,
     ) -> Result<(), Box<str>> {

@@ -5,7 +5,7 @@ use std::{pin::pin, sync::Arc};
 use actor_core::{ActorId, ResultHandler, SystemError};
 
 use crate::node::{
-    Inner, Link, NodeStage,
+    Inner, NodeStage, PeerLink,
     actors::lookup::{LOOK_UP, registered},
     calls::{
         operation::{Handler, NODE_INSTANCE, Needs, Operation, Permission, Responder},
@@ -33,7 +33,7 @@ pub(super) fn operations() -> Vec<Handler> {
 
 /// Serves `LOOK_UP_SERVICE`. A client with one-way messages is promised that the node accepts them for a while, even if
 /// it shuts down.
-fn look_up(link: &Arc<Link>, (name, methods, sends_messages): SoughtService, reply: Responder<u64>) {
+fn look_up(link: &Arc<PeerLink>, (name, methods, sends_messages): SoughtService, reply: Responder<u64>) {
     let inner = &link.inner;
     let number = find(inner, &name, &methods).map(|_| inner.kept.name_number(&name, || inner.actors.mint()));
     if sends_messages && number.is_ok() {
@@ -48,7 +48,7 @@ pub(super) fn find(inner: &Inner, name: &str, methods: &[u64]) -> Result<ActorId
 }
 
 /// Serves `LEAVE_SERVICE`.
-fn leave(link: &Arc<Link>, number: u64, reply: Responder<()>) {
+fn leave(link: &Arc<PeerLink>, number: u64, reply: Responder<()>) {
     let Some(actor) = link.inner.kept.by_name_number(number) else { return reply.send(Ok(())) };
     if link.inner.stage() == NodeStage::Running {
         drop(actor);

@@ -22,7 +22,7 @@ use super::{
     role::Role,
 };
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     actors::lookup::{LOOK_UP, Sought, hashes_of, naming_type},
     connect::{backoff, known_addresses::Endpoint},
     forwarder::{Destination, Forwarder, Locator, RequestKind, TRUST_TIME},
@@ -40,7 +40,7 @@ const BUSY_PAUSE: Duration = Duration::from_millis(100);
 pub(super) struct Holder {
     to: Destination,
     /// `None` for an actor of this node.
-    link: Option<Arc<Link>>,
+    link: Option<Arc<PeerLink>>,
     /// The position of the address among those of the service.
     address: usize,
     asked_at: Instant,
@@ -201,7 +201,7 @@ impl Role {
     }
 
     /// Dials an endpoint if necessary, and returns the link. Returns `None` for this node itself.
-    pub(super) async fn link_at(&self, endpoint: &Endpoint) -> Result<Option<Arc<Link>>, SystemError> {
+    pub(super) async fn link_at(&self, endpoint: &Endpoint) -> Result<Option<Arc<PeerLink>>, SystemError> {
         if self.inner.is_at(endpoint) {
             return Ok(None);
         }
@@ -212,7 +212,7 @@ impl Role {
     }
 
     /// Looks the name up at the other end of a link, or else on this node.
-    pub(super) async fn ask(&self, link: Option<&Arc<Link>>, address: usize) -> Result<Holder, SystemError> {
+    pub(super) async fn ask(&self, link: Option<&Arc<PeerLink>>, address: usize) -> Result<Holder, SystemError> {
         let Role { inner, name, .. } = self;
         let expected = self.expected();
         let asked_at = now();
@@ -242,7 +242,7 @@ impl Role {
     }
 
     /// Asks a peer for the name. A peer that has no operation for services gets an ordinary look-up, from then on.
-    async fn ask_peer(&self, link: &Arc<Link>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
+    async fn ask_peer(&self, link: &Arc<PeerLink>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
         let name = &self.name;
         let is_former = link.state::<KnowsNoServices>();
         // A short timeout for calls does not mean that a slow answer is useless.

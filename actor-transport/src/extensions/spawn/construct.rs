@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         calls::{
             arguments::NodeDecoder,
             operation::{NODE_INSTANCE, Permission},
@@ -57,12 +57,12 @@ impl Extension for Spawning {
         }))
     }
 
-    fn depends_on(&self, link: &Link) -> bool {
+    fn depends_on(&self, link: &PeerLink) -> bool {
         let has_ended = false;
         !lock(&self.places).orphans(link.peer(), has_ended).is_empty()
     }
 
-    fn peer_lost(&self, link: &Link, why: &CloseReason) {
+    fn peer_lost(&self, link: &PeerLink, why: &CloseReason) {
         let orphans = lock(&self.places).orphans(link.peer(), why.has_peer_ended());
         for instance in orphans {
             if let Some(actor) = link.inner.actors.get(instance) {
@@ -74,7 +74,7 @@ impl Extension for Spawning {
 
 /// Spawns an actor on behalf of the peer. Returns the token that cancels the constructor, unless it has ended.
 fn construct(
-    link: &Arc<Link>,
+    link: &Arc<PeerLink>,
     Constructor { entry, pace }: &Constructor,
     mut decoder: NodeDecoder,
     reply: NodeReply,
@@ -93,7 +93,7 @@ fn construct(
 
 /// Takes a place and a name for an actor. Returns the function that keeps the actor alive once it runs.
 fn prepare(
-    link: &Arc<Link>,
+    link: &Arc<PeerLink>,
     decoder: &mut NodeDecoder,
     method: &RemoteMethod,
 ) -> Result<impl FnOnce(AnyLocal<Node>, &ActorId) -> Result<(), SystemError> + use<>, SystemError> {
@@ -142,7 +142,7 @@ impl SpawnPermit {
     ///
     /// # Errors
     /// [`SystemError::Overloaded`] if all places are taken by actors of nodes that are connected.
-    fn new(link: &Link) -> Result<Self, SystemError> {
+    fn new(link: &PeerLink) -> Result<Self, SystemError> {
         let inner = &link.inner;
         let Some(account) = link.identity.get().map(|peer| peer.account().clone()) else {
             return Err(SystemError::Cancelled);

@@ -13,7 +13,7 @@ use actor_core::{ActorId, NodeId, Pauses, SystemError};
 use actor_wire::runtime::sleep;
 
 use super::references::HOLD;
-use crate::node::{Inner, Link};
+use crate::node::{Inner, PeerLink};
 
 /// References that arrive within this time are dealt with together. Most of them are dropped before, and need nothing.
 const GATHER_TIME: Duration = Duration::from_secs(1);
@@ -69,7 +69,7 @@ async fn break_cycles_at(inner: Arc<Inner>, node: NodeId, mut actors: Vec<ActorI
 }
 
 /// Borrows actors from their own node instead of their lenders. They stay suspect if that has to be tried again.
-async fn borrow_directly(link: &Arc<Link>, actors: &[ActorId]) {
+async fn borrow_directly(link: &Arc<PeerLink>, actors: &[ActorId]) {
     let inner = &link.inner;
     let indirect: Vec<_> = actors.iter().filter(|id| !inner.held.is_direct(id)).copied().collect();
     if !indirect.is_empty() {

@@ -8,7 +8,7 @@ use std::{
 use actor_core::ActorId;
 use actor_wire::lock;
 
-use crate::node::Link;
+use crate::node::PeerLink;
 
 /// How many ended actors a link remembers, for references that were made from ids. For a reference that came in a
 /// message, the `HeldActor` records the end.
@@ -18,7 +18,7 @@ const ENDED_MAX: usize = 1024;
 #[derive(Default)]
 struct EndedActors(Mutex<VecDeque<u64>>);
 
-impl Link {
+impl PeerLink {
     /// Notes that the peer has reported the end of an actor, or does not know it.
     pub(crate) fn note_ended(&self, instance: u64) {
         // A guest must not speak for the node whose id it claims.

@@ -17,7 +17,7 @@ use tokio::sync::Notify;
 use super::held::{HeldActor, PassedOn, ReferenceCounts};
 use crate::{
     Limits,
-    node::{Link, Node, guests::Guest},
+    node::{Node, PeerLink, guests::Guest},
 };
 
 /// After this time, a peer is asked whether it still has a reference. It may have discarded the message, for example
@@ -92,7 +92,7 @@ impl LentActors {
     /// Fails if the peer, or all peers together, would have references to more actors than allowed.
     pub(crate) fn lend(
         &self,
-        link: &Link,
+        link: &PeerLink,
         references: impl Iterator<Item = (ActorId, KeepAlive<Node>)>,
     ) -> Result<(), Box<str>> {
         let limits = &link.inner.limits;
@@ -170,7 +170,7 @@ impl LentActors {
     }
 
     /// Records that the peer has dropped references. Returns the actors to which a guest keeps its right for the moment.
-    pub(crate) fn release(&self, link: &Link, released: ReferenceCounts) -> LoanVersions {
+    pub(crate) fn release(&self, link: &PeerLink, released: ReferenceCounts) -> LoanVersions {
         // Dropped without the lock, because these may be the actors' last references.
         let mut gone = Vec::new();
         let mut rights = Vec::new();
@@ -273,7 +273,7 @@ impl LentActors {
     }
 
     /// Records which of these actors the peer still has references to. Skips loans that have changed since the question.
-    pub(crate) fn checked(&self, link: &Link, asked: &[(ActorId, u64)], holds: &[bool]) {
+    pub(crate) fn checked(&self, link: &PeerLink, asked: &[(ActorId, u64)], holds: &[bool]) {
         let peer = link.peer();
         let mut gone = Vec::new();
         let mut all = lock(&self.loans);

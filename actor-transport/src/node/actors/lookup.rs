@@ -10,7 +10,7 @@ use super::held::HeldActor;
 use crate::{
     Address,
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         calls::operation::{Needs, Operation, Payload, Permission, Responder},
         connect::known_addresses::Endpoint,
     },
@@ -40,7 +40,7 @@ impl Payload for Sought {
 
 /// The id of an actor that was looked up. If the actor runs on a peer, the id comes with the link to that peer, and with a
 /// hold that keeps the actor alive until there is a reference.
-type LookedUp = (ActorId, Option<(Arc<Link>, Arc<HeldActor>)>);
+type LookedUp = (ActorId, Option<(Arc<PeerLink>, Arc<HeldActor>)>);
 
 /// Looks up a name on the node at `address`. Also returns what keeps the actor alive until there is a reference.
 ///
@@ -88,7 +88,7 @@ async fn named_at(
 }
 
 /// Answers a peer's look-up.
-pub(crate) fn serve(link: &Arc<Link>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
+pub(crate) fn serve(link: &Arc<PeerLink>, Sought(name, methods): Sought, reply: Responder<ActorId>) {
     let id = match registered(&link.inner, &name, &methods.unwrap_or_default()) {
         Ok(id) => id,
         Err(error) => return reply.send(Err(error)),

@@ -24,7 +24,7 @@ use super::{
 use crate::{
     Address,
     node::{
-        Inner, Link, NodeStage,
+        Inner, NodeStage, PeerLink,
         calls::{
             operation::{Handler, Needs, Operation, Payload, Permission, Responder},
             passing::{Passed, is_noting, note, noting},
@@ -122,7 +122,7 @@ impl Inner {
     ///
     /// `has_ended` is `true` if the peer has said that it ends. Otherwise the connection was lost, and the lent actors
     /// live on for a while, so that the peer finds them when it comes back.
-    pub(crate) fn references_lost(self: &Arc<Self>, link: &Link, has_ended: bool) {
+    pub(crate) fn references_lost(self: &Arc<Self>, link: &PeerLink, has_ended: bool) {
         if self.stage() == NodeStage::Closed {
             return;
         }
@@ -237,7 +237,7 @@ impl Inner {
     }
 
     /// Returns the link to a lost peer. Dials it, unless it has refused this node's login.
-    pub(super) fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<Link>, SystemError> {
+    pub(super) fn link_to_returning(self: &Arc<Self>, peer: NodeId) -> Result<Arc<PeerLink>, SystemError> {
         if self.awaits_login_at(peer) {
             return self.peers.attached(peer).ok_or(SystemError::UnknownNode { node: peer });
         }
@@ -289,7 +289,7 @@ impl Passed {
     }
 }
 
-impl Link {
+impl PeerLink {
     /// Prepares the peer for references in a message that is about to be sent: tells it the addresses of the actors'
     /// nodes, and keeps the actors alive for it. Also begins to send the message's streams, and adds their numbers and
     /// the names of extensions to `body`.
@@ -487,7 +487,7 @@ pub(super) fn operations() -> [Handler; 3] {
 ///
 /// The peer ends the loans of the other actors, and casts that are still queued here may need those. So if there are
 /// such casts, an empty request makes a round trip behind them before the answer is sent.
-fn answer_holds(link: &Arc<Link>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
+fn answer_holds(link: &Arc<PeerLink>, actors: &[ActorId], reply: Responder<Vec<bool>>) {
     // References to entities are not counted. Strangers must not learn which entities are in use.
     let is_trusted = link.identity.get().is_some_and(|peer| !peer.is_guest() && !peer.is_stranger());
     let holds = |id: &ActorId| match link.inner.extensions.route(id) {
@@ -545,7 +545,7 @@ async fn check(inner: Arc<Inner>) {
 struct IsChecked(AtomicBool);
 
 /// Asks one peer about the loans that are due, and ends those for which it has no references.
-async fn check_peer(link: Arc<Link>, loans: LoanVersions) {
+async fn check_peer(link: Arc<PeerLink>, loans: LoanVersions) {
     for asked in loans.chunks(link.batch_length()) {
         let ids: Vec<_> = asked.iter().map(|(id, _)| *id).collect();
         match HOLDS.ask(&link, &ids).await {

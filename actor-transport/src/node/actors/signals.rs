@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::watch::{LinkingActors, WATCH, begin_watch};
 use crate::node::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     calls::operation::{NODE_INSTANCE, Needs, Operation, Permission, Responder},
     extension::{Killing, StopTime},
     forwarder::forward_signal,
@@ -109,7 +109,7 @@ pub(crate) fn signal(node: &Node, target: &ActorId, sent: Signal) -> Option<Stop
 ///
 /// Such a message has no reply, and so reports no refusal. If the result is awaited, it sends a second request as a call.
 /// That one names no actor and stops nothing, but needs the same permission.
-fn send_stop(link: Arc<Link>, instance: u64) -> StopRefusal {
+fn send_stop(link: Arc<PeerLink>, instance: u64) -> StopRefusal {
     STOP.tell(&link, &instance);
     Box::pin(async move {
         match STOP.ask_within(&link, &NODE_INSTANCE, link.inner.settings.call_timeout_max).await {
@@ -121,7 +121,7 @@ fn send_stop(link: Arc<Link>, instance: u64) -> StopRefusal {
 
 /// Asks a peer to stop an actor after its queue. The request stays behind this node's earlier calls and casts to the
 /// actor. A task waits for the reply, so that dropping the result does not cancel the request.
-fn send_stop_after_queue(link: &Arc<Link>, instance: u64) -> StopRefusal {
+fn send_stop_after_queue(link: &Arc<PeerLink>, instance: u64) -> StopRefusal {
     let header = Header::new(link.inner.settings.call_timeout_max);
     let asking = STOP_AFTER_QUEUE.ask_behind(link, Some(instance), &instance, &header);
     let (sender, receiver) = oneshot::channel();
@@ -145,7 +145,7 @@ fn begin(inner: &Inner, mut task: BoxFuture<'static, ()>) {
 }
 
 /// Serves a peer's `STOP`. An unknown actor is no error.
-pub(crate) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+pub(crate) fn stop(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop();
     }
@@ -153,7 +153,7 @@ pub(crate) fn stop(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
 }
 
 /// Serves a peer's `STOP_AFTER_QUEUE`. An unknown actor is no error.
-pub(crate) fn stop_after_queue(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+pub(crate) fn stop_after_queue(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
     if let Some(actor) = link.inner.actors.open_to_peers(instance) {
         actor.stop_after_queue();
     }
@@ -212,7 +212,7 @@ fn cannot_kill() -> SystemError {
 }
 
 /// Serves a peer's `KILL`. The reply is sent when the kill has completed.
-pub(super) fn serve_kill(link: &Arc<Link>, instance: u64, reply: Responder<()>) {
+pub(super) fn serve_kill(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>) {
     let Some(actor) = link.inner.actors.open_to_peers(instance) else {
         let actor = ActorId::new(link.inner.id, instance).to_string().into();
         return reply.send(Err(SystemError::UnknownActor { actor }));
@@ -225,7 +225,7 @@ pub(super) fn serve_kill(link: &Arc<Link>, instance: u64, reply: Responder<()>) 
 /// Only new links need permission. The other signals concern actors that are already linked, either with permission
 /// or because this node's actor has made the link.
 pub(super) fn link_signal(
-    link: &Arc<Link>,
+    link: &Arc<PeerLink>,
     (instance, from, signal): (u64, ActorId, LinkSignal),
     reply: Responder<()>,
 ) {
@@ -250,7 +250,7 @@ pub(super) fn link_signal(
 ///
 /// Linked actors are notified of each other's end, and can end each other. So a peer that may not watch or stop
 /// actors may not link to them either.
-fn admit(link: &Link) -> Result<(), SystemError> {
+fn admit(link: &PeerLink) -> Result<(), SystemError> {
     LINK.permission.check(link)?;
     STOP.permission.check(link)?;
     WATCH.check(link)?;

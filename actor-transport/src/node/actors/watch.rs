@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         calls::operation::{NODE_INSTANCE, Permission},
         forwarder::{forward_signal, promise::give_receipt},
     },
@@ -66,7 +66,7 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
     /// Waits for the end of an actor. If dropped early, tells the peer that the watch is over, unless others still
     /// wait.
     struct Watch<'a> {
-        link: &'a Link,
+        link: &'a PeerLink,
         instance: u64,
         ended: Option<oneshot::Receiver<Terminated>>,
     }
@@ -157,7 +157,7 @@ impl LinkingActors {
 }
 
 /// Begins to watch an actor of this node for the peer.
-pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
+pub(crate) fn serve_watch(link: &Arc<PeerLink>, instance: u64) {
     if instance == RECEIPT_INSTANCE {
         return give_receipt(link);
     }
@@ -181,23 +181,23 @@ pub(crate) fn serve_watch(link: &Arc<Link>, instance: u64) {
 }
 
 /// Tells the peer which of the actors that it watches have ended.
-pub(crate) fn tell_ends(link: &Arc<Link>) {
+pub(crate) fn tell_ends(link: &Arc<PeerLink>) {
     link.watches.tell_ended(|instance| end_waker(link, instance), |instance, how| tell_end(link, instance, how));
 }
 
-fn tell_end(link: &Link, instance: u64, how: Terminated) {
+fn tell_end(link: &PeerLink, instance: u64, how: Terminated) {
     let how = link.as_shown(how);
     link.with(|session| session.terminated(instance, how));
 }
 
 /// Returns the waker with which the end of an actor that the peer watches is polled.
-fn end_waker(link: &Arc<Link>, instance: u64) -> Waker {
+fn end_waker(link: &Arc<PeerLink>, instance: u64) -> Waker {
     Arc::new(EndWaker { link: Arc::downgrade(link), instance }).into()
 }
 
 /// Wakes the writer of a link when an actor ends that the peer watches.
 struct EndWaker {
-    link: Weak<Link>,
+    link: Weak<PeerLink>,
     instance: u64,
 }
 

@@ -7,7 +7,7 @@ use actor_core::{
 };
 
 use crate::node::{
-    Link,
+    PeerLink,
     connect::identity::{PeerIdentity, PeerValues},
 };
 
@@ -98,14 +98,14 @@ impl fmt::Debug for Admission<'_> {
 
 /// Checks a call of a method, and gives it the values that the hook attaches.
 #[inline(always)]
-pub(super) fn admit_call(link: &Link, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
+pub(super) fn admit_call(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     link.may_call(method)?;
     if link.inner.admit.is_some() { attach_values(link, method, call) } else { Ok(()) }
 }
 
 /// Asks the `admit` hook about a call, and adds the values that it returns to the caller's scope.
 #[inline(never)]
-fn attach_values(link: &Link, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
+fn attach_values(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Result<(), SystemError> {
     let credential = call.rare.as_ref().and_then(|rare| rare.credential.as_ref());
     let values = ask(link, method, credential.map(Credential::reveal), call.parent.as_ref())?;
     if !values.is_empty() {
@@ -116,7 +116,12 @@ fn attach_values(link: &Link, method: &MethodInfo, call: &mut Header) -> Result<
 
 /// Checks a call whose actor, method or constructor was not found. A refusal reads as if it had been found.
 #[cold]
-pub(super) fn admit_unknown(link: &Link, name: &str, constructs: bool, call: &mut Header) -> Result<(), SystemError> {
+pub(super) fn admit_unknown(
+    link: &PeerLink,
+    name: &str,
+    constructs: bool,
+    call: &mut Header,
+) -> Result<(), SystemError> {
     // A hook that allows some methods must see the real one, or its caller would not learn that the actor has moved.
     // An instance of a generic protocol that was never used here is listed only without its generic arguments.
     let listed = match (name.split_once('<'), name.rsplit_once(">::")) {
@@ -141,13 +146,13 @@ pub(crate) fn renamed(refusal: SystemError, method: &MethodInfo, name: &str) -> 
 }
 
 /// Checks a request that has neither a credential nor metadata.
-pub(crate) fn admit_request(link: &Link, method: &MethodInfo) -> Result<(), SystemError> {
+pub(crate) fn admit_request(link: &PeerLink, method: &MethodInfo) -> Result<(), SystemError> {
     ask(link, method, None, link.caller()).map(drop)
 }
 
 /// Calls the `admit` hook, if there is one. Returns the values that it attaches, or its refusal as `Unauthorized`.
 fn ask(
-    link: &Link,
+    link: &PeerLink,
     method: &MethodInfo,
     credential: Option<&str>,
     caller: Option<&CallScope>,

@@ -14,7 +14,7 @@ use super::{
     encoded::{EncodedItems, WrittenArguments},
     passing::{Passed, noting, noting_into},
 };
-use crate::node::{Link, link::memory::MemoryShare, streams::remote::is_list};
+use crate::node::{PeerLink, link::memory::MemoryShare, streams::remote::is_list};
 
 /// Encodes the arguments of one call.
 #[derive(Default)]
@@ -85,15 +85,15 @@ enum ArgumentSource {
     /// This node. The arguments do not count towards the node's memory, because no peer controls their size.
     /// Boxed, so that the decoder of a peer's call is cheap to move.
     Here(Box<(DecodeContext, Vec<Option<EncodedItems>>)>),
-    Peer(Arc<Link>),
+    Peer(Arc<PeerLink>),
     /// A gateway on a peer.
-    Json(Box<(Arc<Link>, DecodeContext)>),
+    Json(Box<(Arc<PeerLink>, DecodeContext)>),
 }
 
 impl ArgumentSource {
     /// Returns the link whose share of memory the arguments count towards.
     #[inline]
-    fn link(&self) -> Option<&Link> {
+    fn link(&self) -> Option<&PeerLink> {
         match self {
             Self::Here(_) => None,
             Self::Peer(link) => Some(link),
@@ -118,12 +118,12 @@ impl NodeDecoder {
 
     /// Decodes the arguments of a peer's call. They count towards the peer's share of the node's memory.
     #[inline]
-    pub(crate) fn of_peer(body: Bytes, link: Arc<Link>, written: Option<WrittenArguments>) -> Self {
+    pub(crate) fn of_peer(body: Bytes, link: Arc<PeerLink>, written: Option<WrittenArguments>) -> Self {
         Self { body, source: ArgumentSource::Peer(link), written, read: 0, held: 0 }
     }
 
     /// Decodes the pieces of JSON that a peer has passed on.
-    pub(crate) fn of_json(body: Bytes, link: Arc<Link>, forms: &'static JsonForms) -> Self {
+    pub(crate) fn of_json(body: Bytes, link: Arc<PeerLink>, forms: &'static JsonForms) -> Self {
         let context = link.context_of_arguments.clone().with_json(Some(forms));
         Self { body, source: ArgumentSource::Json(Box::new((link, context))), written: None, read: 0, held: 0 }
     }

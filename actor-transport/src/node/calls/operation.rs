@@ -20,7 +20,7 @@ use super::{
     reply::NodeReply,
     request::Request,
 };
-use crate::{node::Link, protocol::ReplyBody};
+use crate::{node::PeerLink, protocol::ReplyBody};
 
 /// The instance number of the node itself.
 pub(crate) const NODE_INSTANCE: u64 = 0;
@@ -61,7 +61,7 @@ impl Permission {
     ///
     /// # Errors
     /// [`SystemError::Unauthorized`] if it has not, or if the hook panicked.
-    pub(crate) fn check(&self, link: &Link) -> Result<(), SystemError> {
+    pub(crate) fn check(&self, link: &PeerLink) -> Result<(), SystemError> {
         link.authorize(&self.info, self.is_public)?;
         if self.is_public { Ok(()) } else { admit_request(link, &self.info) }
     }
@@ -104,11 +104,11 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     }
 
     /// Asks a peer, and waits for the answer as long as for a call.
-    pub(crate) fn ask(&'static self, link: &Arc<Link>, arguments: &A) -> Asking<R> {
+    pub(crate) fn ask(&'static self, link: &Arc<PeerLink>, arguments: &A) -> Asking<R> {
         self.ask_within(link, arguments, link.inner.settings.call_timeout)
     }
 
-    pub(crate) fn ask_within(&'static self, link: &Arc<Link>, arguments: &A, timeout: Duration) -> Asking<R> {
+    pub(crate) fn ask_within(&'static self, link: &Arc<PeerLink>, arguments: &A, timeout: Duration) -> Asking<R> {
         self.ask_behind(link, None, arguments, &Header::new(timeout))
     }
 
@@ -117,7 +117,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     /// Like the other ways to ask, this queues the request before it returns, so requests keep their order.
     pub(crate) fn ask_behind(
         &'static self,
-        link: &Arc<Link>,
+        link: &Arc<PeerLink>,
         behind: Option<u64>,
         arguments: &A,
         header: &Header,
@@ -130,7 +130,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     }
 
     /// Sends the request without waiting for an answer.
-    pub(crate) fn tell(&'static self, link: &Arc<Link>, arguments: &A) {
+    pub(crate) fn tell(&'static self, link: &Arc<PeerLink>, arguments: &A) {
         let request = self.request(link, arguments, Header::new(link.inner.settings.call_timeout));
         // Sent here, so that it keeps its order with earlier messages. A task then waits until it is handed over,
         // because dropping the cast before would cancel it.
@@ -143,16 +143,16 @@ impl<A: Payload, R: Payload> Operation<A, R> {
     /// Returns what serves this operation. `serve` runs on the reader's task, for requests that are authorized and valid.
     pub(crate) fn handler(
         &'static self,
-        serve: impl Fn(&Arc<Link>, A, Responder<R>) + Send + Sync + 'static,
+        serve: impl Fn(&Arc<PeerLink>, A, Responder<R>) + Send + Sync + 'static,
     ) -> Handler {
-        let serve = Box::new(move |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match self.read(link, body) {
+        let serve = Box::new(move |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match self.read(link, body) {
             Ok(arguments) => serve(link, arguments, Responder(reply, PhantomData)),
             Err(error) => reply.fail(error),
         });
         Handler { name: self.name(), serve }
     }
 
-    fn read(&self, link: &Link, body: &Bytes) -> Result<A, SystemError> {
+    fn read(&self, link: &PeerLink, body: &Bytes) -> Result<A, SystemError> {
         match self.needs {
             Needs::Own => self.permission.check(link)?,
             Needs::Other(permission) => permission.check(link)?,
@@ -164,7 +164,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         A::read(body).map_err(|error| self.bad_arguments(&error))
     }
 
-    fn request(&'static self, link: &Link, arguments: &A, header: Header) -> Result<Request, SystemError> {
+    fn request(&'static self, link: &PeerLink, arguments: &A, header: Header) -> Result<Request, SystemError> {
         let method = &self.permission.info;
         let mut body = EncodeBuffer::new();
         if let Err(why) = arguments.write(&mut body) {
@@ -228,7 +228,7 @@ impl<R: Payload> Future for Asking<R> {
 pub(crate) struct Handler {
     pub(crate) name: &'static str,
     #[allow(clippy::type_complexity, reason = "an alias would be used once")]
-    pub(crate) serve: Box<dyn Fn(&Arc<Link>, &Bytes, NodeReply) + Send + Sync>,
+    pub(crate) serve: Box<dyn Fn(&Arc<PeerLink>, &Bytes, NodeReply) + Send + Sync>,
 }
 
 /// Answers one request. If it is dropped without an answer, the request fails.

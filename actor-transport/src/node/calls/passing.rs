@@ -16,7 +16,7 @@ use actor_wire::{Instant, conceal_addresses_if, now};
 
 use super::encoded::EncodedItems;
 use crate::{
-    node::{Link, Node, actors::lent::KeepAlive},
+    node::{Node, PeerLink, actors::lent::KeepAlive},
     protocol::{ItemsRoom, OutgoingItems},
 };
 
@@ -191,7 +191,7 @@ pub(crate) struct Departing {
 #[derive(Default)]
 pub(crate) struct SentStream {
     /// The link and the stream's number on it.
-    pub(crate) on: OnceLock<(Arc<Link>, u64)>,
+    pub(crate) on: OnceLock<(Arc<PeerLink>, u64)>,
     /// `true` if the stream is an argument of a call that is still waiting for its reply.
     pub(crate) ends_with_call: AtomicBool,
 }
@@ -207,7 +207,7 @@ pub(crate) struct Arriving {
 /// Where the items of a stream come from.
 pub(crate) enum StreamInput {
     /// The link, and the stream's number on it.
-    Peer(Arc<Link>, u64),
+    Peer(Arc<PeerLink>, u64),
     /// The items of a local call with encoded arguments.
     Here(Mutex<EncodedItems>, DecodeContext),
 }

@@ -15,22 +15,22 @@ use super::{
     request::Request,
 };
 use crate::{
-    node::{Link, actors::held::HeldActor, link::shared_session::SentBy},
+    node::{PeerLink, actors::held::HeldActor, link::shared_session::SentBy},
     protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody},
 };
 
 /// A link. It is only reference-counted if the handle does not hold it.
 #[derive(Clone)]
 pub(crate) enum ToLink<'a> {
-    Known(&'a Link),
-    Found(Arc<Link>),
+    Known(&'a PeerLink),
+    Found(Arc<PeerLink>),
 }
 
 impl Deref for ToLink<'_> {
-    type Target = Link;
+    type Target = PeerLink;
 
     #[inline]
-    fn deref(&self) -> &Link {
+    fn deref(&self) -> &PeerLink {
         match self {
             Self::Known(link) => link,
             Self::Found(link) => link,
@@ -181,7 +181,7 @@ impl Drop for PendingCast<'_> {
 
 /// Prepares the peer for the references and streams among the arguments. Returns the encoded chain of calls.
 #[inline(always)]
-fn prepare(link: &Link, request: &mut Request) -> Result<Vec<u8>, SystemError> {
+fn prepare(link: &PeerLink, request: &mut Request) -> Result<Vec<u8>, SystemError> {
     let Request { header, arguments, .. } = request;
     link.pass(arguments.references.take(), &mut arguments.body).map_err(|what| SystemError::Overloaded { what })?;
     Ok(if link.is_trusted() { header.encode_chain() } else { link.chain_for_guest(header) })
@@ -189,7 +189,7 @@ fn prepare(link: &Link, request: &mut Request) -> Result<Vec<u8>, SystemError> {
 
 #[inline(always)]
 fn outgoing<'a>(
-    link: &Link,
+    link: &PeerLink,
     Request { target, method, types, header, .. }: &Request,
     chain: &'a [u8],
 ) -> OutgoingCall<'a> {

@@ -14,7 +14,7 @@ use super::{
     passing::{Passed, noting_into},
 };
 use crate::{
-    node::Link,
+    node::PeerLink,
     protocol::{InboundCastKey, InboundKey, RemoteMethod, Reply},
 };
 
@@ -29,7 +29,7 @@ pub(crate) enum InboundKind {
 
 /// Answers one call of a peer, exactly once. If it is dropped without an answer, the call fails.
 pub struct NodeReply {
-    pub(crate) link: Arc<Link>,
+    pub(crate) link: Arc<PeerLink>,
     kind: InboundKind,
     instance: u64,
     method: Arc<RemoteMethod>,
@@ -40,7 +40,7 @@ pub struct NodeReply {
 
 impl NodeReply {
     #[inline]
-    pub(crate) fn new(link: Arc<Link>, kind: InboundKind, instance: u64, method: Arc<RemoteMethod>) -> Self {
+    pub(crate) fn new(link: Arc<PeerLink>, kind: InboundKind, instance: u64, method: Arc<RemoteMethod>) -> Self {
         if matches!(kind, InboundKind::Cast(_)) {
             link.cast_begun();
         }

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         runtimes::before,
         streams::remote::{end_with_call, is_list},
     },
@@ -179,7 +179,7 @@ impl SentCall {
 
     /// Notes the failure of a call that was given to a link. Returns its error.
     #[cold]
-    fn failed_at(&self, link: &Link, error: SystemError) -> SystemError {
+    fn failed_at(&self, link: &PeerLink, error: SystemError) -> SystemError {
         if matches!(error, SystemError::UnknownActor { .. }) {
             link.note_ended(self.instance);
         }

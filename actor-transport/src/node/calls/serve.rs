@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     node::{
-        Inner, Link, Node, NodeStage,
+        Inner, Node, NodeStage, PeerLink,
         actors::watch::serve_watch,
         extension::{BeginCall, ExtensionMethod, FoundMethod},
         link::{reader_state::ReaderState, takeover},
@@ -39,7 +39,7 @@ const REPORTED_BLOCK_MIN: Duration = Duration::from_secs(1);
 pub(crate) type AfterServing = Option<(Box<ReaderState>, Result<(), CloseReason>)>;
 
 /// Serves the events taken from the session, or as many of them as the budget allows. The rest is served next time.
-pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> AfterServing {
+pub(crate) fn serve(link: &Arc<PeerLink>, reader: Box<ReaderState>) -> AfterServing {
     let _runtime = link.inner.runtimes.enter_users_runtime();
     let in_order = link.session_order.begin();
     let mut turn = ReaderTurn { inner: &link.inner, link, reader: Some(reader), last: None };
@@ -57,7 +57,7 @@ pub(crate) fn serve(link: &Arc<Link>, reader: Box<ReaderState>) -> AfterServing 
 /// One turn of a reader: it serves the peer's requests until none is left, one has to wait, or its time is over.
 struct ReaderTurn<'a> {
     inner: &'a Arc<Inner>,
-    link: &'a Arc<Link>,
+    link: &'a Arc<PeerLink>,
     /// `None` once another task has taken over.
     reader: Option<Box<ReaderState>>,
     /// What was called last. Most calls go to the same actor and method as the one before.
@@ -209,7 +209,7 @@ enum CallTarget {
 ///
 /// The hooks' refusal comes before any other error, because those describe this node's actors and methods.
 fn prepare(
-    link: &Link,
+    link: &PeerLink,
     serving: &mut PeerRequests,
     callee: &mut Option<CalledMethod>,
     call: &mut ArrivedCall,
@@ -238,7 +238,7 @@ fn prepare(
 
 /// Asks the hooks about a call whose actor or method was not found. Returns the error for the caller if they refuse it.
 #[cold]
-fn refusal_of_unknown(link: &Link, call: &mut ArrivedCall) -> Option<SystemError> {
+fn refusal_of_unknown(link: &PeerLink, call: &mut ArrivedCall) -> Option<SystemError> {
     let name = &call.reply.method().name;
     let is_for_node = call.instance == NODE_INSTANCE;
     let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
@@ -251,7 +251,7 @@ fn refusal_of_unknown(link: &Link, call: &mut ArrivedCall) -> Option<SystemError
 
 /// Finds a method, and what runs it. `last` is what was called before.
 fn find(
-    link: &Link,
+    link: &PeerLink,
     serving: &mut PeerRequests,
     last: Option<CalledMethod>,
     instance: u64,
@@ -279,7 +279,7 @@ fn find(
 
 /// Finds a method for an instance number that no actor has.
 #[cold]
-fn of_extension(link: &Link, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
+fn of_extension(link: &PeerLink, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
     if instance != NODE_INSTANCE && !link.may_reach(instance) {
         return None;
     }
@@ -289,7 +289,7 @@ fn of_extension(link: &Link, instance: u64, method: &RemoteMethod) -> Option<Fou
 
 /// Begins a call that is admitted.
 #[inline(always)]
-fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &CalledMethod, call: ArrivedCall) {
+fn execute(link: &Arc<PeerLink>, reader: &mut Option<Box<ReaderState>>, callee: &CalledMethod, call: ArrivedCall) {
     let CalledMethod { target, info, written, .. } = callee;
     let ArrivedCall { instance, header, body, mut reply, inline, .. } = call;
     let is_json = header.rare.as_ref().is_some_and(|rare| rare.is_json);
@@ -330,7 +330,7 @@ fn execute(link: &Arc<Link>, reader: &mut Option<Box<ReaderState>>, callee: &Cal
 
 /// Notes for the statistics that a peer calls, until the result is dropped.
 #[inline(always)]
-fn note_call(link: &Link, info: &'static MethodInfo) -> impl Sized {
+fn note_call(link: &PeerLink, info: &'static MethodInfo) -> impl Sized {
     let inner = &link.inner;
     // Members of the cluster report what they call. Others are not asked.
     if inner.statistics.records_flows() && inner.peers.is_outsider(link.peer()) {
@@ -343,7 +343,7 @@ fn note_call(link: &Link, info: &'static MethodInfo) -> impl Sized {
 /// ended. If the method blocks, another task takes over, and `reader` is `None` afterwards.
 #[inline(always)]
 fn run_users_code(
-    link: &Link,
+    link: &PeerLink,
     reader: &mut Option<Box<ReaderState>>,
     method: &'static MethodInfo,
     key: Option<InboundKey>,
@@ -369,7 +369,7 @@ fn run_users_code(
 
 /// Reports a method that has blocked, and cancels the rest of it if its caller has given up meanwhile.
 #[cold]
-fn after_takeover(link: &Link, method: &MethodInfo, arrived: Instant, call: Option<(InboundKey, CancelToken)>) {
+fn after_takeover(link: &PeerLink, method: &MethodInfo, arrived: Instant, call: Option<(InboundKey, CancelToken)>) {
     let blocked = now().saturating_duration_since(arrived);
     if blocked >= REPORTED_BLOCK_MIN {
         let method = method.name();

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     Address,
-    node::{Inner, Link, Node, actors::table::ActorsByInstance, connect::announced::retain_meaningful},
+    node::{Inner, Node, PeerLink, actors::table::ActorsByInstance, connect::announced::retain_meaningful},
     protocol::{Event, InboundCall, RemoteMethod, Session},
 };
 
@@ -26,7 +26,7 @@ pub(crate) const LONG_ARGUMENTS: usize = 256 * 1024;
 /// One connection's view of this node's actors.
 pub(crate) struct PeerRequests {
     inner: Arc<Inner>,
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     pub(crate) events: VecDeque<Event>,
     /// The actors that this peer has called, so that calling one again needs no lock.
     actors: ActorsByInstance<Node>,
@@ -66,7 +66,7 @@ pub(crate) struct ArrivedCall {
 const CHECKED_MAX: usize = 64;
 
 impl PeerRequests {
-    pub(crate) fn new(link: Arc<Link>) -> Self {
+    pub(crate) fn new(link: Arc<PeerLink>) -> Self {
         Self {
             inner: link.inner.clone(),
             link,
@@ -228,7 +228,7 @@ impl PeerRequests {
 }
 
 /// Learns where a node is that the peer has introduced.
-fn hear_of(link: &Link, node: NodeId, sent: &[String]) {
+fn hear_of(link: &PeerLink, node: NodeId, sent: &[String]) {
     let inner = &link.inner;
     let is_taken = inner.extensions.iter().any(|extension| extension.takes_introduction(link, node, sent));
     if is_taken || node == inner.id || !link.is_trusted() {

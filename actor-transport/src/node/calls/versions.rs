@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::encoded::WrittenArguments;
 use crate::{
-    node::{Link, Node},
+    node::{Node, PeerLink},
     protocol::{RemoteMethod, ReplyBody, SCHEMA_LENGTH_MAX},
 };
 
@@ -33,7 +33,7 @@ impl CallerVersions {
     /// arguments.
     pub(crate) fn compare(
         &mut self,
-        link: &Link,
+        link: &PeerLink,
         method: &RemoteMethod,
         info: &'static MethodInfo,
         types: MethodTypes,
@@ -118,7 +118,7 @@ impl Node {
     #[doc(hidden)]
     #[must_use]
     pub fn may_send_names(&self, peer: NodeId) -> bool {
-        let reads_names = |link: &Link| link.session.peek(|session| session.may_send_names());
+        let reads_names = |link: &PeerLink| link.session.peek(|session| session.may_send_names());
         match self.known_link(peer) {
             Some(link) => reads_names(link),
             None => self.inner.peers.any_link(peer).is_none_or(|link| reads_names(&link)),
@@ -126,7 +126,7 @@ impl Node {
     }
 }
 
-impl Link {
+impl PeerLink {
     /// Answers a callee that has another version of a method, and learns how to read its results.
     pub(crate) fn answer_schema(&self, structure: u64, schema: &Bytes) {
         let ours = MethodTypes::with_structure(structure).map(|types| types.schema(&self.context));

@@ -29,7 +29,7 @@ use super::{
 use crate::{
     Address,
     node::{
-        Inner, Link, NodeStage,
+        Inner, NodeStage, PeerLink,
         link::{
             guard::{LinkGuard, LinkTask},
             reader,
@@ -107,7 +107,7 @@ async fn welcome(
     connection: Box<dyn Connection>,
     mut turn: HandshakeTurn,
     slot: ConnectionSlot,
-) -> Option<Arc<Link>> {
+) -> Option<Arc<PeerLink>> {
     inbound.inner.unless_closed(turn.comes()).await?;
     let Some(greeted) = before(pin!(turn.is_lost()), greet(inbound, connection, Capacity::Available)).await else {
         inbound.refused(RefusedReason::Displaced);
@@ -126,7 +126,7 @@ pub(crate) async fn welcome_unlisted(
     inner: Arc<Inner>,
     connection: Box<dyn Connection>,
     terms: Terms,
-) -> Result<Arc<Link>, SystemError> {
+) -> Result<Arc<PeerLink>, SystemError> {
     let is_guest = terms.standing != Standing::Trusted;
     let inbound = InboundConnection::new(&inner, &*connection, terms);
     let link = if is_guest {
@@ -154,7 +154,7 @@ pub(crate) async fn welcome_unlisted(
 }
 
 /// Returns the link for a connection that a peer has dialed, if this connection is to have one.
-fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<Link>, Reject> {
+fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<PeerLink>, Reject> {
     if inner.stage() != NodeStage::Running {
         return Err(Reject::ShuttingDown);
     }
@@ -186,7 +186,8 @@ fn link_for(inner: &Arc<Inner>, hello: &PeerHello, terms: &Terms) -> Result<Arc<
 /// That allows it to share the first one.
 fn refuse_duplicate(inner: &Inner, hello: &PeerHello, terms: &Terms) -> Reject {
     let is_asking = hello.features & feature::LOGIN != 0;
-    let has_no_login = |link: Arc<Link>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
+    let has_no_login =
+        |link: Arc<PeerLink>| link.is_attached() && link.side() != Some(Side::Acceptor { has_login: true });
     if is_asking && !terms.has_login() && inner.peers.any_link(hello.node).is_some_and(has_no_login) {
         // The answer to a dialer that only asks for this node's id.
         Reject::NodeReplaced { actual: inner.id }
@@ -205,7 +206,7 @@ async fn greet(
     inbound: &InboundConnection<'_>,
     connection: Box<dyn Connection>,
     capacity: Capacity,
-) -> Option<Arc<Link>> {
+) -> Option<Arc<PeerLink>> {
     let inner = inbound.inner;
     let time = lock(&inbound.terms).handshake_time(&inner.limits);
     let shake_hands: BoxFuture<'_, _> = Box::pin(shake_hands(inbound, connection, capacity));
@@ -252,7 +253,7 @@ async fn shake_hands(
     inbound: &InboundConnection<'_>,
     mut connection: Box<dyn Connection>,
     capacity: Capacity,
-) -> Option<Arc<Link>> {
+) -> Option<Arc<PeerLink>> {
     let inner = inbound.inner;
     connection.establish().await.map_err(|error| inbound.refused(error.into())).ok()?;
     let proof = connection.proof();

@@ -20,13 +20,13 @@ use super::{
 };
 use crate::{
     Address,
-    node::{Inner, Link, NodeStage},
+    node::{Inner, NodeStage, PeerLink},
 };
 
 /// For how long the IP addresses of a host are used to try each of its servers.
 const SOCKETS_TIME: Duration = Duration::from_millis(250);
 
-type Linked = Result<Arc<Link>, SystemError>;
+type Linked = Result<Arc<PeerLink>, SystemError>;
 
 /// Decides whether a request that was made at the given time fails with the error of an earlier dial, or dials again.
 type ReusesFailure = fn(&FailedDial, Instant) -> bool;
@@ -151,12 +151,12 @@ impl Inner {
     }
 
     /// Returns the link to the node that has last answered at an endpoint, if it is connected and its login fits.
-    fn attached_at(&self, endpoint: &Endpoint) -> Option<Arc<Link>> {
+    fn attached_at(&self, endpoint: &Endpoint) -> Option<Arc<PeerLink>> {
         self.peers.attached(self.connector.known_at.get(endpoint)?).filter(|link| self.may_use(link, &endpoint.address))
     }
 
     /// Returns `false` if the requests for an address must not use this link, because it may have another login.
-    pub(crate) fn may_use(&self, link: &Arc<Link>, address: &Address) -> bool {
+    pub(crate) fn may_use(&self, link: &Arc<PeerLink>, address: &Address) -> bool {
         match (link.side(), self.connector.closures.get(address)) {
             // Only a dialer logs in.
             (None | Some(Side::Acceptor { .. }), _) | (Some(Side::Dialer | Side::Uninformed), None) => true,
@@ -281,7 +281,7 @@ impl Inner {
         endpoint: &Endpoint,
         connection: Connected,
         closure: Option<&Closure>,
-    ) -> Option<Arc<Link>> {
+    ) -> Option<Arc<PeerLink>> {
         let node = connection.agreed.peer().node;
         self.connector.known_at.set(endpoint, node);
         self.peers.answered(node, &endpoint.address);

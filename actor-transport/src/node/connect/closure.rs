@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     Address, Connection, IntoAddresses,
-    node::{Inner, Link, NodeStage},
+    node::{Inner, NodeStage, PeerLink},
     protocol::{Session, feature},
 };
 
@@ -73,12 +73,12 @@ pub struct Dial {
 pub(crate) struct Closure {
     dial: Dial,
     /// The link that has got the latest connection, and its peer.
-    latest: Mutex<Option<(NodeId, Weak<Link>)>>,
+    latest: Mutex<Option<(NodeId, Weak<PeerLink>)>>,
     /// `true` unless the server has ruled out that the latest connection is a serial line, which the next one would use
     /// again.
     may_be_line: AtomicBool,
     /// A link without a login that was made in another way, and that the peer has let this closure use.
-    shared: Mutex<Weak<Link>>,
+    shared: Mutex<Weak<PeerLink>>,
     /// The number of services that dial with this closure.
     services: AtomicUsize,
     /// When a service was last dropped. `Some` while the task of `linger` runs.
@@ -227,35 +227,35 @@ impl Closure {
     }
 
     /// Records the link that has got the closure's new connection. `features` are those that the server has announced.
-    pub(super) fn has_connected(&self, link: &Arc<Link>, features: u64) {
+    pub(super) fn has_connected(&self, link: &Arc<PeerLink>, features: u64) {
         self.may_be_line.store(features & feature::SEPARATE == 0, Ordering::Relaxed);
         *lock(&self.latest) = Some((link.peer(), Arc::downgrade(link)));
     }
 
     /// Returns `true` if this link has the closure's latest connection.
-    pub(super) fn has_made(&self, link: &Arc<Link>) -> bool {
+    pub(super) fn has_made(&self, link: &Arc<PeerLink>) -> bool {
         self.link().is_some_and(|own| Arc::ptr_eq(&own, link))
     }
 
     /// Records that the closure's requests may use a link that it has not made.
-    pub(super) fn shares(&self, link: &Arc<Link>) {
+    pub(super) fn shares(&self, link: &Arc<PeerLink>) {
         *lock(&self.shared) = Arc::downgrade(link);
     }
 
     /// Returns `true` if the closure has made this link, or shares it. Any other link may have another login.
-    pub(super) fn may_use(&self, link: &Arc<Link>) -> bool {
+    pub(super) fn may_use(&self, link: &Arc<PeerLink>) -> bool {
         self.has_made(link) || lock(&self.shared).as_ptr() == Arc::as_ptr(link)
     }
 
     /// Returns `true` if the program may still call through a link with this closure.
-    pub(super) fn needs(&self, link: &Arc<Link>) -> bool {
+    pub(super) fn needs(&self, link: &Arc<PeerLink>) -> bool {
         let has_references = !link.inner.held.from(link.peer()).is_empty();
         let has_streams = link.session.peek(Session::stats).streams > 0;
         self.may_use(link) && (self.services.load(Ordering::Relaxed) > 0 || has_references || has_streams)
     }
 
     /// Forgets the closure's link, so that another login can replace it. Returns `false` if the program may still call through it.
-    pub(super) fn give_up(&self, link: &Arc<Link>) -> bool {
+    pub(super) fn give_up(&self, link: &Arc<PeerLink>) -> bool {
         if self.needs(link) {
             return false;
         }
@@ -315,7 +315,7 @@ impl Closure {
     }
 
     /// Returns the link that has got the latest connection, if it still exists.
-    fn link(&self) -> Option<Arc<Link>> {
+    fn link(&self) -> Option<Arc<PeerLink>> {
         lock(&self.latest).as_ref()?.1.upgrade()
     }
 }

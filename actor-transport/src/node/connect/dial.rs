@@ -25,7 +25,7 @@ use super::{
 use crate::{
     Address, Proof,
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         link::{
             guard::{LinkGuard, LinkTask},
             reader, writer,
@@ -63,7 +63,7 @@ const LEFTOVER_READS_MAX: usize = 128;
 
 /// Dials the peer of a link without a connection, after the pause that follows a failure. If the last dial was refused
 /// slowly, calls wait only for `RETURN_WAIT`.
-async fn dial(link: &Arc<Link>) {
+async fn dial(link: &Arc<PeerLink>) {
     let inner = &link.inner;
     let node = link.peer();
     if let Some(retry_at) = inner.peers.retry_at(node) {
@@ -86,7 +86,7 @@ async fn dial(link: &Arc<Link>) {
 }
 
 /// Tries the peer's addresses until the link has a connection. If none works, fails the link and sets the next pause.
-async fn try_addresses(link: &Arc<Link>) {
+async fn try_addresses(link: &Arc<PeerLink>) {
     let inner = &link.inner;
     let node = link.peer();
     let begun = now();
@@ -277,7 +277,7 @@ impl Connected {
     }
 
     /// Begins the session on this connection, unless the link has got another connection in the meantime.
-    pub(crate) fn begin(self, link: &Arc<Link>) {
+    pub(crate) fn begin(self, link: &Arc<PeerLink>) {
         if link.attach(self.agreed, self.proof, self.remote, self.carries, self.terms, self.token) {
             link.set_sender(self.sender, self.carries.bulk_streams);
             reader::start(link, self.receiver, self.rest, self.carries);
@@ -368,7 +368,7 @@ impl From<RefusedReason> for Failure {
 
 impl Inner {
     /// Returns the link to a node. If there is none, creates it and starts to dial. Its peer is trusted.
-    pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<Link>, SystemError> {
+    pub(crate) fn link_by_id(self: &Arc<Self>, node: NodeId) -> Result<Arc<PeerLink>, SystemError> {
         let (link, is_new) = self.peers.link(self, node)?;
         if !link.is_trusted() {
             if self.peers.addresses(node).is_empty() {
@@ -390,7 +390,7 @@ impl Inner {
     }
 
     /// Begins a session on a connection that was not dialed for a link.
-    pub(super) fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<Link>, Reject> {
+    pub(super) fn adopt(self: &Arc<Self>, mut connection: Connected) -> Result<Arc<PeerLink>, Reject> {
         let hello = connection.hello();
         let _open = connection.open_hello.take();
         // The peer has accepted this connection, and so rejects any other dial of this node.
@@ -455,7 +455,7 @@ pub(super) async fn greet_over(
     inner: Arc<Inner>,
     connection: Box<dyn Connection>,
     terms: Terms,
-) -> Result<Arc<Link>, SystemError> {
+) -> Result<Arc<PeerLink>, SystemError> {
     let remote = connection.remote();
     let time = terms.handshake_time(&inner.limits);
     let begun = now();

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     Address, Connection, IntoAddress,
-    node::{Inner, Link, Node, calls::operation::NODE_INSTANCE},
+    node::{Inner, Node, PeerLink, calls::operation::NODE_INSTANCE},
 };
 
 /// The scheme of the address that stands for the session with a node.
@@ -32,7 +32,7 @@ const SCHEME: &str = "peer";
 /// fail with `UnknownNode`, unless the peer listens at an address that this node can dial. If the two nodes get a new
 /// connection, their references work again. Actors that only the peer refers to live on for 15 s, to allow for that.
 #[derive(Clone)]
-pub struct PeerConnection(Arc<Link>);
+pub struct PeerConnection(Arc<PeerLink>);
 
 /// The future of [`Node::connect_over`].
 #[must_use = "the connection is not used unless this is awaited"]
@@ -48,11 +48,11 @@ struct LazyHandshake {
     /// Taken by the first poll, as are the terms.
     connection: Option<Box<dyn Connection>>,
     terms: Terms,
-    begun: Option<BoxFuture<'static, Result<Arc<Link>, SystemError>>>,
+    begun: Option<BoxFuture<'static, Result<Arc<PeerLink>, SystemError>>>,
 }
 
 /// Performs one side of a handshake.
-type ShakeHands = fn(Arc<Inner>, Box<dyn Connection>, Terms) -> BoxFuture<'static, Result<Arc<Link>, SystemError>>;
+type ShakeHands = fn(Arc<Inner>, Box<dyn Connection>, Terms) -> BoxFuture<'static, Result<Arc<PeerLink>, SystemError>>;
 
 impl Node {
     /// Begins a session over a connection that exists already, such as a serial line or the pipes of a child process.
@@ -287,7 +287,7 @@ impl Inner {
     }
 
     /// Returns the link for a result of [`peer_at`](Self::peer_at), while it has a connection.
-    pub(super) fn given_link(&self, node: NodeId) -> Option<Arc<Link>> {
+    pub(super) fn given_link(&self, node: NodeId) -> Option<Arc<PeerLink>> {
         match self.guests.by_alias.get(&node) {
             Some(guest) => guest.link(self),
             None => self.peers.attached(node),

@@ -13,7 +13,7 @@ use actor_wire::{
     runtime::{AbortHandle, try_id},
 };
 
-use crate::node::{Link, runtimes::Runtimes};
+use crate::node::{PeerLink, runtimes::Runtimes};
 
 /// The future that owns a listener. It is shared, so that `stop` can drop it at once. Aborting its task would free the
 /// address only some time later.
@@ -57,7 +57,7 @@ impl Listening {
     }
 
     /// Frees the addresses that connections keep in use, and so ends these. `links` have just said goodbye.
-    pub(crate) fn free_addresses(&self, links: &[Arc<Link>]) {
+    pub(crate) fn free_addresses(&self, links: &[Arc<PeerLink>]) {
         // Kept locked, so that no other caller returns before the addresses are free.
         let mut releases = lock(&self.releases);
         if releases.is_empty() {

@@ -13,7 +13,7 @@ use super::tokens::has_lost;
 use crate::{
     Address,
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         link::{
             session_order::{SessionOrder, SessionOrders},
             writer,
@@ -71,7 +71,7 @@ struct KnownNode {
     addresses: Vec<Address>,
     /// The addresses that the peer, the membership or the user has called the peer's own. Others may be shared.
     announced: Vec<Address>,
-    link: Option<Arc<Link>>,
+    link: Option<Arc<PeerLink>>,
     /// `true` if this node has a reason of its own to know the peer. Otherwise, the peer is hearsay.
     is_wanted: bool,
     /// `true` if the user or the membership has named the peer. It is then remembered after it has departed.
@@ -136,9 +136,9 @@ pub(crate) enum Ownership {
 
 /// The link for a connection that was accepted. Its writer runs.
 pub(crate) struct AcceptedLink {
-    pub(crate) link: Arc<Link>,
+    pub(crate) link: Arc<PeerLink>,
     /// The link that it replaces.
-    pub(crate) superseded: Option<Arc<Link>>,
+    pub(crate) superseded: Option<Arc<PeerLink>>,
 }
 
 /// Information about a known node.
@@ -158,7 +158,7 @@ pub struct PeerInfo {
 
 impl Peers {
     /// Returns the link to a node, and `true` if it was created just now.
-    pub(crate) fn link(&self, inner: &Arc<Inner>, node: NodeId) -> Result<(Arc<Link>, bool), SystemError> {
+    pub(crate) fn link(&self, inner: &Arc<Inner>, node: NodeId) -> Result<(Arc<PeerLink>, bool), SystemError> {
         let mut table = lock(&self.table);
         if table.closed {
             return Err(SystemError::ShuttingDown);
@@ -185,7 +185,7 @@ impl Peers {
         {
             return Err(error.clone());
         }
-        let link = Link::new(inner, node, None, SessionOrder::next(orders, node));
+        let link = PeerLink::new(inner, node, None, SessionOrder::next(orders, node));
         peer.link = Some(link.clone());
         peer.dial = DialStage::Waiting;
         Ok((link, true))
@@ -240,7 +240,8 @@ impl Peers {
             None => None,
         };
         let is_new = known.is_none();
-        let link = known.unwrap_or_else(|| Link::new(inner, hello.node, None, SessionOrder::next(orders, hello.node)));
+        let link =
+            known.unwrap_or_else(|| PeerLink::new(inner, hello.node, None, SessionOrder::next(orders, hello.node)));
         peer.link = Some(link.clone());
         peer.dial = DialStage::Accepted;
         peer.session_began(hello);
@@ -267,7 +268,7 @@ impl Peers {
         let is_other = |peer: &KnownNode| peer.link.as_ref().is_none_or(|link| link.guest.is_none());
         let is_id_taken = table.peers.get(&hello.node).is_some_and(is_other);
         let guest = inner.admit_guest(hello, user, is_id_taken)?;
-        let link = Link::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
+        let link = PeerLink::new(inner, hello.node, Some(guest), SessionOrder::next(&table.orders, hello.node));
         let superseded = table.heard_of(hello.node).link.replace(link.clone());
         drop(table);
         writer::start(&link);
@@ -281,7 +282,7 @@ impl Peers {
 
     /// Gives up the attempt to connect this link, so that the next call starts a new one. Returns `false` if the peer's
     /// connection was accepted in the meantime.
-    pub(crate) fn give_up(&self, link: &Arc<Link>) -> bool {
+    pub(crate) fn give_up(&self, link: &Arc<PeerLink>) -> bool {
         let gives_up = self.set_dial(link, DialStage::Waiting).is_some();
         if gives_up {
             self.lost(link);
@@ -291,7 +292,7 @@ impl Peers {
 
     /// Records whether a connection is being made for this link. Returns the number of sessions so far, or `None` if the
     /// peer's connection was accepted, so that no dial is needed.
-    pub(super) fn set_dial(&self, link: &Arc<Link>, dial: DialStage) -> Option<u64> {
+    pub(super) fn set_dial(&self, link: &Arc<PeerLink>, dial: DialStage) -> Option<u64> {
         match lock(&self.table).peers.get_mut(&link.peer()) {
             Some(peer)
                 if peer.dial != DialStage::Accepted
@@ -330,7 +331,7 @@ impl Peers {
     }
 
     /// Removes a link that has failed or was lost.
-    pub(crate) fn lost(&self, link: &Arc<Link>) {
+    pub(crate) fn lost(&self, link: &Arc<PeerLink>) {
         let mut table = lock(&self.table);
         let Some(peer) = table.peers.get_mut(&link.peer()) else { return };
         if !peer.link.as_ref().is_some_and(|known| Arc::ptr_eq(known, link)) {
@@ -529,27 +530,27 @@ impl Peers {
             .collect()
     }
 
-    pub(crate) fn links(&self) -> Vec<Arc<Link>> {
+    pub(crate) fn links(&self) -> Vec<Arc<PeerLink>> {
         lock(&self.table).peers.values().filter_map(|peer| peer.link.clone()).collect()
     }
 
     /// Returns the link to a node, if it has a connection and the node is no guest.
-    pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<Link>> {
+    pub(crate) fn attached(&self, node: NodeId) -> Option<Arc<PeerLink>> {
         self.attached_or_guest(node).filter(|link| link.guest.is_none())
     }
 
     /// Returns the link to a node or a guest, if it has a connection.
-    pub(crate) fn attached_or_guest(&self, node: NodeId) -> Option<Arc<Link>> {
+    pub(crate) fn attached_or_guest(&self, node: NodeId) -> Option<Arc<PeerLink>> {
         self.any_link(node).filter(|link| link.is_attached())
     }
 
     /// Returns the link to a node or a guest, even if it still waits for a connection.
-    pub(crate) fn any_link(&self, node: NodeId) -> Option<Arc<Link>> {
+    pub(crate) fn any_link(&self, node: NodeId) -> Option<Arc<PeerLink>> {
         lock(&self.table).peers.get(&node)?.link.clone()
     }
 
     /// Prevents new links, and returns the existing ones.
-    pub(crate) fn close(&self) -> Vec<Arc<Link>> {
+    pub(crate) fn close(&self) -> Vec<Arc<PeerLink>> {
         let mut table = lock(&self.table);
         table.closed = true;
         table.peers.values_mut().filter_map(|peer| peer.link.take()).collect()

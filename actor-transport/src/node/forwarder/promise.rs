@@ -22,7 +22,7 @@ use actor_wire::{
 
 use super::{RENEWAL_TIME, TRUST_TIME};
 use crate::{
-    node::{Inner, Link},
+    node::{Inner, PeerLink},
     protocol::Session,
 };
 
@@ -41,7 +41,7 @@ struct PromisedUntil(Mutex<Option<Instant>>);
 #[derive(Default)]
 struct HoldsReceipt(AtomicBool);
 
-impl Link {
+impl PeerLink {
     /// Records that the peer was just told where an actor is.
     pub(crate) fn make_promise(&self) {
         *lock(&self.state::<PromisedUntil>().0) = Some(later(now(), PROMISE_TIME));
@@ -75,7 +75,7 @@ pub(crate) async fn await_promises(inner: &Inner) {
 }
 
 /// Waits until the promise to one peer has run out, and a round trip that began afterwards has returned.
-async fn keep_promise(link: Arc<Link>) {
+async fn keep_promise(link: Arc<PeerLink>) {
     let inner = &link.inner;
     let is_promised = |instance: &u64| {
         inner.kept.is_name_number(*instance) || inner.actors.get(*instance).is_some_and(|actor| actor.is_stored())
@@ -114,8 +114,9 @@ async fn keep_promise(link: Arc<Link>) {
 /// Sends the receipt that the peer has asked for, after the messages that forwarders have queued for it.
 ///
 /// Other messages are not waited for. Their senders ask nothing of the peer, so there may be no last one.
-pub(crate) fn give_receipt(link: &Arc<Link>) {
-    let give = |link: &Arc<Link>| link.with(|session| session.terminated(RECEIPT_INSTANCE, Terminated::NoSuchActor));
+pub(crate) fn give_receipt(link: &Arc<PeerLink>) {
+    let give =
+        |link: &Arc<PeerLink>| link.with(|session| session.terminated(RECEIPT_INSTANCE, Terminated::NoSuchActor));
     if !link.session.peek(Session::has_backlog) {
         return give(link);
     }
@@ -131,7 +132,7 @@ pub(crate) fn give_receipt(link: &Arc<Link>) {
 }
 
 /// Waits until no message that a forwarder has queued for the peer could be overtaken by the receipt.
-async fn await_departures(link: &Link) {
+async fn await_departures(link: &PeerLink) {
     let mut pauses = DEPARTURE_POLLS;
     let mut awaited = None;
     while !link.is_closed() {

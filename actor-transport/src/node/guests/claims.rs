@@ -9,12 +9,12 @@ use std::sync::atomic::Ordering;
 use actor_core::{ChainLink, Header, OnceId};
 use actor_wire::{RareFields, compat};
 
-use crate::node::{Link, connect::login::USER};
+use crate::node::{PeerLink, connect::login::USER};
 
 /// The name under which entities count the idempotency keys of all guests without a user.
 const NO_USER: &str = "guests without a user";
 
-impl Link {
+impl PeerLink {
     /// Returns `true` if the peer's calls may name any user, and any post.
     pub(crate) fn speaks_for_all(&self) -> bool {
         self.is_trusted() && self.user().is_none()

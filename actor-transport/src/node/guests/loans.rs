@@ -12,7 +12,7 @@ use actor_wire::{lock, runtime::sleep};
 use super::Guest;
 use crate::{
     node::{
-        Inner, Link,
+        Inner, PeerLink,
         actors::{lent::LoanVersions, references::HOLDS},
     },
     protocol::Session,
@@ -53,7 +53,7 @@ impl Guest {
 ///
 /// The release alone is not enough. It may overtake a large message of the guest that needs the right. It may also concern
 /// a loan that the node has ended long ago, and arrive when there is a new loan of the same actor.
-pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
+pub(crate) fn confirm_release(link: &Arc<PeerLink>, actors: LoanVersions) {
     let released = link.state::<ReleasedLoans>();
     let mut waiting = lock(&released.0);
     let has_task = waiting.is_some();
@@ -66,7 +66,7 @@ pub(crate) fn confirm_release(link: &Arc<Link>, actors: LoanVersions) {
 }
 
 /// Asks the guest about the released actors, in batches, until none is left. Waits while messages of the guest are unread.
-async fn confirm(link: Arc<Link>, released: Arc<ReleasedLoans>) {
+async fn confirm(link: Arc<PeerLink>, released: Arc<ReleasedLoans>) {
     // The loans that are left when the link ends are checked when the guest is back.
     while !link.is_closed() {
         if link.session.peek(Session::has_unread_data) {

@@ -17,7 +17,7 @@ use actor_core::{ActorId, AnyLocal, EncodeBuffer, NodeId, SystemError};
 use actor_wire::{lock, split_mix};
 
 use super::{
-    Inner, Link, Node,
+    Inner, Node, PeerLink,
     calls::{operation::Payload, passing::noting_into},
     connect::login::Logouts,
 };
@@ -88,14 +88,14 @@ impl Guest {
     }
 
     /// Returns the guest's link, if it is connected.
-    pub(crate) fn link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
+    pub(crate) fn link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<PeerLink>> {
         let link = self.latest_link(inner)?;
         if self.has_left() { None } else { Some(link) }
     }
 
     /// Returns the link to the peer with this guest's id, unless it belongs to another peer that has claimed that id.
-    fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<Link>> {
-        let is_its = |link: &Arc<Link>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
+    fn latest_link(self: &Arc<Self>, inner: &Inner) -> Option<Arc<PeerLink>> {
+        let is_its = |link: &Arc<PeerLink>| link.guest.as_ref().is_some_and(|guest| Arc::ptr_eq(guest, self));
         inner.peers.any_link(self.node).filter(is_its)
     }
 
@@ -106,7 +106,7 @@ impl Guest {
     }
 }
 
-impl Link {
+impl PeerLink {
     /// Returns `false` for a guest. It reaches only what it was given, and the node believes neither its id nor its addresses.
     #[inline]
     pub(crate) fn is_trusted(&self) -> bool {
@@ -207,7 +207,7 @@ impl Node {
     }
 }
 
-impl Link {
+impl PeerLink {
     /// Returns an error or an actor's end as the peer may see it. A guest learns no addresses from it.
     pub(crate) fn as_shown<T: Payload>(&self, report: T) -> T {
         let mut notes = self.first_notes();

@@ -19,7 +19,7 @@ use super::Guest;
 use crate::{
     Address,
     node::{
-        HandleRole, Inner, Link, Node,
+        HandleRole, Inner, Node, PeerLink,
         actors::lent::KeepAlive,
         calls::passing::{Passed, is_for_guest},
     },
@@ -63,7 +63,7 @@ impl Node {
     }
 
     /// Returns the link to the node of one of this handle's actors, which is dialed if necessary.
-    pub(crate) fn link_to(&self, node: NodeId) -> Result<Arc<Link>, SystemError> {
+    pub(crate) fn link_to(&self, node: NodeId) -> Result<Arc<PeerLink>, SystemError> {
         match self.guest_at(node) {
             Some(guest) => guest.link(&self.inner).ok_or(SystemError::UnknownNode { node }),
             None => self.inner.link_by_id(node),
@@ -117,7 +117,7 @@ impl Inner {
     }
 }
 
-impl Link {
+impl PeerLink {
     /// Returns the handle for references to the peer's actors, if a plain one does not lead to them.
     pub(crate) fn own_handle(&self) -> Option<Node> {
         let guest = self.guest.clone()?;

@@ -14,14 +14,14 @@ use actor_wire::lock;
 
 use super::shared_session::{Outbox, SentBy};
 use crate::{
-    node::{Inner, Link},
+    node::{Inner, PeerLink},
     protocol::{CloseReason, Goodbye},
 };
 
 /// Time that a shutdown gives the links which are closed already to send their last bytes.
 const LAST_BYTES_TIME: Duration = Duration::from_millis(100);
 
-impl Link {
+impl PeerLink {
     /// Ends the link for the given reason.
     pub(crate) fn end(self: &Arc<Self>, why: &CloseReason) {
         // However the peer answers the goodbye of a shutdown, that goodbye is the cause.
@@ -154,22 +154,22 @@ impl Link {
 
 /// The links that are closed, and still have their connections, by their addresses in memory.
 #[derive(Default)]
-pub(crate) struct ClosingLinks(Mutex<HashMap<usize, Weak<Link>>>);
+pub(crate) struct ClosingLinks(Mutex<HashMap<usize, Weak<PeerLink>>>);
 
 impl ClosingLinks {
     /// Lists a closed link, unless it never had a connection or has dropped it already.
-    fn add(&self, link: &Link) {
+    fn add(&self, link: &PeerLink) {
         let mut links = lock(&self.0);
         if link.identity.get().is_some() && !link.ended.load(Ordering::Acquire) {
             links.insert(link.this.as_ptr().addr(), link.this.clone());
         }
     }
 
-    fn remove(&self, link: &Link) {
+    fn remove(&self, link: &PeerLink) {
         lock(&self.0).remove(&link.this.as_ptr().addr());
     }
 
-    fn all(&self) -> Vec<Arc<Link>> {
+    fn all(&self) -> Vec<Arc<PeerLink>> {
         lock(&self.0).values().filter_map(Weak::upgrade).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::{node::Link, protocol::CloseReason};
+use crate::{node::PeerLink, protocol::CloseReason};
 
 /// A task that a link needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,13 +20,13 @@ pub(crate) enum LinkTask {
 /// This happens when the runtime on which the node was started has ended: the runtime then drops all tasks, new ones
 /// included. It also happens when a task panics, for example in a transport.
 pub(crate) struct LinkGuard {
-    pub(crate) link: Arc<Link>,
+    pub(crate) link: Arc<PeerLink>,
     /// The task that holds the guard.
     holder: Option<LinkTask>,
 }
 
 impl LinkGuard {
-    pub(crate) fn new(link: &Arc<Link>, holder: LinkTask) -> Self {
+    pub(crate) fn new(link: &Arc<PeerLink>, holder: LinkTask) -> Self {
         Self { link: link.clone(), holder: Some(holder) }
     }
 

@@ -9,7 +9,7 @@ use actor_wire::{
 };
 
 use crate::{
-    node::{Inner, Link},
+    node::{Inner, PeerLink},
     protocol::{CloseReason, Goodbye, Session},
 };
 
@@ -28,7 +28,7 @@ const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// Time for the tasks of messages that never left to report the next one.
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
 
-impl Link {
+impl PeerLink {
     /// Waits for a round trip, or until the link is closed. All that the peer has written before its answer has then arrived,
     /// and so has all that this node has written so far.
     pub(crate) async fn round_trip(&self) {
@@ -50,7 +50,7 @@ impl AwaitedReceipts {
     ///
     /// A peer sends until it reads the goodbye, and relies on this node to report those messages. A peer whose receipt is
     /// overdue would not read the goodbye in time, so it gets no more time.
-    pub(crate) fn parting_deadline(&self, links: &[Arc<Link>], deadline: Instant) -> Instant {
+    pub(crate) fn parting_deadline(&self, links: &[Arc<PeerLink>], deadline: Instant) -> Instant {
         if links.iter().all(|link| link.is_closed() || self.is_overdue(link)) {
             return deadline;
         }
@@ -58,7 +58,7 @@ impl AwaitedReceipts {
     }
 
     /// Returns `true` if the peer has owed the same receipt for `ROUND_TRIP_MAX`, and has never sent a cast on this link.
-    fn is_overdue(&self, link: &Link) -> bool {
+    fn is_overdue(&self, link: &PeerLink) -> bool {
         // A healthy sender holds its receipt back while its messages to services and entities wait for room.
         let (_, latest_cast) = link.latest_arrivals();
         if latest_cast > link.session.begun {
@@ -68,7 +68,7 @@ impl AwaitedReceipts {
     }
 
     /// Records which receipt the peer owes now, if any. The time starts over with each new number.
-    fn update(&mut self, link: &Link) {
+    fn update(&mut self, link: &PeerLink) {
         if link.session.peek(Session::has_delivered) {
             self.0.remove(&link.peer);
             return;
@@ -92,7 +92,7 @@ pub(crate) async fn ask_for_receipts(inner: &Inner, awaited: &mut AwaitedReceipt
 }
 
 /// Accepts no more messages, and waits until the peers have received the others, or until `deadline`.
-pub(crate) async fn deliver(links: &[Arc<Link>], deadline: Instant, awaited: &mut AwaitedReceipts) {
+pub(crate) async fn deliver(links: &[Arc<PeerLink>], deadline: Instant, awaited: &mut AwaitedReceipts) {
     for link in links {
         link.with(Session::finish_sending);
     }
@@ -130,7 +130,7 @@ fn has_finished(session: &mut Session) -> bool {
 ///
 /// Until then, the node reads on. So messages that cross the goodbye become dead letters, and no socket is closed with
 /// unread data, which would reset its connection and could destroy the goodbye.
-pub(crate) async fn part(links: &[Arc<Link>], deadline: Instant) {
+pub(crate) async fn part(links: &[Arc<PeerLink>], deadline: Instant) {
     let _ = timeout(GOODBYE_TIME, async {
         let only_if_idle = true;
         for link in links {

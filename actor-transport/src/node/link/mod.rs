@@ -32,7 +32,7 @@ use self::{
     writer_turns::WriterTurns,
 };
 use super::{
-    Inner, Link,
+    Inner, PeerLink,
     actors::watches::Watches,
     calls::{
         callee_versions::CalleeVersions,
@@ -53,7 +53,7 @@ use crate::{
     waiting::wait_for,
 };
 
-impl Link {
+impl PeerLink {
     pub(crate) fn new(
         inner: &Arc<Inner>,
         peer: NodeId,

@@ -14,7 +14,7 @@ use bytes::BytesMut;
 use super::{reader_state::ReaderState, shared_session::ReaderStage};
 use crate::{
     node::{
-        Link,
+        PeerLink,
         calls::{
             serve::{self, AfterServing},
             serving::ServingBudget,
@@ -37,7 +37,7 @@ enum ReaderStart {
 }
 
 /// Starts the reader of a new connection. `rest` is what has arrived behind the handshake.
-pub(crate) fn start(link: &Arc<Link>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
+pub(crate) fn start(link: &Arc<PeerLink>, receiver: Box<dyn Receiver>, rest: BytesMut, carries: Carries) {
     link.set_receiver(receiver);
     spawn(ReaderState::new(link, rest, carries), ReaderStart::NewConnection);
 }
@@ -169,7 +169,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
 /// Passes what was read to the session, serves the peer's requests in it, and sends their replies in one write.
 ///
 /// Callers whose replies have arrived run afterwards, and send their next calls themselves: see `SentBy::LastCaller`.
-fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> AfterServing {
+fn take(link: &Arc<PeerLink>, mut reader: Box<ReaderState>) -> AfterServing {
     let ReaderState { inputs, stream, serving, budget, news, .. } = &mut *reader;
     let stream = *stream;
     let incoming = inputs.get(stream);
@@ -199,13 +199,13 @@ fn take(link: &Arc<Link>, mut reader: Box<ReaderState>) -> AfterServing {
 }
 
 /// Discards incomplete messages if the peer holds more of the node's memory than it may. Fails if that is not enough.
-fn keep_to_share(link: &Link, session: &mut Session) -> Result<(), CloseReason> {
+fn keep_to_share(link: &PeerLink, session: &mut Session) -> Result<(), CloseReason> {
     link.session.inbound.report(session.buffered_bytes());
     if link.session.inbound.is_exceeded() { session.refuse_incomplete() } else { Ok(()) }
 }
 
 /// Serves what was read, or as much of it as fits into one turn.
-fn serve_turn(link: &Arc<Link>, reader: Box<ReaderState>) -> AfterServing {
+fn serve_turn(link: &Arc<PeerLink>, reader: Box<ReaderState>) -> AfterServing {
     link.session.set_reader(ReaderStage::Serving);
     let served = serve::serve(link, reader)?;
     link.session.set_reader(ReaderStage::Reading);
@@ -221,7 +221,7 @@ fn serve_turn(link: &Arc<Link>, reader: Box<ReaderState>) -> AfterServing {
 /// callers as if each of them had yielded. The reader yields before all of them, and therefore runs last.
 ///
 /// With one thread, they are simply woken in order. That saves the system call which tokio makes for tasks that yield.
-async fn wake(link: &Link, callers: &mut Vec<Waker>) {
+async fn wake(link: &PeerLink, callers: &mut Vec<Waker>) {
     if let [caller] = &mut callers[..] {
         caller.wake_by_ref();
         callers.clear();

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     node::{
-        Link,
+        PeerLink,
         calls::serving::{PeerRequests, ServingBudget},
     },
     protocol::ByteStreamId,
@@ -33,7 +33,7 @@ pub(crate) struct ReaderState {
 
 impl ReaderState {
     /// `rest` is what has arrived behind the handshake.
-    pub(crate) fn new(link: &Arc<Link>, rest: BytesMut, carries: Carries) -> Box<Self> {
+    pub(crate) fn new(link: &Arc<PeerLink>, rest: BytesMut, carries: Carries) -> Box<Self> {
         let incoming = |bytes| InboundStream { open: true, bytes, waits: false, has_more: false };
         let bulk = (0..carries.bulk_streams).map(|_| incoming(BytesMut::new())).collect();
         Box::new(Self {
@@ -55,7 +55,7 @@ impl ReaderState {
 /// The streams of a connection.
 pub(crate) struct InboundStreams {
     /// Has the receiving half, which is dropped with these inputs at the latest.
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     pub(crate) main: InboundStream,
     /// The streams for large messages.
     pub(crate) bulk: Vec<InboundStream>,

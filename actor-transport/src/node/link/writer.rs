@@ -14,7 +14,7 @@ use super::{
     shared_session::{Flushed, SentBy},
 };
 use crate::{
-    node::{Link, actors::watch::tell_ends, connect::terms::MadeBy},
+    node::{PeerLink, actors::watch::tell_ends, connect::terms::MadeBy},
     protocol::{CloseReason, Session, message_buffer},
 };
 
@@ -29,7 +29,7 @@ const READ_TIME: Duration = Duration::from_millis(100);
 const REMINDERS_MAX: u32 = 2;
 
 /// Starts the writer of a link. An earlier one ends when it runs again.
-pub(crate) fn start(link: &Arc<Link>) {
+pub(crate) fn start(link: &Arc<PeerLink>) {
     let number = link.writer_turns.replace_writer();
     let task = link.inner.runtimes.serve(Box::pin(write(LinkGuard::new(link, LinkTask::Writer), number)));
     link.set_writer(task.abort_handle());
@@ -37,7 +37,7 @@ pub(crate) fn start(link: &Arc<Link>) {
 
 /// Wakes the writer if it has work, and replaces it if it does not run. tokio keeps the task that was woken last for the
 /// thread that has woken it, even while that thread is blocked.
-pub(crate) fn remind(link: &Arc<Link>) {
+pub(crate) fn remind(link: &Arc<PeerLink>) {
     let has_work = |session: &Session| session.wants_transmit() || session.next_timeout().is_some_and(|at| at <= now());
     if link.is_closed() {
         return;
@@ -153,7 +153,7 @@ async fn write(guard: LinkGuard, number: u32) {
 
 /// Returns how long the transport may take no bytes. An open link may have a limit of its own, but a closed one
 /// always has the node's.
-fn stall_max(link: &Link) -> Duration {
+fn stall_max(link: &PeerLink) -> Duration {
     if link.is_closed() {
         link.inner.limits.write_stall_max
     } else {
@@ -163,7 +163,7 @@ fn stall_max(link: &Link) -> Duration {
 
 /// Returns `true` if this node would lose more than an idle connection if the link ended. Such a link does not rest,
 /// which means that it keeps pinging at the usual rate.
-fn is_depended_on(link: &Link) -> bool {
+fn is_depended_on(link: &PeerLink) -> bool {
     let inner = &link.inner;
     let is_guest = false;
     // Without an address, this node cannot be reached by a peer that calls it back.
@@ -184,7 +184,7 @@ enum WokenBy {
 }
 
 /// Waits for work, for `wake_at` or, while stalled, for any wake-up.
-async fn wait(link: &Link, wake_at: Option<Instant>, stalled: bool) -> WokenBy {
+async fn wait(link: &PeerLink, wake_at: Option<Instant>, stalled: bool) -> WokenBy {
     let mut work = pin!(link.session.writer.notified());
     let mut sleep = pin!(wake_at.map(|at| runtime::sleep_until(at.into())));
     let mut polled = false;

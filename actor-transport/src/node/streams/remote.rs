@@ -22,7 +22,7 @@ use bytes::Bytes;
 
 use crate::{
     node::{
-        Link,
+        PeerLink,
         calls::{
             encoded::EncodedItems,
             passing::{
@@ -60,7 +60,7 @@ pub(super) fn note_endless() {
 struct Uploads(AtomicUsize);
 
 /// Returns `true` if the link has streams to the peer that a shutdown waits for.
-pub(crate) fn has_unfinished_streams(link: &Link) -> bool {
+pub(crate) fn has_unfinished_streams(link: &PeerLink) -> bool {
     link.session.peek(Session::sends_streams) || link.state::<Uploads>().0.load(Ordering::Relaxed) > 0
 }
 
@@ -127,7 +127,7 @@ fn in_list(message: &[u8], position: usize) -> Option<u64> {
 ///
 /// # Errors
 /// Fails if too many streams are open, or if the link is closed.
-pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
+pub(crate) fn send_streams(link: &PeerLink, streams: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
     let mut count = 0_u64;
     for passed in streams {
         if let Passed::Departing(stream) = passed
@@ -161,7 +161,7 @@ pub(crate) fn send_streams(link: &Link, streams: Vec<Passed>, body: &mut EncodeB
 }
 
 /// Begins to read a stream from a message that was just decoded. `rest` is what is left of the message.
-pub(crate) fn claim_stream(link: &Link, stream: &Arc<Arriving>, rest: &[u8]) {
+pub(crate) fn claim_stream(link: &PeerLink, stream: &Arc<Arriving>, rest: &[u8]) {
     let Some(this) = link.this() else { return };
     let Some(number) = in_list(rest, stream.position) else { return };
     let claimed = link.with(|session| session.claim_items(now(), number));
@@ -175,7 +175,7 @@ pub(crate) fn claim_stream(link: &Link, stream: &Arc<Arriving>, rest: &[u8]) {
 
 /// The task that sends the items of a stream.
 struct ItemSender {
-    link: Arc<Link>,
+    link: Arc<PeerLink>,
     number: u64,
     source: Box<dyn ItemSource>,
     /// Items that the reader had no room for.

@@ -23,7 +23,7 @@ use crate::{
         types::with_current_kind,
     },
     node::{
-        Inner, Link, Node,
+        Inner, Node, PeerLink,
         calls::{
             admission::{UNKNOWN_METHOD, renamed},
             arguments::{NodeDecoder, NodeEncoder},
@@ -137,11 +137,11 @@ async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
 }
 
 pub(crate) fn handlers() -> Vec<Handler> {
-    let whole = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
+    let whole = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok(answer) => reply.on_return(&answer),
         Err(error) => reply.fail(error),
     };
-    let short = |link: &Arc<Link>, body: &Bytes, reply: NodeReply| match serve(link, body) {
+    let short = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok((number, notices)) => {
             let notices = Streaming::endless(notices.map_ok(|notice| (notice.progress, notice.checked)));
             reply.on_return::<Opened<ShortNotice>>(&(number, notices));
@@ -155,7 +155,7 @@ pub(crate) fn handlers() -> Vec<Handler> {
 }
 
 /// Begins a peer's watch of an entity of this node, if the peer may call one of the methods that it names.
-fn serve(link: &Arc<Link>, body: &Bytes) -> Result<Opened, SystemError> {
+fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
     let mut decoder = NodeDecoder::of_peer(body.clone(), link.clone(), None);
     let Request { kind, key, methods, updates } =
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
