@@ -309,27 +309,6 @@ impl SharedSession {
 
     #[inline]
     fn lock(&self) -> MutexGuard<'_, SessionState> {
-        if cfg!(not(loom))
-            && let Ok(state) = self.state.try_lock()
-        {
-            return state;
-        }
-        self.lock_contended()
-    }
-
-    /// Spins for up to some microseconds before it sleeps. The other task can then take the lock several times in a
-    /// row, and the data stays in one core's cache.
-    #[cold]
-    fn lock_contended(&self) -> MutexGuard<'_, SessionState> {
-        #[cfg(not(loom))]
-        for pauses in [4, 8, 16, 32, 64] {
-            for _ in 0..pauses {
-                std::hint::spin_loop();
-            }
-            if let Ok(state) = self.state.try_lock() {
-                return state;
-            }
-        }
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
