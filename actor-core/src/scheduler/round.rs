@@ -16,7 +16,6 @@
 use std::{
     borrow::Cow,
     cell::{Cell, RefCell},
-    hint::spin_loop,
     mem::{self, ManuallyDrop},
     pin::Pin,
     sync::{Arc, Weak, atomic::Ordering::Relaxed},
@@ -41,11 +40,6 @@ use super::{
 };
 use crate::{ActorSystem, Settings, call::frame::as_method};
 
-/// A pause of about 1 us, in turns of a short loop.
-const PAUSE: u32 = 64;
-/// How many actors a round lets another thread add before it takes them. Batches disturb that thread less often, but
-/// much larger ones are slower.
-const BATCH: u32 = 96;
 /// Waiting work that takes longer than this is worth another thread, in nanoseconds.
 const BACKLOG_MAX: u32 = 50_000;
 /// A round with less waiting work than this joins another one, in nanoseconds.
@@ -212,27 +206,6 @@ fn pool_of<S: ActorSystem>(system: &S) -> Cow<'_, Arc<ReadyPool>> {
 }
 
 impl ReadyPool {
-    /// Waits while another thread keeps adding work, until there is a batch of it. The two threads then wait less for
-    /// each other's memory. Returns about how many nanoseconds it has waited.
-    fn gather(&self) -> u32 {
-        let mut known = 0;
-        let mut micros = 0;
-        loop {
-            // Each look disturbs the other thread, so the pauses grow.
-            let pause = 1 + known / 4;
-            for _ in 0..PAUSE * pause {
-                spin_loop();
-            }
-            micros += pause;
-            let waiting = u32::try_from(self.lock().ready.len()).unwrap_or(u32::MAX);
-            // Stop when less than one actor arrives for each microsecond, or when the batch is full.
-            if waiting < known + pause || waiting >= BATCH {
-                return micros * 1000;
-            }
-            known = waiting;
-        }
-    }
-
     /// Lets `add` append to the queue, and makes sure that a round looks there.
     fn add<S: ActorSystem>(self: &Arc<Self>, system: &S, add: impl FnOnce(&mut PoolState)) {
         let (is_coming, waiting) = {
@@ -318,27 +291,19 @@ impl<S: ActorSystem> Round<S> {
         let began = now();
         // When the clock was read last.
         let mut looked = began;
-        // `spent` (estimated work) and `paused` (waits in `gather`) are nanoseconds. They and `turns` count within a
-        // stretch.
+        // The estimated nanoseconds of work, and the turns, in the current stretch.
         let mut spent = 0_u32;
-        let mut paused = 0;
         let mut turns = 0_u32;
         let mut stretches = 0;
         // When `spent` reaches this, the actor that has waited longest runs next, even if newer ones are ready.
         let mut in_order_at = 0;
-        // `true` if another thread has added several pieces of work one after the other.
-        let mut has_producer = with_ready(|queue| queue.len() > 1);
         loop {
             let in_order = spent >= in_order_at;
             if in_order {
                 in_order_at = spent + NEWEST_FIRST;
             }
             let Some(ready) = next(in_order) else {
-                if has_producer && workers() > 1 {
-                    paused += self.pool.gather();
-                }
                 let Some(mut queue) = self.pool.take() else { return true };
-                has_producer = queue.len() > 1;
                 with_ready(|ready| join(ready, &mut queue));
                 keep_order();
                 continue;
@@ -348,7 +313,7 @@ impl<S: ActorSystem> Round<S> {
             if !has_budget_remaining() {
                 return false;
             }
-            if spent.saturating_add(paused) < STRETCH {
+            if spent < STRETCH {
                 continue;
             }
             let waiting = u32::try_from(with_ready(|queue| queue.len())).unwrap_or(u32::MAX);
@@ -372,7 +337,6 @@ impl<S: ActorSystem> Round<S> {
                 keep_order();
             }
             spent = 0;
-            paused = 0;
             turns = 0;
             stretches += 1;
             in_order_at = 0;
