@@ -402,6 +402,8 @@ impl Strand {
 
     /// Runs an actor, then the first one that has become ready by that, and so on for a few microseconds. Returns their
     /// estimated nanoseconds.
+    ///
+    /// These actors skip the queue and its lock. That counts when actors pass single messages on, as in a ring.
     fn run_chain(&self, mut ready: Box<dyn Ready>) -> u32 {
         let outer_takes_next = TAKES_NEXT.get();
         let outer_next = NEXT.take();
