@@ -1,6 +1,6 @@
 //! Takes the calls and messages for entities that may run on other nodes.
 
-use std::{any::TypeId, sync::Arc, time::Duration};
+use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
 use actor_core::{
     __json::stable_hash, ActorId, AnyLocal, BoxFuture, EntityNames, Header, Hold, OnceId, SystemError,
@@ -64,7 +64,7 @@ impl Route for Entities {
                 let what = format!("the call has waited too long until {id} was found").into();
                 failed(SystemError::Overloaded { what })
             } else if !request.target.is_entity() {
-                return node.send_owned(request);
+                return node.send(request, Waker::noop());
             } else if request.is_one_way {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
                 run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)

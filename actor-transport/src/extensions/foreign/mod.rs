@@ -102,7 +102,7 @@ impl Route for ForeignActors {
 }
 
 /// Runs a call until its deadline.
-async fn run(actor: &ForeignActor, request: Request) -> Result<Reply<'static>, SystemError> {
+async fn run(actor: &ForeignActor, request: Request) -> Result<Reply, SystemError> {
     let Request { method, types, header, arguments, .. } = request;
     arguments.check(method.name())?;
     let times = header.times();

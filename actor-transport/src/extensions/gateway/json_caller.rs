@@ -3,7 +3,7 @@
 //! A type may be written and read in different ways, so its value can change if it is decoded here and encoded again.
 //! That is left for calls that the other node does not take in JSON.
 
-use std::{any::Any, time::Duration};
+use std::{any::Any, task::Waker, time::Duration};
 
 use actor_core::{
     __json::{AnyError, JsonForms, Piece},
@@ -109,7 +109,7 @@ fn pass_on(
                 is_new: true,
                 is_attempt: false,
             };
-            match node.send_owned(request).await {
+            match node.send(request, Waker::noop()).await {
                 Ok(Reply::OfPeer { link, body, elapsed, .. }) => {
                     let result = match body {
                         ReplyBody::Value(body) => read_value(&link, body).map(Ok),

@@ -6,7 +6,7 @@ mod offer;
 mod role;
 mod search;
 
-use std::{any::TypeId, sync::Arc, time::Duration};
+use std::{any::TypeId, sync::Arc, task::Waker, time::Duration};
 
 use actor_core::{ActorId, AnyLocal, BoxFuture, EntityNames, Hold, NameTable, SystemError};
 use actor_wire::{IN_PAGE, runtime::sleep};
@@ -133,10 +133,10 @@ impl Route for Services {
 }
 
 /// Sends a request to the actor that has the service's name, which may be on this node.
-fn send_to_holder(node: Node, request: Request) -> Sending<'static> {
+fn send_to_holder(node: Node, request: Request) -> Sending {
     if !IN_PAGE && request.target.node() == node.id() {
         Sending::Later(run_here(&node.inner, node.inner.local(&request.target), request))
     } else {
-        node.send_owned(request)
+        node.send(request, Waker::noop())
     }
 }

@@ -15,7 +15,7 @@ use crate::{
         calls::{
             arguments::{NodeDecoder, NodeEncoder},
             operation::NODE_INSTANCE,
-            pending::{PendingReply, ToLink},
+            pending::PendingReply,
             request::Request,
             send::decode,
         },
@@ -131,7 +131,7 @@ impl Node {
         let arguments = recorded(spawn, encoder)?;
         let mut request = Request::of(ActorId::new(node, NODE_INSTANCE), constructor, arguments, call);
         let link = self.inner.link_by_id(node)?;
-        let pending = PendingReply::begin(ToLink::Found(link.clone()), &mut request, None, Waker::noop())?;
+        let pending = PendingReply::begin(link.clone(), &mut request, None, Waker::noop())?;
         let structure = pending.structure;
         let reply = HandOver::if_dropped(Box::pin(pending), |reply| stop_when_started(&link.inner, reply)).await?;
         let bad = |why| CallError::System(SystemError::BadReply { method: constructor.name().into(), why });

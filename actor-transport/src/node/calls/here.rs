@@ -75,7 +75,7 @@ pub(crate) async fn await_result(
     inner: &Inner,
     header: &Header,
     call: impl Future<Output = EncodedResult>,
-) -> Result<Reply<'static>, SystemError> {
+) -> Result<Reply, SystemError> {
     let begun = now();
     let result = match before(inner.runtimes.sleep_until(header.end()), call).await {
         Some(Ok(value)) => Ok(value),

@@ -16,7 +16,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{
     admission::{BLANK, admit_request},
     arguments::NodeEncoder,
-    pending::{PendingCast, PendingReply, ToLink},
+    pending::{PendingCast, PendingReply},
     reply::NodeReply,
     request::Request,
 };
@@ -123,9 +123,8 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         header: &Header,
     ) -> Asking<R> {
         let request = self.request(link, arguments, header.times());
-        let pending = request.and_then(|mut request| {
-            PendingReply::begin(ToLink::Found(link.clone()), &mut request, behind, Waker::noop())
-        });
+        let pending =
+            request.and_then(|mut request| PendingReply::begin(link.clone(), &mut request, behind, Waker::noop()));
         Asking { name: self.name(), pending, result: PhantomData }
     }
 
@@ -134,8 +133,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         let request = self.request(link, arguments, Header::new(link.inner.settings.call_timeout));
         // Sent here, so that it keeps its order with earlier messages. A task then waits until it is handed over,
         // because dropping the cast before would cancel it.
-        if let Ok(cast) = request.and_then(|mut request| PendingCast::begin(ToLink::Found(link.clone()), &mut request))
-        {
+        if let Ok(cast) = request.and_then(|mut request| PendingCast::begin(link.clone(), &mut request)) {
             link.inner.runtimes.run(Box::pin(async move { drop(cast.await) }));
         }
     }
@@ -208,7 +206,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Payload for T {
 /// Waits for the result of an operation. If it is dropped early, the request is cancelled.
 pub(crate) struct Asking<R> {
     name: &'static str,
-    pending: Result<PendingReply<'static>, SystemError>,
+    pending: Result<PendingReply, SystemError>,
     result: PhantomData<fn() -> R>,
 }
 

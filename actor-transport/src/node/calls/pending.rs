@@ -1,7 +1,6 @@
 //! Puts a request into the session of a link, and waits until it is answered or handed over.
 
 use std::{
-    ops::Deref,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, Waker, ready},
@@ -19,46 +18,20 @@ use crate::{
     protocol::{CallKey, CastKey, MethodKey, OutgoingCall, ReplyBody},
 };
 
-/// A link. It is only reference-counted if the handle does not hold it.
-#[derive(Clone)]
-pub(crate) enum ToLink<'a> {
-    Known(&'a PeerLink),
-    Found(Arc<PeerLink>),
-}
-
-impl Deref for ToLink<'_> {
-    type Target = PeerLink;
-
-    #[inline]
-    fn deref(&self) -> &PeerLink {
-        match self {
-            Self::Known(link) => link,
-            Self::Found(link) => link,
-        }
-    }
-}
-
-impl ToLink<'_> {
-    /// Returns `None` only while the link is being dropped.
-    pub(crate) fn to_owned_link(&self) -> Option<ToLink<'static>> {
-        self.this().map(ToLink::Found)
-    }
-}
-
 /// Waits for the reply to a call. If dropped early, cancels the call.
-pub(crate) struct PendingReply<'a> {
-    pub(crate) link: ToLink<'a>,
+pub(crate) struct PendingReply {
+    pub(crate) link: Arc<PeerLink>,
     /// This node's structure of the method's types.
     pub(crate) structure: u64,
     key: Option<CallKey>,
     cell: Arc<ReplyCell>,
 }
 
-impl<'a> PendingReply<'a> {
+impl PendingReply {
     /// Sends a call. It stays behind the earlier requests to its own actor, or else to the actor `behind`.
     #[inline(always)]
     pub(crate) fn begin(
-        link: ToLink<'a>,
+        link: Arc<PeerLink>,
         request: &mut Request,
         behind: Option<u64>,
         waker: &Waker,
@@ -79,13 +52,6 @@ impl<'a> PendingReply<'a> {
         Ok(Self { link, structure: call.method.structure, key: Some(key), cell })
     }
 
-    pub(crate) fn into_owned(mut self) -> Option<PendingReply<'static>> {
-        let link = self.link.to_owned_link()?;
-        let structure = self.structure;
-        let cell = self.cell.clone();
-        Some(PendingReply { link, structure, key: self.key.take(), cell })
-    }
-
     /// Takes the call back if it has not begun, and returns `true` then.
     pub(crate) fn withdraw(&mut self) -> bool {
         self.key.take_if(|key| self.link.with(|session| session.withdraw(now(), *key))).is_some()
@@ -100,7 +66,7 @@ impl<'a> PendingReply<'a> {
     }
 }
 
-impl Future for PendingReply<'_> {
+impl Future for PendingReply {
     type Output = Result<ReplyBody, SystemError>;
 
     #[inline]
@@ -118,7 +84,7 @@ impl Future for PendingReply<'_> {
     }
 }
 
-impl Drop for PendingReply<'_> {
+impl Drop for PendingReply {
     #[inline]
     fn drop(&mut self) {
         if let Some(key) = self.key.take() {
@@ -128,14 +94,14 @@ impl Drop for PendingReply<'_> {
 }
 
 /// Waits until a cast is handed over. If dropped early, takes the cast back.
-pub(crate) struct PendingCast<'a> {
-    link: ToLink<'a>,
+pub(crate) struct PendingCast {
+    link: Arc<PeerLink>,
     key: Option<CastKey>,
-    held: Option<Arc<HeldActor>>,
+    _held: Option<Arc<HeldActor>>,
 }
 
-impl<'a> PendingCast<'a> {
-    pub(crate) fn begin(link: ToLink<'a>, request: &mut Request) -> Result<Self, SystemError> {
+impl PendingCast {
+    pub(crate) fn begin(link: Arc<PeerLink>, request: &mut Request) -> Result<Self, SystemError> {
         let chain = prepare(&link, request)?;
         let call = outgoing(&link, request, &chain);
         let body = std::mem::take(&mut request.arguments.body);
@@ -145,11 +111,7 @@ impl<'a> PendingCast<'a> {
         })?;
         // Otherwise the release of the last reference could overtake a cast that waits for its actor.
         let held = if key.is_waiting() { link.inner.held.get(&request.target) } else { None };
-        Ok(Self { link, key: Some(key), held })
-    }
-
-    pub(crate) fn into_owned(mut self) -> Option<PendingCast<'static>> {
-        Some(PendingCast { link: self.link.to_owned_link()?, key: self.key.take(), held: self.held.take() })
+        Ok(Self { link, key: Some(key), _held: held })
     }
 
     /// Takes the cast back if it has not begun, and returns `true` then.
@@ -158,7 +120,7 @@ impl<'a> PendingCast<'a> {
     }
 }
 
-impl Future for PendingCast<'_> {
+impl Future for PendingCast {
     type Output = Result<(), SystemError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -171,7 +133,7 @@ impl Future for PendingCast<'_> {
     }
 }
 
-impl Drop for PendingCast<'_> {
+impl Drop for PendingCast {
     fn drop(&mut self) {
         if let Some(key) = self.key.take() {
             self.link.with(|session| session.cancel_cast(now(), key));

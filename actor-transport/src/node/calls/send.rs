@@ -18,7 +18,7 @@ use tracing::{Span, level_filters::LevelFilter};
 use super::{
     arguments::decode_here,
     encoded::Encoded,
-    pending::{PendingCast, PendingReply, ToLink},
+    pending::{PendingCast, PendingReply},
     request::Request,
 };
 use crate::{
@@ -35,7 +35,7 @@ impl Node {
     ///
     /// A caller that passes its `waker` can leave out that poll for a [`Sending::Call`].
     #[inline(always)]
-    pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending<'_> {
+    pub(crate) fn send(&self, mut request: Request, waker: &Waker) -> Sending {
         let inner = &self.inner;
         let target = request.target;
         if self.known_link(target.node()).is_none() {
@@ -51,16 +51,6 @@ impl Node {
             return Sending::Later(self.clone().send_later(request));
         }
         self.send_to_peer(&mut request, waker)
-    }
-
-    /// Sends a request like [`send`](Self::send), for a caller that does not keep this handle.
-    pub(crate) fn send_owned(&self, request: Request) -> Sending<'static> {
-        let owned = match self.send(request, Waker::noop()) {
-            Sending::Call { pending, call } => pending.into_owned().map(|pending| Sending::Call { pending, call }),
-            Sending::Cast(pending) => pending.into_owned().map(Sending::Cast),
-            Sending::Later(replying) => Some(Sending::Later(replying)),
-        };
-        owned.unwrap_or_else(|| Sending::Later(failed(SystemError::Cancelled)))
     }
 
     /// Sends a call, for a caller that knows the type of its result.
@@ -80,7 +70,7 @@ impl Node {
                 let checked = self.check_json(request.target.node(), request.method, &request.header).await;
                 checked.map_err(|error| SentCall::of(&request).failed(&self.inner, error))?;
             }
-            self.send_to_peer(&mut request, Waker::noop()).await?.into_owned()
+            self.send_to_peer(&mut request, Waker::noop()).await
         });
         if inner.is_behind() { Box::pin(async move { inner.in_turn(&header, sending).await }) } else { sending }
     }
@@ -99,7 +89,7 @@ impl Node {
         }
     }
 
-    fn send_to_peer(&self, request: &mut Request, waker: &Waker) -> Sending<'_> {
+    fn send_to_peer(&self, request: &mut Request, waker: &Waker) -> Sending {
         let method = request.method;
         self.inner.statistics.flow(method, Some(request.target.node()));
         let sent = if request.is_one_way {
@@ -117,12 +107,12 @@ impl Node {
 
     /// Returns the link to the node of a request's actor, which is dialed if necessary.
     #[inline(always)]
-    fn link_for(&self, request: &Request) -> Result<ToLink<'_>, SystemError> {
+    fn link_for(&self, request: &Request) -> Result<Arc<PeerLink>, SystemError> {
         request.arguments.check(request.method.name())?;
         let node = request.target.node();
         let link = match self.known_link(node) {
-            Some(link) => ToLink::Known(link),
-            None => ToLink::Found(self.link_to(node).inspect(|link| self.remember_link(link))?),
+            Some(link) => link.clone(),
+            None => self.link_to(node).inspect(|link| self.remember_link(link))?,
         };
         // After the link is found, because a change of the user is recorded before its connection begins.
         let users = &self.inner.connector.own_users;
@@ -152,12 +142,12 @@ impl Node {
 }
 
 /// A request on its way. Dropping this cancels a call, and takes back a message that is not handed over yet.
-pub(crate) enum Sending<'a> {
+pub(crate) enum Sending {
     Call {
-        pending: PendingReply<'a>,
+        pending: PendingReply,
         call: SentCall,
     },
-    Cast(PendingCast<'a>),
+    Cast(PendingCast),
     /// The request does not go straight into a link.
     Later(Replying),
 }
@@ -196,14 +186,14 @@ impl SentCall {
 }
 
 /// The future of a request. The request is sent at its first poll, at the latest.
-pub(crate) type Replying = BoxFuture<'static, Result<Reply<'static>, SystemError>>;
+pub(crate) type Replying = BoxFuture<'static, Result<Reply, SystemError>>;
 
 /// Returns a request that has failed before it was sent.
 pub(crate) fn failed(error: SystemError) -> Replying {
     Box::pin(std::future::ready(Err(error)))
 }
 
-impl Sending<'_> {
+impl Sending {
     /// Takes the request back if it waits for room on its connection, and returns `true` then.
     pub(crate) fn withdraw(&mut self) -> bool {
         match self {
@@ -214,8 +204,8 @@ impl Sending<'_> {
     }
 }
 
-impl<'a> Future for Sending<'a> {
-    type Output = Result<Reply<'a>, SystemError>;
+impl Future for Sending {
+    type Output = Result<Reply, SystemError>;
 
     #[inline(always)]
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
@@ -236,33 +226,20 @@ impl<'a> Future for Sending<'a> {
 }
 
 /// A method's value or its own error, not decoded yet, and the time that the call has taken.
-pub(crate) enum Reply<'a> {
+pub(crate) enum Reply {
     /// The reply of a peer. `structure` is this node's structure of the method's types.
-    OfPeer { link: ToLink<'a>, body: ReplyBody, structure: u64, elapsed: Duration },
+    OfPeer { link: Arc<PeerLink>, body: ReplyBody, structure: u64, elapsed: Duration },
     /// A result that was encoded on this node.
     OfThisNode { result: Box<Result<Encoded, Encoded>>, elapsed: Duration },
     /// A one-way message was handed over.
     None,
 }
 
-impl Reply<'_> {
-    fn into_owned(self) -> Result<Reply<'static>, SystemError> {
-        Ok(match self {
-            Self::OfPeer { link, body, structure, elapsed } => {
-                let link = link.to_owned_link().ok_or(SystemError::Cancelled)?;
-                Reply::OfPeer { link, body, structure, elapsed }
-            }
-            Self::OfThisNode { result, elapsed } => Reply::OfThisNode { result, elapsed },
-            Self::None => Reply::None,
-        })
-    }
-}
-
 /// Waits for a reply, and decodes it into the place for its result.
 struct TypedReply<'a> {
     inner: &'a Arc<Inner>,
     method: &'static MethodInfo,
-    sending: Sending<'a>,
+    sending: Sending,
 }
 
 impl AwaitedResult<Node> for TypedReply<'_> {

@@ -139,8 +139,8 @@ pub(crate) async fn forward_request(
     inner: Arc<Inner>,
     locator: Arc<dyn Locator>,
     request: Request,
-    send: impl Fn(Node, Request) -> Sending<'static> + Send + Sync + 'static,
-) -> Result<Reply<'static>, SystemError> {
+    send: impl Fn(Node, Request) -> Sending + Send + Sync + 'static,
+) -> Result<Reply, SystemError> {
     let Request { method, is_one_way, .. } = request;
     let header = request.header.times();
     let result = make_attempts(&inner, &locator, request, send).await;
@@ -160,8 +160,8 @@ async fn make_attempts(
     inner: &Arc<Inner>,
     locator: &Arc<dyn Locator>,
     request: Request,
-    send: impl Fn(Node, Request) -> Sending<'static> + Send + Sync + 'static,
-) -> Result<Reply<'static>, SystemError> {
+    send: impl Fn(Node, Request) -> Sending + Send + Sync + 'static,
+) -> Result<Reply, SystemError> {
     request.arguments.check(request.method.name())?;
     let request = request.keep();
     let header = request.header.times();

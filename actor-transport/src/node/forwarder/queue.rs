@@ -64,7 +64,7 @@ pub(super) struct Queued {
     pub(super) bytes: u64,
     /// Streams can be sent only once.
     pub(super) has_streams: bool,
-    pub(super) send: Box<dyn Fn(Destination) -> Sending<'static> + Send + Sync>,
+    pub(super) send: Box<dyn Fn(Destination) -> Sending + Send + Sync>,
 }
 
 /// A request with its place in the queue, and its progress.
@@ -84,9 +84,9 @@ pub(super) struct EntryState {
 
 pub(super) enum Stage {
     Waiting,
-    InFlight(ActorId, Sending<'static>),
+    InFlight(ActorId, Sending),
     /// `None` once the caller has taken the result, or has given up.
-    Ended(Option<Result<Reply<'static>, SystemError>>),
+    Ended(Option<Result<Reply, SystemError>>),
 }
 
 /// Sends a request after the earlier ones. Repeats that until its deadline, as long as it is known not to have run.
@@ -94,7 +94,7 @@ pub(super) async fn forward(
     inner: &Arc<Inner>,
     locator: &Arc<dyn Locator>,
     mut request: Queued,
-) -> Result<Reply<'static>, SystemError> {
+) -> Result<Reply, SystemError> {
     /// Withdraws or cancels a request that has not ended.
     struct Withdraw<'a>(&'a Forwarder, Arc<Entry>);
     impl Drop for Withdraw<'_> {
