@@ -57,8 +57,8 @@ def remote_summary() -> str:
     fastest = min(data.peers(rows["remote-1m"]), key=large.__getitem__)
     return (
         f"**Remote calls.** With [64 small calls in flight](docs/benchmarks.md#remote-calls) over TCP, this library has "
-        f"{small['tarpc']:.1f} times tarpc's rate, and {small['tonic']:.1f} times tonic's. With messages of 1 MiB, it has "
-        f"{large[fastest]:.2f} times the rate of {fastest.split(',')[0]}, which is the fastest other library there."
+        f"{small['tarpc']:.1f} times tarpc's rate, and {small['tonic']:.1f} times tonic's. With 16 messages of 1 MiB in "
+        f"flight, it has {large[fastest]:.2f} times the rate of the fastest other library ({fastest})."
     )
 
 

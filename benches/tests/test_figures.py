@@ -116,7 +116,8 @@ class Figures(unittest.TestCase):
         self.assertIn("`ask 8 1 long`, has 0.10 times", self.readme_with_rate("grid", "grid/ask/8/1/long", "kameo", 10))
 
     def test_the_readme_names_the_fastest_peer_with_large_messages(self):
-        self.assertIn("0.05 times the rate of tonic,", self.readme_with_rate("remote", "remote-1m", "tonic", 20))
+        text = self.readme_with_rate("remote", "remote-1m", "tonic", 20)
+        self.assertIn("0.05 times the rate of the fastest other library (tonic)", text)
 
     def speed(self, count, recorded, released, fails_with=None):
         file = self.root / "benches/data/instructions.json"
