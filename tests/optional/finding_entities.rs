@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actor_testkit::Network;
-use distributed_actor::{ActorRef, MemoryStore, Node, distributed_actor};
+use distributed_actor::{ActorRef, Limits, MemoryStore, Node, NodeBuilder, distributed_actor};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -122,12 +122,57 @@ async fn the_drain_of_a_host_does_not_use_up_the_time_of_a_message() {
     }
 }
 
+/// Checks that the client's message becomes a dead letter about 10 s from now.
+async fn check_dead_letter_in_ten_seconds(client: &Node, case: &str) {
+    sleep(Duration::from_secs(8)).await;
+    assert_eq!(client.dead_letters(), 0, "{case}");
+    sleep(Duration::from_secs(2) + MOMENT).await;
+    assert_eq!(client.dead_letters(), 1, "{case}");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_message_is_a_dead_letter_if_its_host_does_not_return_after_a_drain() {
     let network = Network::seeded(1);
     let host = network.node_with(|node| node.entities::<Tally>(MemoryStore::new())).await;
     let client = network.node().await;
     let _tally = send_during_drain(&host, &client).await;
-    sleep(Duration::from_secs(10) + MOMENT).await;
-    assert_eq!(client.dead_letters(), 1);
+    check_dead_letter_in_ten_seconds(&client, "a client").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_message_of_a_member_also_waits_from_the_end_of_the_drain() {
+    for seed in actor_testkit::seeds(10) {
+        let network = Network::seeded(seed);
+        let mut store = Some(MemoryStore::new());
+        let host_first = |node: NodeBuilder| match store.take() {
+            Some(store) => node.entities::<Tally>(store),
+            None => node,
+        };
+        let members: [Node; 4] = network.cluster(host_first).await;
+        let _tally = send_during_drain(&members[0], &members[1]).await;
+        check_dead_letter_in_ten_seconds(&members[1], &format!("seed {seed}")).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_waits_only_a_minute_for_a_host_that_is_stuck() {
+    let network = Network::seeded(1);
+    let mut limits = Limits::default();
+    limits.drain_time_max = Duration::from_secs(600);
+    let host = network.node_with(|node| node.limits(limits).entities::<Tally>(MemoryStore::new())).await;
+    let client = network.node().await;
+    let tally = client.entity::<Tally>("a");
+    let call = tally.work(Duration::from_secs(500)).timeout(Duration::from_secs(600));
+    let checks = async {
+        sleep(10 * MOMENT).await;
+        client.entity::<Tally>("b").add().send().unwrap();
+        sleep(Duration::from_secs(60)).await;
+        check_dead_letter_in_ten_seconds(&client, "a long drain").await;
+    };
+    let shutdown = async {
+        sleep(MOMENT).await;
+        host.shutdown().await;
+    };
+    let (called, (), ()) = tokio::join!(async { call.await }, shutdown, checks);
+    called.unwrap();
 }

@@ -75,6 +75,7 @@ impl Guesses {
         }
         let mut failure = None;
         let mut refusal = None;
+        let mut leaving = None;
         while awaited > 0
             && let Some((peer, answer)) = answers.next().await
         {
@@ -85,13 +86,18 @@ impl Guesses {
                 }
                 Err(error) if peer.id == first => failure = Some(error),
                 Err(error) if host != Some(first) && is_final(&error) => refusal = Some(error),
+                // A member records no former host, and a host leaves the cluster before it drains. This may be the one.
+                Err(error @ SystemError::ShuttingDown) if host != Some(first) => leaving = Some(error),
                 Err(_) => {}
             }
             if is_awaited(peer) {
                 awaited -= 1;
             }
         }
-        Err(refusal.or(failure).unwrap_or_else(|| not_hosted(id)))
+        if failure.as_ref().is_some_and(is_final) {
+            leaving = None;
+        }
+        Err(refusal.or(leaving).or(failure).unwrap_or_else(|| not_hosted(id)))
     }
 
     /// Returns the former host if it is still known, and then the peers whose turn it is.

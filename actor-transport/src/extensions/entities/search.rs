@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use super::{
     guesses::is_final,
     names::{look_up_name, moving, not_hosted},
-    placement::{arrive, owner_of},
+    placement::{FINISH_TIME_MAX, arrive, owner_of},
     table::Entities,
 };
 use crate::{
@@ -57,6 +57,8 @@ struct Clues {
     held: Option<Arc<HeldActor>>,
     /// The node that has sent a reference to the entity, or that another one has named.
     via: Option<NodeId>,
+    /// When a node first answered that the entity is leaving it. `None` again once the entity is found.
+    leaving_since: Option<Instant>,
 }
 
 impl Clues {
@@ -64,6 +66,12 @@ impl Clues {
         if self.found.is_none() {
             self.held = None;
         }
+    }
+
+    /// Records that the entity is leaving its node. Returns `false` if that takes so long that it may be stuck.
+    fn may_still_leave(&mut self) -> bool {
+        let since = *self.leaving_since.get_or_insert_with(now);
+        now().saturating_duration_since(since) < FINISH_TIME_MAX
     }
 }
 
@@ -109,7 +117,11 @@ impl Locator for Whereabouts {
     fn locate<'a>(&'a self, inner: &'a Arc<Inner>) -> BoxFuture<'a, Result<Option<Destination>, SystemError>> {
         Box::pin(async {
             match self.find(inner).await {
-                Ok(found) => Ok(found.map(|actor| destination(inner, actor))),
+                Ok(Some(actor)) => {
+                    lock(&self.clues).leaving_since = None;
+                    Ok(Some(destination(inner, actor)))
+                }
+                Ok(None) => Ok(None),
                 Err(error) => self.missed(inner, error).map(|()| None),
             }
         })
@@ -234,12 +246,13 @@ impl Whereabouts {
             SystemError::NodeReplaced { new, .. } => Some(*new),
             _ => None,
         };
+        // The successor of a host may start only after its shutdown, so that time does not count against the messages.
+        let is_making_way = matches!(error, SystemError::ShuttingDown) && lock(&self.clues).may_still_leave();
         let mut queue = self.forwarder.queue();
         let is_late = matches!(error, SystemError::Deadline { .. });
         // A node that is busy with the messages still has the entity.
         let is_busy = is_late && queue.unconfirmed.is_some();
-        // The successor of a host may start only after its shutdown, so that time does not count against the messages.
-        if is_busy || matches!(error, SystemError::ShuttingDown) {
+        if is_busy || is_making_way {
             queue.reached_at = Some(now());
         }
         if is_busy {
