@@ -144,7 +144,8 @@ fn panel(svg: &mut String, left: f64, (title, unit): (&str, &str), sizes: &[usiz
     let top = 70.0;
     let bottom = 230.0;
     let width = 240.0;
-    let (left, text) = (left + 36.0, left);
+    let text = left;
+    let left = left + 36.0;
     let most = lines.iter().flat_map(|(_, _, values)| values).fold(1.0_f64, |most, value| most.max(*value));
     let x = |number: usize| left + width * number as f64 / (sizes.len() - 1) as f64;
     let y = |value: f64| bottom - (bottom - top) * value / most;

@@ -19,7 +19,7 @@ use crate::{
     scheduler::{
         actor_runtime::ActorRuntime,
         pool::Ready,
-        round::{collect, is_here, submit},
+        round::{is_here, poll_collecting_ready, submit},
     },
 };
 
@@ -105,7 +105,7 @@ impl<S: ActorSystem> Future for MainTask<S> {
             return shared.run(Timing::EachPoll);
         }
         let mut polled = Poll::Pending;
-        collect(&shared.system, &mut || polled = shared.run(Timing::EachPoll));
+        poll_collecting_ready(&shared.system, &mut || polled = shared.run(Timing::EachPoll));
         polled
     }
 }

@@ -173,8 +173,9 @@ fn with_queue(settings: &Settings, pool: &ReadyPool, ready: &mut Queue, run: &mu
     drop(ManuallyDrop::into_inner(READY.replace(outer_queue)));
 }
 
-/// Polls the main work of an actor on its task. Actors that become ready meanwhile run in a round afterwards.
-pub(crate) fn collect<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
+/// Calls `run`, which polls an actor's main task (`lifecycle/main_task.rs`). Actors that become ready meanwhile run in a
+/// round afterwards.
+pub(crate) fn poll_collecting_ready<S: ActorSystem>(system: &S, run: &mut dyn FnMut()) {
     let pool = pool_of(system);
     let mut ready = Queue::new();
     with_queue(system.settings(), &pool, &mut ready, run);

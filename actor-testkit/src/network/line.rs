@@ -16,7 +16,7 @@ pub(super) struct Line {
 
 impl Line {
     /// Returns when the last of these bytes has been sent, at the bandwidth of the line.
-    pub(super) fn leave(&mut self, now: Instant, bytes: usize) -> Instant {
+    pub(super) fn reserve(&mut self, now: Instant, bytes: usize) -> Instant {
         let Some(most) = self.bytes_per_second else { return now };
         let time = Duration::from_nanos((bytes as u64).saturating_mul(1_000_000_000) / most.max(1));
         let left = self.free_at.map_or(now, |free_at| free_at.max(now)) + time;

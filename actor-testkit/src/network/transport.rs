@@ -234,7 +234,7 @@ impl Sender for Outgoing {
             {
                 if !bytes.is_empty() {
                     wakers.extend(state.look(&mut cable, &bytes, now));
-                    let left = state.line(&self.from, &self.to).map_or(now, |line| line.leave(now, bytes.len()));
+                    let left = state.line(&self.from, &self.to).map_or(now, |line| line.reserve(now, bytes.len()));
                     cable.send(left + delay, bytes);
                 }
             }

@@ -45,7 +45,7 @@ pub(super) enum Action {
     /// Replaces the whole row.
     Replace = 1,
     /// Changes the holder of a row, whose state stays where it is.
-    Hand = 2,
+    ChangeHolder = 2,
     /// Removes a row and its entries. New rows begin above its epoch.
     Remove = 3,
     /// Keeps the highest epoch of the removed rows, when the segment with their removal is cleaned away.
@@ -99,7 +99,7 @@ impl<'a> LogEntry<'a> {
     pub(super) fn decode_start(fields: &mut Fields<'a>) -> Option<(Action, &'a [u8], u32)> {
         let action = match fields.u8()? {
             1 => Action::Replace,
-            2 => Action::Hand,
+            2 => Action::ChangeHolder,
             3 => Action::Remove,
             4 => Action::Floor,
             5 => Action::Put,

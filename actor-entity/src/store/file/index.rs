@@ -134,7 +134,7 @@ impl Index {
     pub(super) fn apply_unwritten(&mut self, bytes: &[u8]) {
         LogEntry::each(0, bytes, |mut entry, _, _| {
             if self.row(entry.id).is_some_and(|indexed| !indexed.extent.is_nowhere()) {
-                entry.action = Action::Hand;
+                entry.action = Action::ChangeHolder;
             }
             self.apply_entry(entry, 0, || Extent::NOWHERE);
         });
@@ -266,7 +266,7 @@ impl KindIndex {
                 let has_deleted_data = had_remains || (had_state && content != RecordKind::State);
                 Outdated { length: length_of(old.map(|old| old.extent)), has_deleted_data }
             }
-            Action::Hand => {
+            Action::ChangeHolder => {
                 // If the row is missing, cleaning has removed its segment. Its copy follows later in the log, with its
                 // holder.
                 if let Some(indexed) = self.rows.get_mut(&key) {

@@ -136,7 +136,7 @@ impl Survey {
     fn add_names(&mut self, position: u64, frame: &[u8]) {
         let mut fields = Fields(frame);
         while let Some((action, id, _)) = LogEntry::decode_start(&mut Fields(fields.0)) {
-            if action != Action::Hand {
+            if action != Action::ChangeHolder {
                 self.named.insert(id.into(), position);
             }
             if LogEntry::decode(&mut fields).is_none() {

@@ -102,7 +102,7 @@ impl RowTable {
             if let Some(indexed) = indexed.filter(|indexed| !indexed.extent.is_nowhere()) {
                 let bytes = read(log, indexed.extent)?;
                 *record = LogEntry::decode(&mut Fields(&bytes)).and_then(LogEntry::record);
-                action = Action::Hand;
+                action = Action::ChangeHolder;
             }
             Ok((claimed, Some(LogEntry { action, id, holder: Holder::of(&row), state: &[] }.encode())))
         })
@@ -171,7 +171,7 @@ impl RowTable {
             let mut row = holder(indexed).row();
             let removes = row.epoch == Some(epoch) && indexed.is_some_and(|indexed| indexed.content.is_vacant());
             let is_released = row.release(epoch);
-            let action = if removes { Action::Remove } else { Action::Hand };
+            let action = if removes { Action::Remove } else { Action::ChangeHolder };
             let entry = LogEntry { action, id, holder: Holder::of(&row), state: &[] };
             let encoded = if is_released || removes { Some(entry.encode()) } else { None };
             Ok(((), encoded))
@@ -425,7 +425,7 @@ impl RowTable {
                 Action::Replace => rows.push((entry, position)),
                 Action::Put if self.index.is_live(entry, position) => live.push(bytes.to_vec()),
                 Action::Remove | Action::Floor => has_removals = true,
-                Action::Put | Action::Hand | Action::Erase => {}
+                Action::Put | Action::ChangeHolder | Action::Erase => {}
             })?;
             for (&(entry, position), indexed) in
                 rows.iter().zip(self.index.find(rows.iter().map(|(entry, _)| entry.id)))

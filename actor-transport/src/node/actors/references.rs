@@ -30,7 +30,7 @@ use crate::{
             passing::{Passed, is_noting, note, noting},
         },
         guests::loans::confirm_release,
-        streams::remote::{claim_stream, is_list, send_streams},
+        streams::remote::{claim_stream, is_stream_list, send_streams},
     },
     protocol::Session,
 };
@@ -452,7 +452,7 @@ impl PeerLink {
 fn without_names(rest: &mut Bytes, names: &NameTable) -> usize {
     // The last bytes of a value may only have looked like a table. Decoding has then consumed them.
     let Some(length) = rest.len().checked_sub(names.bytes().len()) else { return rest.len() };
-    if length == 0 || is_list(&rest[..length]) {
+    if length == 0 || is_stream_list(&rest[..length]) {
         rest.truncate(length);
     }
     length

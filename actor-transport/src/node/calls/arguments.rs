@@ -14,7 +14,7 @@ use super::{
     encoded::{EncodedItems, WrittenArguments},
     passing::{Passed, noting, noting_into},
 };
-use crate::node::{PeerLink, link::memory::MemoryShare, streams::remote::is_list};
+use crate::node::{PeerLink, link::memory::MemoryShare, streams::remote::is_stream_list};
 
 /// Encodes the arguments of one call.
 #[derive(Default)]
@@ -210,7 +210,7 @@ impl InvocationDecoder for NodeDecoder {
     fn done(&mut self) -> Result<(), CodecError> {
         match self.body.len() {
             0 => Ok(()),
-            _ if is_list(&self.body) => Ok(()),
+            _ if is_stream_list(&self.body) => Ok(()),
             // The peer's version of the method has more parameters.
             _ if self.written.is_some() => Ok(()),
             left => Err(CodecError::new(format_args!("{left} bytes follow the last argument"))),

@@ -25,7 +25,7 @@ use crate::{
     node::{
         Inner, Node, PeerLink,
         runtimes::before,
-        streams::remote::{end_with_call, is_list},
+        streams::remote::{end_with_call, is_stream_list},
     },
     protocol::{ReplyBody, feature},
 };
@@ -295,7 +295,7 @@ pub(crate) fn decode<T>(
     match catch_panic(|| decode(&mut body)) {
         Ok(Ok(value)) => match body.len() {
             0 => Ok(value),
-            _ if is_list(&body) => Ok(value),
+            _ if is_stream_list(&body) => Ok(value),
             left => Err(format!("{left} bytes follow it").into()),
         },
         Ok(Err(error)) => Err(error.to_string().into()),

@@ -21,19 +21,19 @@ impl PeerLink {
     }
 
     /// Replaces what a call claims about its user by what this node knows.
-    pub(crate) fn correct_claims(&self, links: &mut Vec<ChainLink>, rare: &mut RareFields) {
+    pub(crate) fn correct_claims(&self, chain: &mut Vec<ChainLink>, rare: &mut RareFields) {
         if self.speaks_for_all() {
             return;
         }
-        links.retain(|link| !compat::needs_trust(link));
+        chain.retain(|entry| !compat::needs_trust(entry));
         if let Some(once) = &mut rare.once {
             for route in self.inner.extensions.routes() {
                 route.tie_to_user(once, self.user());
             }
         }
         match self.user() {
-            Some(user) => links.push(compat::metadata_link(USER, user)),
-            None if rare.once.is_some() => links.push(compat::metadata_link(OnceId::OWNER, NO_USER)),
+            Some(user) => chain.push(compat::metadata_link(USER, user)),
+            None if rare.once.is_some() => chain.push(compat::metadata_link(OnceId::OWNER, NO_USER)),
             None => {}
         }
     }
@@ -43,7 +43,7 @@ impl PeerLink {
         let Some(parent) = &header.parent else { return header.encode_chain() };
         let mut links = parent.to_links();
         if self.inner.guests.hides_users.load(Ordering::Relaxed) {
-            links.retain(|link| match compat::metadata_in(link) {
+            chain.retain(|link| match compat::metadata_in(link) {
                 Some((USER | OnceId::OWNER, name)) => Some(name) == self.user(),
                 _ => true,
             });

@@ -86,7 +86,7 @@ async fn read(mut reader: Box<ReaderState>, start: ReaderStart) -> Option<()> {
             // Also wake callers whose replies came before an invalid frame.
             if !news.is_empty() {
                 // The reader of a stream can wait until all was read. Yielding to it would wake another thread.
-                if news.has_replies() {
+                if news.has_deliveries() {
                     link.session.send_chunks(news);
                     has_woken = true;
                 }

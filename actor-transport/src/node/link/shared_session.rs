@@ -435,7 +435,7 @@ impl Notifications {
         self.wakers.is_empty() && self.deliveries.is_empty()
     }
 
-    pub(crate) fn has_replies(&self) -> bool {
+    pub(crate) fn has_deliveries(&self) -> bool {
         !self.deliveries.is_empty()
     }
 

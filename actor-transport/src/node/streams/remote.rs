@@ -100,7 +100,7 @@ impl Drop for StreamTicket {
 }
 
 /// Returns `true` if the rest of a message is a list of streams, which follows the last value.
-pub(crate) fn is_list(rest: &[u8]) -> bool {
+pub(crate) fn is_stream_list(rest: &[u8]) -> bool {
     let Some(count) = rest.last_chunk::<NUMBER_LENGTH>() else { return false };
     let count = u64::from_le_bytes(*count);
     let numbers = (rest.len() / NUMBER_LENGTH) as u64;
@@ -109,7 +109,7 @@ pub(crate) fn is_list(rest: &[u8]) -> bool {
 
 /// Returns the number of streams in the rest of a message, if that is a list of them.
 pub(crate) fn list_length(rest: &[u8]) -> Option<usize> {
-    if is_list(rest) { Some(rest.len() / NUMBER_LENGTH - 1) } else { None }
+    if is_stream_list(rest) { Some(rest.len() / NUMBER_LENGTH - 1) } else { None }
 }
 
 /// Returns the number of the stream at this position in the list at the end of a message.
@@ -381,7 +381,7 @@ impl Reading {
         items.count -= count;
         let decoded = link.decode(&mut items.body, |body| catch_panic(|| decode(body, count as usize, &context, more)));
         let mut why = why_undecodable(decoded);
-        if why.is_none() && items.count == 0 && !items.body.is_empty() && !is_list(&items.body) {
+        if why.is_none() && items.count == 0 && !items.body.is_empty() && !is_stream_list(&items.body) {
             // The last item was not read to its end.
             more.pop();
             why = Some("bytes follow it".into());
@@ -432,9 +432,9 @@ mod tests {
         let list = |numbers: &[u64]| numbers.iter().flat_map(|number| number.to_le_bytes()).collect::<Vec<_>>();
         let message = [b"arguments".to_vec(), list(&[70, 80, 2])].concat();
         assert_eq!([0, 1, 2].map(|position| in_list(&message, position)), [Some(70), Some(80), None]);
-        assert!(is_list(&message[9..]) && !is_list(&message) && !is_list(&message[10..]));
+        assert!(is_stream_list(&message[9..]) && !is_stream_list(&message) && !is_stream_list(&message[10..]));
         for wrong in [&[][..], &[0], &[1], &[1, 1, 3], &[u64::MAX, u64::MAX]] {
-            assert!(!is_list(&list(wrong)), "{wrong:?}");
+            assert!(!is_stream_list(&list(wrong)), "{wrong:?}");
             assert!(in_list(&list(wrong), 5).is_none(), "{wrong:?}");
         }
     }
