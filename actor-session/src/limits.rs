@@ -59,7 +59,7 @@ pub struct Limits {
     /// `message_length_max`, so that each half holds one message and 1 MiB more.
     ///
     /// Each half also limits what one round trip carries. Unless you lower this limit on either node, each half grows by up
-    /// to 16 MiB on a link that carries several mebibytes in a round trip. To fill an even longer link, set the limit on both
+    /// to 16 MiB on a network that carries several mebibytes in a round trip. To fill an even larger one, set the limit on both
     /// nodes to three times the bytes that you keep in flight.
     pub inbound_bytes_max: u64,
     /// Maximum memory for data received from peers, on all connections together, in bytes. Default: 256 MiB. Follows four times
@@ -197,7 +197,7 @@ pub struct Limits {
 impl Limits {
     /// Smaller chunks would spend more on headers than on content.
     pub(crate) const CHUNK_LENGTH_LEAST: u32 = 1024;
-    /// Larger chunks would delay small messages for milliseconds on a fast link.
+    /// Larger chunks would delay small messages for milliseconds on a fast network.
     pub(crate) const CHUNK_LENGTH_MOST: u32 = 1024 * 1024;
     /// A message is assembled in one contiguous buffer.
     pub(crate) const MESSAGE_LENGTH_MOST: u64 = 64 * MIB;

@@ -1,10 +1,18 @@
 //! The options that few calls have. A header keeps them behind one pointer, so that it stays small for all other calls.
+//!
+//! To add an option of calls:
+//!
+//! 1. Add a field to `RareFields`. The header carries it from there on, through mailboxes, forwarders and repeats.
+//! 2. Give it a form in `compat/chain.rs`. Earlier releases must be able to ignore that, or to do without it.
+//! 3. In the core's `call/options.rs`, add the method of `Call` that sets it, and the method of `Context` that reads
+//!    it.
+//! 4. Pass it to other actor systems in `RemoteCall::header`, which does not compile until it names the field.
 
 use std::{fmt, sync::Arc};
 
 use crate::{OnceId, TraceParent};
 
-/// The fields of a call's header that most calls lack. A new option of calls belongs here.
+/// The fields of a call's header that most calls lack.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct RareFields {
     /// The W3C trace context.

@@ -2,7 +2,7 @@
 //! `RUSTFLAGS="--cfg loom" cargo test -p actor-session --lib --release loom_`.
 //!
 //! Each task takes the lock for one operation, takes the wakers with it, and wakes them after unlocking, as
-//! `node/link.rs` does.
+//! the node's `shared_session.rs` does.
 
 use std::{
     collections::VecDeque,

@@ -387,12 +387,8 @@ impl NodeBuilder {
     /// certificates: they may call methods, look up names and watch actors.
     ///
     /// ```
-    /// # use actor_transport::Node;
-    /// let builder = Node::builder().authorize(|peer, method| match peer.proven_name() {
-    ///     Some("admin") => true,
-    ///     Some(_) => method.actor() == "Shop" || method.name() == "distributed_actor::Node::lookup",
-    ///     None => false,
-    /// });
+    /// # use actor_transport::{Node, operations_only_for};
+    /// let builder = Node::builder().authorize(operations_only_for(["*.shop.internal"]));
     /// ```
     #[must_use]
     pub fn authorize(mut self, hook: impl Fn(&PeerIdentity, &MethodInfo) -> bool + Send + Sync + 'static) -> Self {

@@ -1,4 +1,12 @@
 //! The points at which features plug into a node. The builder lists the extensions, and the node knows only these traits.
+//!
+//! To add an extension, follow `extensions/inspect/`:
+//!
+//! 1. Define its state, `Inspection`. `Inspection::of(inner)` finds it.
+//! 2. Declare `static INSPECT: Operation<ActorId, ActorDetails>` with its permission.
+//! 3. Implement `Extension`, and return `INSPECT.handler(..)` from `operations`.
+//! 4. Write the users' methods in an `impl Node` there. `Node::inspect` calls `INSPECT.ask`.
+//! 5. List the extension in `builder/start.rs`, which also starts what has to run from the beginning.
 
 use std::{
     any::{Any, TypeId},
