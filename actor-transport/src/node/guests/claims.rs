@@ -43,7 +43,7 @@ impl PeerLink {
         let Some(parent) = &header.parent else { return header.encode_chain() };
         let mut links = parent.to_links();
         if self.inner.guests.hides_users.load(Ordering::Relaxed) {
-            chain.retain(|link| match compat::metadata_in(link) {
+            links.retain(|link| match compat::metadata_in(link) {
                 Some((USER | OnceId::OWNER, name)) => Some(name) == self.user(),
                 _ => true,
             });
