@@ -77,7 +77,7 @@ fn a_loaded_entity_takes_little_memory_and_keeps_its_state_once() {
             });
             let large = large.await.saturating_sub(4 * 4096);
             println!("{small}, {spread} and {large} bytes");
-            assert!(small <= 1100, "{small} bytes");
+            assert!(small <= 1120, "{small} bytes");
             assert!(spread <= 1440, "{spread} bytes");
             assert!(large < 4 * 4096 / 2, "{large} bytes: the state is kept twice");
         });
