@@ -55,6 +55,11 @@ fn messages_to_an_entity_outlast_a_drain_and_a_long_pause() {
     check_with([200_553], settings::draw, rules::check);
 }
 
+#[test]
+fn lowered_pauses_keep_dials_bounded() {
+    check_with([300_327, 400_282, 400_519, 400_589], settings::draw, rules::check);
+}
+
 fn check(seeds: impl IntoIterator<Item = u64>) {
     check_with(seeds, |_| Default::default(), rules::check);
 }

@@ -128,7 +128,8 @@ fn connections_are_bounded(plan: &Plan, history: &History) -> Verdict {
     let for_event = if plan.way == Way::Balancer { 100 } else { 24 };
     let has_dead_end = plan.has(Event::ends_node) && !outlives_nodes(plan);
     let per_second = if has_dead_end { 6 } else { 1 };
-    let attempts_max = 8 + for_event * plan.events.len() + per_second * history.time.as_secs() as usize;
+    let with_default_pauses = 8 + for_event * plan.events.len() + per_second * history.time.as_secs() as usize;
+    let attempts_max = with_default_pauses * history.dial_factor;
     holds(has_dead_end || history.idle_attempts == 0, || format!("{} dials without a request", history.idle_attempts))?;
     holds(history.attempts <= attempts_max, || format!("{} dials in {:?}", history.attempts, history.time))?;
     // Each server has one session. Any other connection ends with its handshake, unless that stalls.

@@ -147,6 +147,14 @@ fn draw_any(plan: &Plan, random: &mut Random, rarity: usize) -> Limits {
     limits
 }
 
+/// Returns how many times as many dials these limits ask for as the defaults do. That is 1 unless a pause is lowered.
+pub(super) fn dial_factor(limits: &Limits) -> usize {
+    // By default, the pauses of a search double from 10 to 500 ms. From 0.5 ms, that takes fewer than twice as many steps.
+    let for_first = if limits.backoff_min < 10 * MS { 2 } else { 1 };
+    let for_longest = 500_u128.div_ceil(limits.backoff_max.as_millis()) as usize;
+    for_first * for_longest
+}
+
 /// Returns the limits that differ from their defaults, as text.
 pub(super) fn changes(limits: &Limits) -> String {
     let drawn = format!("{limits:#?}");

@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     plan::{MS, Reference, Traffic, Way, one_of},
+    settings,
     world::{CREDENTIAL, Clerk, Records, SERVERS, World},
 };
 use crate::{
@@ -50,6 +51,8 @@ pub(super) struct History {
     /// `true` if three hasty calls in a row have succeeded after the last event. `None` if the client did not stay for that.
     pub(super) has_recovered: Option<bool>,
     pub(super) attempts: usize,
+    /// See [`settings::dial_factor`].
+    pub(super) dial_factor: usize,
     /// The dials in a minute without requests, once the last search has had time to end.
     pub(super) idle_attempts: usize,
     pub(super) time: Duration,
@@ -116,6 +119,7 @@ pub(super) async fn run(world: &World) -> History {
         idle_attempts,
         has_recovered,
         attempts,
+        dial_factor: settings::dial_factor(&world.limits_of_client),
         time,
         held_max,
         connections: [idle_open, world.switch.connections()],
