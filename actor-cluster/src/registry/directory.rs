@@ -338,6 +338,8 @@ impl Directory {
         Packet::Summary { version: self.own_version(), load, hash, age: self.age }
     }
 
+    /// Records the load that a node reports. Reports are counted, so that `LeastLoaded` can tell when a new one has
+    /// come.
     fn note_load(&mut self, node: NodeId, load: u64) {
         let known = &mut self.nodes.entry(node).or_default().load;
         *known = Load { load, times: known.times + 1 };

@@ -74,6 +74,8 @@ impl Places {
         self.messages.insert((at, self.sent), (from, to, packet));
     }
 
+    /// Sends what the members have queued, and advances the time by `STEP`. Delivers the messages that arrive
+    /// meanwhile.
     fn step(&mut self) {
         for place in 0..self.members.len() {
             let from = self.members[place].0;

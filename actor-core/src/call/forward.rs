@@ -264,6 +264,7 @@ pub struct AnyError {
     pub value: Option<Box<dyn Any + Send>>,
 }
 
+/// Decodes the own error of `M`, and notes it in the call's span. Its type is returned even if decoding fails.
 fn decode_error<A: ?Sized + Callable + 'static, M: Method<A>>(mut body: Bytes, context: &DecodeContext) -> AnyError {
     fn erase<E: Send + 'static>(error: Option<E>) -> AnyError {
         let class = ErrorType::own::<E>();

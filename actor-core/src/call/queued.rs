@@ -146,7 +146,8 @@ impl<'a, S: ActorSystem> QueuedCall<'a, S> {
         }
     }
 
-    /// Records that the call waits for its turn.
+    /// If a child actor makes this call and it is still queued, records that wait, so that the end of the child's
+    /// parent does not wait for a blocked child.
     fn note_wait(&mut self) {
         if self.wait.is_none() && self.reply.cell.is_queued() {
             let cell = self.reply.cell.clone();

@@ -154,6 +154,7 @@ impl<S: ActorSystem> ActorTask<S> {
         self.short_polls_needed == 0 && matches!(self.rest, Some(Rest::Method(_))) && !self.cell.belongs_to_pool()
     }
 
+    /// Queues the method for a round, behind the work that is ready. As the newest work, it would run again at once.
     fn join_round(self) {
         keep_order();
         self.cell.clone().run_soon(Box::new(self));
@@ -210,6 +211,7 @@ impl<S: ActorSystem> Ready for ActorTask<S> {
         u32::try_from(took.as_nanos()).unwrap_or(u32::MAX).max(UNKNOWN_NANOS)
     }
 
+    // Dropping the task ends the actor: see `Drop`.
     fn abandon(self: Box<Self>) {}
 }
 

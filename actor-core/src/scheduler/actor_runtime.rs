@@ -140,7 +140,8 @@ impl ActorRuntime {
         workers_of(&self.handle) > 0
     }
 
-    /// A later runtime may get the id of one that has ended.
+    /// Returns `true` if `handle` is of this runtime. The id is not enough: a later runtime may get that of an ended
+    /// one.
     fn is(&self, handle: &Handle) -> bool {
         self.handle.id() == handle.id() && !self.has_ended.load(Relaxed)
     }

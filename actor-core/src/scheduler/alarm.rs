@@ -55,7 +55,8 @@ pub(crate) async fn sleep_until(deadline: Instant) {
 }
 
 impl Alarms {
-    /// Returns the waker that this one replaces.
+    /// Lists a timer, and starts the thread or shortens its sleep if necessary. Returns the waker that this one
+    /// replaces.
     fn add(&mut self, key: (Instant, u64), waker: Waker) -> Option<Waker> {
         if self.process != Some(process::id()) {
             match thread::Builder::new().name("actor alarms".into()).spawn(run) {
@@ -73,6 +74,7 @@ impl Alarms {
     }
 }
 
+/// The loop of the thread: wakes the timers that are due, and sleeps until the next one. Ends when none is left.
 fn run() {
     loop {
         let mut alarms = lock(&ALARMS);

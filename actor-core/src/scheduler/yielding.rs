@@ -31,6 +31,8 @@ pub(crate) fn may_exceed_budget() -> bool {
     may
 }
 
+/// Returns `true` until `OVERTIME_MAX` has passed since a task of this thread has used up its budget. The call after a
+/// `false` begins that time anew.
 #[cold]
 fn may_exceed_by_clock() -> bool {
     thread_local! {

@@ -221,7 +221,9 @@ impl<S: ActorSystem> HostCore<S> {
         Rules { has_entry_store, may_be_long: has_entry_store && !self.former_hosts.are_near(), ..self.rules }
     }
 
-    /// Returns the [`rules`](Self::rules) for the members of this moment.
+    /// Returns the [`rules`](Self::rules), after checking again for members of version 0.1.1. An entity may move to
+    /// such a member, which reads a ledger only from its row. So no ledger may then be *long*, with entries outside the
+    /// row.
     pub(crate) fn latest_rules(&self) -> Rules {
         self.former_hosts.note(self.placement.has_former_hosts(&self.kind));
         self.rules()
@@ -291,7 +293,7 @@ impl<S: ActorSystem> HostCore<S> {
         }
     }
 
-    /// Called after an error of the store. If this node has lost it, others run its entities.
+    /// Starts to probe the store after an error. If this node has lost the store, other nodes run its entities.
     pub(crate) fn watch_store(&self) {
         if !self.is_closed() && self.store_watch.begins() {
             drop(self.system.execute(Box::pin(self.store_watch.clone().probe())));
@@ -403,6 +405,7 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
         let entities: Vec<_> = lock(&self.known).values().filter_map(|known| known.entity.upgrade()).collect();
         let may_be_long = self.latest_rules().may_be_long;
         for entity in entities {
+            // If ledgers may no longer be long, a loaded one is saved again, inside its row.
             if let Some(activation) = entity.activation()
                 && activation.change_ledger(|open, _| open.set_may_be_long(may_be_long)).is_some()
                 && !may_be_long
@@ -412,6 +415,8 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
             }
             entity.rebalance();
         }
+        // A member of version 0.1.1 has joined, so the long ledgers in the store have to move back into their rows,
+        // too.
         if self.former_hosts.take_return()
             && self.rules().has_entry_store
             && let Some(me) = self.me.upgrade()

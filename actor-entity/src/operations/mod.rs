@@ -85,6 +85,7 @@ impl<S: ActorSystem> HostCore<S> {
             .map_err(|error| storage_error(&listed, &error.to_string()))
     }
 
+    /// Returns the entity as JSON. An expired state counts as deleted.
     pub(crate) async fn export_state(&self, key: &str) -> Result<Option<String>, SystemError> {
         let row = self.take_row(key, SlowMethod::GoesOn).await?;
         let failed = |why: &str| storage_error(&row.id, &format!("its state cannot be exported: {why}"));
@@ -100,6 +101,7 @@ impl<S: ActorSystem> HostCore<S> {
         Ok(json)
     }
 
+    /// Replaces the entity's state with an export. Fails if the entity has run posts that the export does not know.
     pub(crate) async fn import_state(&self, key: &str, json: &str) -> Result<(), SystemError> {
         let bad = |why| SystemError::BadArguments { method: "import_entity".into(), why };
         let rules = self.rules();
@@ -139,7 +141,7 @@ impl<S: ActorSystem> HostCore<S> {
         row.replace(ledger, state, edits).await
     }
 
-    /// Returns `false` if the entity had no state.
+    /// Deletes the entity's state, even if its row cannot be read. Returns `false` if it had no state.
     pub(crate) async fn delete_state(&self, key: &str) -> Result<bool, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let had_state = row.state().is_some();

@@ -160,6 +160,7 @@ fn encode_in<A: Serialize + DeserializeOwned>(
     Ok(Sections { dialect, state: value, results, reminders, names }.to_bytes())
 }
 
+/// Encodes the results or the reminders of `Notes` as a section. An empty section is left out.
 fn write_note<T: Serialize>(note: &T, is_empty: bool) -> Result<Option<Written>, Fault> {
     if is_empty { Ok(None) } else { write(note, Dialect::Original, CAPACITY).map(Some) }
 }
@@ -174,6 +175,7 @@ pub(crate) fn print<T: Serialize>(value: &T) -> Option<u64> {
     Some(write_any(value)?.print)
 }
 
+/// Encodes a value in the compact dialect or, if that fails, in the readable one.
 fn write_any<T: Serialize>(value: &T) -> Option<Written> {
     let write = |dialect| EntityNames::collect(|| write(value, dialect, CAPACITY)).0.ok();
     write(Dialect::Compact).or_else(|| write(Dialect::Readable))
@@ -184,7 +186,8 @@ pub(crate) fn lost(name: &str, why: &str) -> Box<str> {
     would_lose(name, why).to_string().into()
 }
 
-/// Appends a note to a record of version 1, whose readers ignore what follows it. Version 2 cannot have one.
+/// Appends a note, which has the lineages of the logs within a value, to a record of version 1. Readers of that version
+/// ignore what follows the record. Version 2 cannot have a note.
 pub(crate) fn with_note(record: Bytes, note: Option<&[u8]>) -> Bytes {
     match note {
         Some(note) if record.first() != Some(&UNUSED) => [&record, note].concat().into(),
@@ -281,6 +284,7 @@ fn unknown_in<A: Serialize + DeserializeOwned>(loaded: &Reading<'_>, state: &A) 
     if loaded.unread.ignored.is_empty() && !loaded.unread.may_be_more {
         return None;
     }
+    // `find` calls this with nonsense in place of a field. If the print stays the same, `A` does not read that field.
     let experiment = |value: Value<'_>| {
         let (state, _) = read_state::<A>(value, loaded.dialect, None).ok()?;
         Some(survey(&state, loaded.dialect, &[]).ok()?.0.print)

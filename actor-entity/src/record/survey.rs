@@ -90,6 +90,7 @@ impl Survey {
         true
     }
 
+    /// Notes that the type has left a field out because of its value, as `skip_serializing_if` does.
     pub(super) fn skip(&mut self, field: Field) {
         self.skipped.insert(field);
     }

@@ -86,7 +86,8 @@ pub(crate) fn view(common: &Common<'_>, viewed: &TokenStream, rest: &TokenStream
     GeneratedView { ty, generics, items }
 }
 
-/// Generates the impl that puts `view` at `index` in the chain of `ty`. `actor` is the type that `ty` stands for.
+/// Generates the impl that puts `view` in the chain of `ty`, at the constant `__INDEX`, which the surrounding code
+/// declares. `actor` is the type that `ty` stands for.
 pub(crate) fn part(
     support: &TokenStream,
     generics: &Generics,

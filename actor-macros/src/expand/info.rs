@@ -134,6 +134,7 @@ fn name(common: &Common<'_>, method: &Method) -> TokenStream {
     }
 }
 
+/// Returns the module in the method's description. Under `extend`, that is the module of the actor's own impl.
 fn module(common: &Common<'_>) -> TokenStream {
     if common.actor.options.extend.is_some() { quote!(__OWN_IMPL.module) } else { quote!(::core::module_path!()) }
 }

@@ -159,6 +159,8 @@ impl<S: ActorSystem> ProbeActor<S> {
         self.wait().await
     }
 
+    /// Returns the variant of `Fragile` with the number `result`, so that a test chooses whether the argument or the
+    /// result fails to be encoded or decoded.
     #[distributed]
     pub fn fragile(&mut self, argument: Carried<Fragile>, result: u32) -> Carried<Fragile> {
         self.count += 1;
@@ -187,11 +189,13 @@ impl<S: ActorSystem> ProbeActor<S> {
         ctx.link(&*another);
     }
 
+    /// Counts the call and returns a stream. If a system refuses streams, the count shows whether the method has run.
     #[distributed]
     pub fn add_and_stream(&mut self) -> Carried<Streaming<u64>> {
         Streaming::from_iter([self.add(1)]).into()
     }
 
+    /// Keeps a reference. Returns `true` if it has arrived as a local one.
     #[distributed]
     pub fn introduce(&mut self, another: Carried<ActorRef<ProbeActor<S>>>) -> bool {
         let is_local = another.is_local();
@@ -219,6 +223,7 @@ impl<S: ActorSystem> ProbeActor<S> {
         self.held.clear();
     }
 
+    /// Returns the pack with the references that this actor has kept, which it gives up.
     #[distributed]
     pub fn repack(&mut self, pack: Carried<Pack<S>>) -> Carried<Pack<S>> {
         let mut pack = pack.into_inner();

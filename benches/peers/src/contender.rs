@@ -34,9 +34,9 @@ pub(crate) struct Contender {
     actor: Option<Measure>,
     backend: Option<Measure>,
     remote: Option<(Measure, Serve)>,
-    /// Over another transport.
+    /// Remote calls over the transport that a row names.
     over: Option<(Measure, Serve)>,
-    /// That one alone, and with small calls.
+    /// The only scheme that `over` supports, if it is limited to one. It then runs only the rows of `Work::Over`.
     over_alone: Option<&'static str>,
     in_flight_max: usize,
     waiting: Option<(Measure, Serve)>,
@@ -118,12 +118,14 @@ impl Contender {
         self
     }
 
+    /// Serves calls over the transport that a row names.
     #[cfg(feature = "transports")]
     pub(crate) fn over<R: Remote>(mut self) -> Self {
         self.over = Some((|work, time| Box::pin(remote::measure::<R>(work, time)), || Box::pin(R::serve())));
         self
     }
 
+    /// Serves calls over the transport of this scheme only.
     #[cfg(feature = "transports")]
     pub(crate) fn over_alone<R: Remote>(mut self, scheme: &'static str) -> Self {
         self.over_alone = Some(scheme);
@@ -207,6 +209,7 @@ impl Contender {
         self.remote.map(|(measure, _)| measure).filter(|_| in_flight <= self.in_flight_max)
     }
 
+    /// Returns the server that a child process has to run. Its parent chooses it with the variable `process::OVER`.
     pub(crate) fn serve(&self) -> Option<Serve> {
         let over = std::env::var_os(process::OVER);
         #[cfg(feature = "streams")]

@@ -96,7 +96,8 @@ pub(crate) fn remove(sender: &EntityId, ledger: &mut Ledger, ids: &[String]) -> 
     for key in delayed {
         ledger.outbox.remove_delayed(key);
     }
-    // A receiver that is gone for good takes no confirmation either. One that is not keeps a mark until the next post.
+    // Posts may be dropped because their receiver is gone, and then it would take no confirmation either. So those are
+    // given up, too. A receiver that still exists keeps its mark until the next post.
     let given_up: HashSet<_> = numbered.into_iter().map(|(to, _)| to).collect();
     for (to, done) in ledger.outbox.unconfirmed().map(|(to, done)| (to.clone(), done)).collect::<Vec<_>>() {
         let id = post_id(sender.actor_id().node().to_bits(), done);

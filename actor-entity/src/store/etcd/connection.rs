@@ -151,7 +151,8 @@ fn decode_grpc<M: Method>(response: &Response<Bytes>, trailers: Option<&HeaderMa
     }
 }
 
-/// Does not quote the body, in which a proxy may repeat the request with its password.
+/// Returns the failure for an answer that cannot be read. It does not quote the body, in which a proxy may repeat the
+/// request with its password.
 fn unreadable(response: &Response<Bytes>) -> Failure {
     Failure::Broken(format!("its answer is not one of etcd 3.4 or later (HTTP status {})", response.status()))
 }

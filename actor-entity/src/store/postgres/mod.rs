@@ -411,6 +411,8 @@ impl StateStore for PostgresStore {
                 (&DELETED as _, Type::BYTEA),
             ];
             for row in &self.pool.query(VACANT, &values).await? {
+                // Column 4 is `is_vacant`. Column 5 is `is_last`: the page is full, and the next one begins behind this
+                // key.
                 if column(row, 4)? {
                     page.rows.push((id_of(row)?, epoch_of(row)?, owner_of(row, 3)?));
                 }
@@ -523,6 +525,7 @@ impl EntryStore for PostgresStore {
                     page.push((key.into(), column::<Vec<u8>>(row, 1)?.into()));
                 }
             }
+            // The statement returns no row if the epoch is another one. Behind the last entry, it returns an empty row.
             Ok(if rows.is_empty() { None } else { Some(page) })
         })
     }

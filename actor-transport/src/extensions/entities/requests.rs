@@ -222,6 +222,7 @@ where
         self.operation.handler(move |link, step, reply| reply.later(self.serve(link.clone(), step)))
     }
 
+    /// Serves a peer's request. If the reply names another node, that node is introduced, so that the peer can dial it.
     async fn serve(&'static self, link: Arc<PeerLink>, step: (u64, Step)) -> Result<Part, SystemError> {
         let run = async |(kind, key, fields): (String, String, A)| {
             let served = self.run_here(&link.inner, &EntityId::new(&kind, &key), fields, link.peer()).await?;

@@ -62,6 +62,7 @@ struct Clues {
 }
 
 impl Clues {
+    /// Releases the entity's former actor, unless the search has found the entity.
     fn release_if_lost(&mut self) {
         if self.found.is_none() {
             self.held = None;
@@ -93,6 +94,8 @@ impl Locator for Whereabouts {
         self.id.to_string()
     }
 
+    /// Returns where the entity runs, unless a change of members has given it another owner. For one-way messages, that
+    /// place is trusted only for `TRUST_TIME` after it was asked for.
     fn known(&self, inner: &Arc<Inner>, kind: RequestKind) -> Option<(Destination, Duration)> {
         let Some(found) = &mut lock(&self.clues).found else {
             let is_here = owner_of(inner, &self.id) == Some(inner.id);
@@ -280,7 +283,8 @@ fn out_of_reach(id: &EntityId) -> SystemError {
     SystemError::Unauthorized { why: why.into() }
 }
 
-/// The handle is a new one, because a link may keep the entity known, and so must not be kept by it.
+/// Returns the destination of an actor. Its handle of the node is a new one, without a link: a link may keep the entity
+/// known, so the two would keep each other alive.
 fn destination(inner: &Arc<Inner>, actor: ActorId) -> Destination {
     Destination { actor, node: Node::without_guard(inner.clone()) }
 }

@@ -59,6 +59,8 @@ impl Extension for Services {
         self.roles.values().iter().filter_map(|role| role.forwarder.actor()).collect()
     }
 
+    /// Waits until the one-way messages to services have left their forwarders, so that the shutdown does not lose
+    /// them.
     fn shut_down(&self, inner: &Arc<Inner>, step: ShutdownStep) -> Option<BoxFuture<'static, ()>> {
         let ShutdownStep::Save = step else { return None };
         let inner = inner.clone();
@@ -83,7 +85,7 @@ impl Route for Services {
         self.known(id).map(|_| None)
     }
 
-    /// A reference that is being decoded has its description beside it.
+    /// Returns the service's role. An unknown one is created from the description in the message that is being decoded.
     fn hold(&self, inner: &Arc<Inner>, id: &ActorId) -> Option<Hold> {
         if let Some(role) = self.roles.get(id) {
             return Some(role);
@@ -104,7 +106,8 @@ impl Route for Services {
         Some(self.roles.get(id)?.description())
     }
 
-    /// Services are described, and never lent.
+    /// Takes the services out of `references`, because they are not lent. A peer that reads names gets their
+    /// descriptions instead, and finds the actors itself.
     fn send_references(
         &self,
         link: &PeerLink,

@@ -242,6 +242,7 @@ impl Entry {
             Some(_) => {}
             None => queue.misses = 0,
         }
+        // The reply to a later call shows that the latest message has arrived, so a move cannot leave it behind.
         if result.is_ok()
             && self.request.kind == RequestKind::Call
             && queue.latest_message.is_some_and(|number| number < self.number)
@@ -387,6 +388,7 @@ impl Queue {
         self.in_flight.insert(entry.number, entry.clone());
     }
 
+    /// Takes a request out of the queue. Wakes the search if it may be waiting for the last request in flight.
     fn remove(&mut self, forwarder: &Forwarder, entry: &Entry) {
         if self.waiting.remove(&entry.number).is_some() {
             self.waiting_bytes -= entry.request.bytes;

@@ -24,7 +24,9 @@ impl Released {
         let mut bytes = Vec::new();
         let mut has_grown = false;
         while let before @ [_, ..] = reader.rest() {
+            // An end is no token. `Unit` stands in for it, so that the last arm below copies its byte.
             let token = if take_end(&mut reader) { Token::Unit } else { Token::read(&mut reader).ok()? };
+            // The log identifies a list by the number of bytes that were left before it, so these numbers fall.
             let takes_byte_string = || log.byte_strings.binary_search_by(|left| before.len().cmp(left)).is_ok();
             match token {
                 Token::ByteList(list) if takes_byte_string() => {

@@ -95,6 +95,7 @@ fn server<F: Future<Output = ()>>(serve: impl FnOnce(std::net::TcpListener) -> F
     address
 }
 
+/// Starts a node with the greeter behind a gateway, on a thread of its own. Returns the address of the gateway.
 fn gateway() -> SocketAddr {
     let (started, address) = std::sync::mpsc::channel();
     run_apart(1, async move {
@@ -155,6 +156,7 @@ async fn grpc_round(channel: &Channel) -> f64 {
 
 type Sender = hyper::client::conn::http1::SendRequest<Full<hyper::body::Bytes>>;
 
+/// Opens a connection for each caller, because HTTP/1 carries one request at a time.
 async fn http(address: SocketAddr) -> Vec<Arc<tokio::sync::Mutex<Sender>>> {
     let mut senders = Vec::new();
     while senders.len() < IN_FLIGHT {

@@ -42,6 +42,7 @@ pub(crate) fn enter(contenders: &mut Vec<Contender>) {
     enter_one::<remoc::Remoc>(contenders, Kind::Peer, "remoc");
 }
 
+/// Lets the contender with this name measure streams with `S`. Adds the contender if it is not listed yet.
 fn enter_one<S: Streams>(contenders: &mut Vec<Contender>, kind: Kind, name: &'static str) {
     let position = contenders.iter().position(|contender| contender.name == name).unwrap_or_else(|| {
         contenders.push(Contender::new(kind, name));
@@ -51,6 +52,7 @@ fn enter_one<S: Streams>(contenders: &mut Vec<Contender>, kind: Kind, name: &'st
     contenders[position] = contenders[position].streams(|work, time| Box::pin(measure::<S>(work, time)), serve);
 }
 
+/// Measures the rows of one kind of work. Except for `versions`, the source of the streams runs in a child process.
 async fn measure<S: Streams>(work: Work, time: Duration) -> Figures {
     let Work::Streams(what) = work else { unreachable!("{work:?} is not of this section") };
     if what == "versions" {
@@ -98,6 +100,7 @@ async fn measure<S: Streams>(work: Work, time: Duration) -> Figures {
     }
 }
 
+/// The small call whose latency is measured, alone and beside a stream of blocks.
 struct Small<S>(Arc<S>);
 
 impl<S> Clone for Small<S> {
