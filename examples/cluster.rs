@@ -125,7 +125,7 @@ async fn control() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Calls a worker for some seconds, and starts it again elsewhere when its node is lost; how often that was.
+/// Calls a worker for some seconds, and starts it again elsewhere when its node is lost. Returns the number of losses.
 async fn work(node: Node, mut worker: ActorRef<Worker>, calls: Arc<AtomicU64>) -> Result<u32, CallError> {
     let end = tokio::time::Instant::now() + Duration::from_secs(8);
     let mut losses = 0;
@@ -150,7 +150,7 @@ async fn work(node: Node, mut worker: ActorRef<Worker>, calls: Arc<AtomicU64>) -
     Ok(losses)
 }
 
-/// The live view.
+/// Prints the number of calls and the members once a second.
 async fn show(node: Node, calls: Arc<AtomicU64>) {
     loop {
         eprintln!("{:6} calls; {}", calls.load(Ordering::Relaxed), node.cluster().view());

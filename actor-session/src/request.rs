@@ -142,6 +142,7 @@ impl Calls {
         })
     }
 
+    /// Returns the generation of the latest call. The reply to a later call confirms the casts that are sent now.
     #[inline]
     pub(crate) fn generation(&self) -> u32 {
         self.generation

@@ -191,6 +191,8 @@ impl Simulation {
         self.serve(number);
     }
 
+    /// Takes what a member has to do after an event: schedules its next wake, notes the living members that it has
+    /// declared dead, and sends its messages with random delays and losses.
     fn serve(&mut self, number: usize) {
         let Some(member) = self.members.get_mut(&number) else { return };
         let mut sends = Vec::new();
@@ -225,6 +227,7 @@ impl Simulation {
         }
     }
 
+    /// Schedules an event. Events for the same time happen in the order in which they were entered.
     fn enter(&mut self, at: Instant, due: Due) {
         self.entries += 1;
         self.due.insert(self.entries, due);

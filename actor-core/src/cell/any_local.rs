@@ -86,6 +86,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.mailbox.may_be_stuck() || self.busy_parts().iter().any(|part| part.mailbox.may_be_stuck())
     }
 
+    /// Returns the cells that run calls for this actor now, if it is a cloned server.
     pub(crate) fn busy_parts(&self) -> Vec<Arc<ActorCell<S>>> {
         self.0.owner().map(|owner| owner.busy_parts()).unwrap_or_default()
     }
@@ -247,6 +248,7 @@ impl<S: ActorSystem> AnyLocal<S> {
 }
 
 impl<S: ActorSystem> QueuesCalls for ActorCell<S> {
+    /// Removes a call from the mailbox, and fails it with `Cancelled`. Its handler is called on another task.
     fn cancel_queued(self: Arc<Self>, ticket: u64) {
         let Some(job) = self.mailbox.withdraw(ticket) else { return };
         let cell = self.clone();

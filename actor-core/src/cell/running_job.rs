@@ -459,6 +459,7 @@ impl RunningJob {
         since
     }
 
+    /// Adds the method to the statistics' count of waiting calls, or takes it off.
     #[inline]
     fn set_waiting(&self, system: &impl ActorSystem, is_waiting: bool) {
         if let Some((method, statistics)) = self.frame.method.zip(system.statistics()) {
@@ -576,6 +577,8 @@ impl<S: ActorSystem> PendingJob<S> {
         polled
     }
 
+    /// Polls the method, and ends it early if it is interrupted. That is checked before the poll only if it may have
+    /// happened: the deadline has a timer, the actor stops, or the call is cancelled.
     #[inline]
     fn poll_method(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), Interruption>> {
         let Self { cell, job, future, expiry, .. } = self;

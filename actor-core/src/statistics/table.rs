@@ -137,6 +137,7 @@ impl CounterTable {
         }
     }
 
+    /// Adds the counters of this table, and of the tables behind it, to the sums of all threads.
     pub(super) fn add_to(&self, sums: &mut BTreeMap<(&'static str, CallSide), Sum>) {
         for entry in &self.entries {
             let Some(method) = entry.method.get() else { continue };
@@ -179,6 +180,7 @@ impl MethodCounters {
         add(&self.failures, 1, is_own);
     }
 
+    /// Counts a call that begins to wait, or takes one off that has stopped waiting.
     #[inline]
     pub(super) fn set_waiting(&self, is_waiting: bool, is_own: bool) {
         add(&self.waiting, if is_waiting { 1 } else { 1_u64.wrapping_neg() }, is_own);

@@ -43,7 +43,7 @@ use super::{
 pub struct Log<T> {
     lines: VecDeque<T>,
     lineage: Lineage,
-    /// `true` if the next line belongs to the latest run.
+    /// `true` if the next line belongs to the latest *run*: the lines pushed since a load (see `lineage.rs`).
     has_run: bool,
     /// The number of stored lines, if the log was read as a [stand-in](scope::with_stand_ins) without them.
     unread: usize,
@@ -207,6 +207,7 @@ impl<T> Log<T> {
         self.len() == 0
     }
 
+    /// Returns the positions of the lines. A line keeps its position when older ones are removed.
     fn positions(&self) -> Range<u64> {
         self.lineage.first..self.lineage.first + self.lines.len() as u64
     }
@@ -245,6 +246,7 @@ impl<T: Serialize + DeserializeOwned> Log<T> {
         for (start, mark) in runs.range(self.lineage.runs_before(before.positions.end)..) {
             entries.put_run(*start, *mark);
         }
+        // Write the new lines, and the stored ones that are stale because they have removed fields.
         let start = before.positions.end.max(now.start);
         let stale = entries.take_stale();
         let mut former = entries.take_former_lines(&self.lines, now.start)?;
@@ -263,6 +265,7 @@ impl<T: Serialize + DeserializeOwned> Serialize for Log<T> {
         };
         let count = self.len() as u64;
         let Lineage { id, first, .. } = &self.lineage;
+        // A stored state has only a marker in place of the lines, which are entries. Elsewhere, the log is a list.
         let Some(number) = number.map_err(ser::Error::custom)? else {
             return self.lines.serialize(serializer).inspect(|_| plain::was_written(count, &self.lineage));
         };
@@ -295,6 +298,7 @@ impl<'de, T: DeserializeOwned> Visitor<'de> for StoredLog<T> {
         Vec::deserialize(SeqAccessDeserializer::new(lines)).map(Log::from_plain)
     }
 
+    /// Takes the marker that stands for the log in the record, and reads the log's lines from its entries.
     fn visit_bytes<E: de::Error>(self, bytes: &[u8]) -> Result<Log<T>, E> {
         let Some(marker @ Marker { log: Some((id, first)), count, .. }) = Marker::parse(bytes) else {
             return Err(E::invalid_type(de::Unexpected::Other("a table or a byte string"), &self));

@@ -47,13 +47,15 @@ pub(crate) trait EntityType<S: ActorSystem>: Send + Sync {
         removed: &[Box<str>],
         context: &DecodeContext,
     ) -> Result<Bytes, Box<str>>;
+    /// Encodes a state only to compare it with another one. The bytes are not read back.
     fn encode_unchecked(&self, state: &dyn Any) -> Option<Bytes>;
 
     fn spawn(&self, system: &S, id: ActorId, entity: Arc<Entity<S>>) -> AnyLocal<S>;
-    /// See the methods of [`Local`] with these names.
+    /// This and the next two call the methods of [`Local`] with these names, which need the actor's type.
     fn drained(&self, actor: &AnyLocal<S>) -> BoxFuture<'static, ()>;
     fn when_loaded(&self, actor: &AnyLocal<S>, run: Box<dyn FnOnce() + Send>) -> Ends<()>;
     fn call_reminder(&self, actor: &AnyLocal<S>, take: TakeReminder) -> Ends<bool>;
+    /// Returns the function that passes the result of a post to the entity's method under `#[on_reply]`.
     fn call_reply(&self) -> CallReply<S>;
 }
 
@@ -200,6 +202,7 @@ impl<A: DistributedActor> Storage<A> for Entity<A::System> {
         self.present()
     }
 
+    // A deleted entity is like a new one: neither has a stored state.
     fn is_deleted(&self) -> bool {
         self.is_new()
     }

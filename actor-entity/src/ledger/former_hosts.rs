@@ -36,6 +36,7 @@ impl FormerHosts {
         if !is_member {
             gone_since.get_or_insert_with(Instant::now);
         } else if let Some(since) = gone_since.take() {
+            // While such a member did not count, this node may have written long ledgers, which have to be shortened.
             let were_seen = self.were_seen.swap(true, Ordering::Relaxed);
             let absence_min = if were_seen { ABSENCE_MAX } else { JOIN_TIME };
             let has_returned = since.elapsed() >= absence_min;

@@ -142,6 +142,8 @@ impl Alarm {
         }
     }
 
+    /// Returns `true` if an entity of the type is known to have had a due time. Until then, a type without
+    /// `#[on_reminder]` needs no regular looks at the store.
     pub(crate) fn is_used(&self) -> bool {
         self.is_used.load(Ordering::Relaxed)
     }
@@ -150,7 +152,7 @@ impl Alarm {
         self.is_used.store(true, Ordering::Relaxed);
     }
 
-    /// Called when the placement has changed.
+    /// Notes that the placement has changed. Entities with due times may have come here, so `is_used` is checked again.
     pub(crate) fn doubt(&self) {
         self.has_doubt.store(true, Ordering::Relaxed);
     }
@@ -164,7 +166,8 @@ impl Alarm {
         milliseconds(calendar_time() + self.clock_ahead)
     }
 
-    /// Called when entities were saved, with the times of their next reminders.
+    /// Notes the times of the next reminders of saved entities. The alarm keeps those that the next regular look at the
+    /// store would find too late.
     pub(crate) fn set<'a>(&self, saved: impl Iterator<Item = (&'a EntityId, Option<u64>)> + Clone) {
         self.stuck.saved(saved.clone());
         let next_look = milliseconds(calendar_time() + self.clock_ahead + PERIOD);

@@ -1,5 +1,7 @@
 //! Writes serde types into a record, and takes their fingerprints in the same pass.
 //!
+//! A *print* is a fingerprint. A *survey* is a slower pass that also notes each field and list: see `survey.rs`.
+//!
 //! The bytes of version 1 are those of `rmp_serde::to_vec_named`.
 
 use std::any::type_name;
@@ -251,6 +253,7 @@ impl<'w, 's> ser::Serializer for &'w mut Writer<'s> {
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<Print, Fault> {
         let start = self.out.len();
         let print = self.nested(value)?;
+        // `Some` has no bytes of its own, so `Some(None)` would be read as `None`. Version 2 marks it with `UNUSED`.
         if matches!(self.out.get(start), Some(&(NIL | UNUSED))) {
             self.is_ambiguous = true;
             if self.dialect != Dialect::Original {
@@ -359,6 +362,7 @@ struct Compound<'w, 's> {
 }
 
 impl Compound<'_, '_> {
+    /// Writes an element. Only in a tuple does its position count for the print, because a list may be a `HashSet`.
     #[inline]
     fn element<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Fault> {
         let print = self.writer.nested(value).map_err(|fault| self.in_field(fault, ""))?;
@@ -377,6 +381,7 @@ impl Compound<'_, '_> {
         Ok(())
     }
 
+    /// Ends an entry of a map or a struct. Its key and value go into the print if it `counts`, in any order.
     #[inline]
     fn entry(&mut self, print: Print, counts: bool) {
         if counts {
@@ -404,6 +409,7 @@ impl Compound<'_, '_> {
         survey.add(Field { owner: self.owner, name }, print)
     }
 
+    /// Notes in the survey a field that `skip_serializing_if` leaves out. It still counts among the struct's fields.
     #[cold]
     fn skip(&mut self, name: &'static str) {
         let Some(survey) = &mut self.writer.survey else { return };

@@ -1,5 +1,8 @@
 //! Describes the JSON of types as JSON Schema.
 //!
+//! A *node* is one place in a type's `Schema`. A *form* is the structure of a tagged enum or a flattened struct, which
+//! the `Schema` does not show (`hidden/`).
+//!
 //! The structure is what a type's `Deserialize` asks for. Samples show where its `Serialize` writes something else.
 
 use std::collections::{BTreeMap, HashMap};

@@ -51,7 +51,8 @@ fn implements(implementation: &Implementation) -> TokenStream {
     }
 }
 
-/// Expands an impl without generic parameters.
+/// Expands an impl without generic parameters: registers it for calls from other nodes, and adds it to the actor's
+/// chain. The macro cannot see whether the actor has an own impl, so generated constants let the compiler decide.
 fn concrete(implementation: &Implementation) -> TokenStream {
     let Implementation { protocol, ty, ident, generics, options, .. } = implementation;
     let support = support(options);

@@ -19,6 +19,8 @@ pub(crate) enum ReturnKind<'a> {
     Result(Option<(&'a Type, &'a Type)>),
 }
 
+/// Decides whether a method returns a `Result`. A generic type counts as one only if it is named `Result`, or if the
+/// method has the option `result`.
 pub(crate) fn kind<'a>(common: &Common<'_>, method: &'a Method) -> ReturnKind<'a> {
     let written = method.result.as_ref().and_then(written_result);
     if method.options.result {

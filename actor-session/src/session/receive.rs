@@ -99,6 +99,7 @@ impl Session {
         if self.is_unread(now) {
             return self.fail(CloseReason::Unread);
         }
+        // Neither credit nor slots limit these frames, so a peer that does not read them could fill the memory.
         let unbounded = self.wire.iter().map(|stream| stream.output.unbounded_len());
         if unbounded.fold(0, usize::saturating_add) > UNBOUNDED_BYTES_MAX {
             return self.fail(CloseReason::Unread);
@@ -262,6 +263,7 @@ impl Session {
         }
     }
 
+    /// Adds the credit that the peer returns. Fails if it is more than the peer may give.
     fn receive_credit(&mut self, requests: u64, replies: u64, casts: u32) -> Result<(), CloseReason> {
         if requests == 0 && replies == 0 && casts == 0 {
             return self.anomaly("credit for nothing");
@@ -310,6 +312,7 @@ impl Session {
         if is_usual { Ok(()) } else { self.anomaly("a method that it never calls") }
     }
 
+    /// Passes a schema on to the owner. It is an anomaly unless one is due from the peer.
     fn receive_schema(&mut self, structure: u64, is_answer: bool, schema: &[u8]) -> Result<(), CloseReason> {
         let Some(left) = self.schemas_due.checked_sub(1) else {
             return self.anomaly("a schema that was not requested");

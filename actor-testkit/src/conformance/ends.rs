@@ -192,6 +192,7 @@ impl Outgoing {
         poll_fn(|cx| self.poll_send(cx, &mut batch)).await
     }
 
+    /// Polls the transport's sender. Notes its progress, and fails the test if it is `Ready` with pieces left.
     pub(super) fn poll_send(
         &mut self,
         cx: &mut Context<'_>,
@@ -333,6 +334,7 @@ impl Incoming {
         poll_fn(|cx| self.poll_receive(cx)).await
     }
 
+    /// Polls the transport's receiver. Notes its progress, and fails the test if its count is not what it has appended.
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, TransportError>> {
         let before = self.arrived.len();
         let polled = self.receiver.poll_receive(cx, &mut self.arrived);

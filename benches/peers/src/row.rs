@@ -29,7 +29,7 @@ pub(crate) enum Work {
     BesideOver(&'static str),
     /// Small calls beside large ones, over the transport of that scheme, where packets are lost.
     Lossy(&'static str),
-    /// Connections over TLS, as many as the other side can take.
+    /// Connections over TLS, as many as the server can take.
     Handshakes,
     /// Connections over TLS one after the other, alone and while a thousand slow ones are being made.
     Slow,

@@ -79,6 +79,7 @@ pub(crate) fn asked(
 pub(crate) async fn ask(uplink: &Arc<Uplink>, subject: &str, kind: Kind) -> Result<End, Fault> {
     let pipe = Arc::new(Pipe::dialing(uplink.new_inbox()?, subject, uplink.budget.clone()));
     let subscription = uplink.attach(&pipe)?;
+    // The position of `Open` is the number of bytes that the peer may send. A `Probe` carries nothing.
     let (position, content) = if kind == Kind::Open { (WINDOW_MIN, PROTOCOL) } else { (0, &b""[..]) };
     uplink.publish(&subject.to_owned().into(), Some(pipe.inbox()), kind, position, content);
     poll_fn(|cx| pipe.poll_opened(cx)).await?;

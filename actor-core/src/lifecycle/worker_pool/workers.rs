@@ -1,4 +1,7 @@
 //! The workers of a pool: they take the jobs of its queue, are replaced when they end, and stop together.
+//!
+//! The *front* is the cell that callers refer to, and whose mailbox is that queue. The *roster* chooses the worker for
+//! each job (`roster.rs`). A *probe* is a turn without a job, which only waits for its worker.
 
 use std::{
     mem,
@@ -354,6 +357,7 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         self.has_conditions
     }
 
+    /// Takes a call that waits at the front and whose condition holds for this worker's state.
     fn take_ready(&self, is_ready: &mut dyn FnMut(&Envelope<S>) -> bool) -> Option<Envelope<S>> {
         let workers = self.workers.upgrade()?;
         let front = workers.front.upgrade().filter(|front| !front.0.mailbox.is_stopping())?;
@@ -365,6 +369,7 @@ impl<S: ActorSystem> StateOwner<S> for WorkerOwner<S> {
         Some(WorkerTurn::new(&workers, None).around(job).into())
     }
 
+    /// Reports to the roster that the worker begins a job, after which it will check the conditions anyway.
     fn prepare(&self, _: &Arc<ActorCell<S>>, state: Box<CellState<S>>) -> Result<Box<CellState<S>>, PendingMethod<S>> {
         if state.first.as_ref().is_some_and(|job| job.purpose() != Purpose::Mark)
             && let Some(workers) = self.workers.upgrade()

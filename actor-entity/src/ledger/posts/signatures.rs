@@ -21,6 +21,7 @@ pub(crate) struct Signatures {
 }
 
 impl Signatures {
+    /// Keeps the signature of the values unless it is known, and returns them with only its hash.
     pub(crate) fn add(&mut self, StoredValues { signature, bytes }: StoredValues) -> Values {
         let structure = signature.structure;
         if self.find(structure).is_none() {
@@ -41,6 +42,7 @@ impl Signatures {
         self.all.push(signature);
     }
 
+    /// Returns a signature whose results have this hash, with which a call's stored result can be read.
     pub(crate) fn of_results(&self, results: u64) -> Option<&Signature> {
         self.all.iter().find(|signature| signature.results == results)
     }
@@ -50,6 +52,7 @@ impl Signatures {
         postcard::to_allocvec(&self.all).unwrap_or_default().into()
     }
 
+    /// Adds the signatures that `to_bytes` has encoded. Adds none if they cannot be read.
     pub(crate) fn read_bytes(&mut self, bytes: &[u8]) {
         self.all.extend(Postcard::read_own::<Vec<Signature>>(bytes).unwrap_or_default());
     }
@@ -72,6 +75,7 @@ impl Signatures {
         self.all.len()
     }
 
+    /// Writes all signatures to the journal, as entries of a long ledger.
     pub(crate) fn put_entries(&mut self) {
         for signature in &self.all {
             self.journal.put(Part::Signature, &[signature.structure], signature);

@@ -130,7 +130,8 @@ impl Index {
         })
     }
 
-    /// Applies a claim or a release that is not in the log. A row that is there stays, so that both have the same data.
+    /// Applies a claim or a release that could not be written to the log. Of a row that the log has, only the holder
+    /// changes, so the index still points to its data.
     pub(super) fn apply_unwritten(&mut self, bytes: &[u8]) {
         LogEntry::each(0, bytes, |mut entry, _, _| {
             if self.row(entry.id).is_some_and(|indexed| !indexed.extent.is_nowhere()) {
@@ -143,6 +144,7 @@ impl Index {
     /// Applies one entry of the log, and notes the data that it deletes. `extent` is called only if the entry has data
     /// to keep, because it computes a checksum.
     fn apply_entry(&mut self, entry: LogEntry<'_>, position: u64, extent: impl FnOnce() -> Extent) {
+        // New rows begin above the epochs of all removed ones.
         if matches!(entry.action, Action::Remove | Action::Floor) {
             self.removed = self.removed.max(entry.holder.row().epoch);
         }
@@ -250,6 +252,7 @@ struct Outdated {
 }
 
 impl KindIndex {
+    /// Updates the rows, due times and entries for one entry of the log. Returns what that makes unnecessary.
     fn apply(&mut self, entry: LogEntry<'_>, key: Key, extent: impl FnOnce() -> Extent) -> Outdated {
         let (first, second) = entry.parts().unwrap_or_default();
         match entry.action {

@@ -73,7 +73,7 @@ impl<'a> Fields<'a> {
         self.all_bytes(number).last()
     }
 
-    /// Returns the number under which the message has a member.
+    /// Returns the field number under which the message has `member`, or `None` if it is absent.
     ///
     /// Of several aliases the first one counts, because clients put the fields that they only pass on last. Of the
     /// fields of a `oneof` the last one counts.

@@ -108,6 +108,7 @@ pub(super) struct Control {
 }
 
 impl Control {
+    /// Notes that the client has read this many parts, so that further ones may be sent.
     pub(super) fn read(&self, count: u32) {
         // Only the socket's task changes the count, so a load and a store cannot race.
         self.unread.store(self.unread.load(Ordering::Relaxed).saturating_sub(count), Ordering::Relaxed);

@@ -41,6 +41,7 @@ impl Node {
         } else {
             Some(handle.link_to(node).map(|link| {
                 let Ok(lost) = link.watches.add(NODE_INSTANCE, || Ok::<_, Never>(()));
+                // A link that rests pings less often, and would notice the loss of the node late.
                 link.with(Session::end_rest);
                 lost
             }))
@@ -158,6 +159,7 @@ impl LinkingActors {
 
 /// Begins to watch an actor of this node for the peer.
 pub(crate) fn serve_watch(link: &Arc<PeerLink>, instance: u64) {
+    // A watch of this number is the peer's request for a receipt.
     if instance == RECEIPT_INSTANCE {
         return give_receipt(link);
     }

@@ -57,6 +57,8 @@ impl PendingReply {
         self.key.take_if(|key| self.link.with(|session| session.withdraw(now(), *key))).is_some()
     }
 
+    /// Gives the call up in the session. A reply that has arrived already counts as late, and as taken, so that the
+    /// link does not expect this caller to call again.
     fn cancel(&self, key: CallKey) {
         if self.cell.abandon() {
             self.link.session.reply_taken();
@@ -149,6 +151,7 @@ fn prepare(link: &PeerLink, request: &mut Request) -> Result<Vec<u8>, SystemErro
     Ok(if link.is_trusted() { header.encode_chain() } else { link.chain_for_guest(header) })
 }
 
+/// Returns all that the session sends of a request, except its arguments.
 #[inline(always)]
 fn outgoing<'a>(
     link: &PeerLink,

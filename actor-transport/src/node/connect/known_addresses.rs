@@ -140,6 +140,7 @@ impl KnownAddresses {
         lock(&self.0).shared.contains(address)
     }
 
+    /// Notes that several nodes answer at an address in turn, as behind a load balancer.
     pub(super) fn set_shared(&self, address: &Address) {
         let shared = &mut lock(&self.0).shared;
         if shared.len() >= KNOWN_MAX {

@@ -156,6 +156,7 @@ pub(crate) async fn forward_request(
     result
 }
 
+/// Passes a request to the queue in a form that can be sent again, and waits for the result of its last attempt.
 async fn make_attempts(
     inner: &Arc<Inner>,
     locator: &Arc<dyn Locator>,

@@ -34,8 +34,9 @@ pub(in crate::codec) fn difference<'a>(mut sent: &'a [u8], mut arrived: &'a [u8]
     Some(path)
 }
 
-/// Returns `true` if a value differs from what has arrived only where its type has read all that was written, as what it
-/// was written. The type has then changed the value on purpose, as a `deserialize_with` may.
+/// Returns `true` if the type has changed the value on purpose, as a `deserialize_with` may. That is assumed if the
+/// type has read each part that differs as a definite type. A part that it has skipped, or has read as any value, is
+/// *untyped* in the `log`, and may have been lost.
 pub(in crate::codec) fn is_conversion(sent: &[u8], arrived: &[u8], log: &ReadLog) -> bool {
     // Checks whether a part that the log lists begins within `value`. The digest only serves to find where `value` ends.
     let has_untyped = |value: &[u8]| {

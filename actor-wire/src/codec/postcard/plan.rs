@@ -133,6 +133,7 @@ impl Plan {
         &find(ty, None).schema
     }
 
+    /// Returns the plan of a field, a variant or an element, or `UNKNOWN` if there is none at this position.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn part(&self, position: usize) -> &'static Self {
         self.parts.get(position).unwrap_or(&UNKNOWN)
@@ -222,6 +223,7 @@ fn find(ty: UserType, with_system: Option<&DecodeContext>) -> &'static TypePlan 
     known
 }
 
+/// Returns the plan of a type if this thread's cache has it.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn recent(id: TypeId) -> Option<&'static TypePlan> {
     let (recent, known) = RECENT.with(|recent| recent.get(slot(id)).and_then(Cell::get))?;

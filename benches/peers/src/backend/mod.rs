@@ -84,6 +84,7 @@ pub(crate) async fn measure<F: Frontend>(work: Work, time: Duration) -> Figures 
             };
             calls.push(Caller { actor: F::spawn(&host, client).await, number });
         }
+        // A warm-up, which is not measured.
         load::each(calls.clone(), BATCH, time / 4).await;
         let done = load::each(calls, BATCH, time).await;
         done.calls / done.seconds / 1e3

@@ -16,7 +16,7 @@ pub(super) const TIMER: Duration = Duration::from_millis(1);
 
 /// Methods in another process.
 pub(crate) trait Callee: Clone + Send + Sync + 'static {
-    /// Serves at an address until what comes with it is dropped.
+    /// Starts a server. Returns its address, and a value that keeps it running until it is dropped.
     fn serve() -> impl Future<Output = (String, Kept)> + Send;
     /// Returns so many callees (actors, where there are any) behind one new connection.
     fn connect(address: String, callees: usize) -> impl Future<Output = Vec<Self>> + Send;
