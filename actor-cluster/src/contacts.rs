@@ -60,6 +60,7 @@ impl Contacts {
     }
 }
 
+/// Dials a contact until it answers, and again whenever the node is alone. Sends its node's id to `answers`.
 async fn try_contact(
     host: Host,
     contact: Address,

@@ -38,7 +38,7 @@ pub(crate) struct InboundSlot {
     pub(crate) instance: u64,
     /// The peer's credit that the call holds until it is answered.
     pub(crate) cost: u64,
-    /// The output's epoch when the answer was written.
+    /// The output's epoch when the answer was written. While the epoch is unchanged, the answer has not left.
     pub(crate) epoch: u64,
 }
 

@@ -72,7 +72,7 @@ pub(crate) struct Streams {
     pub(crate) receiving: BTreeMap<u64, IncomingStream>,
     /// Bytes of items that wait for the transport, of all streams.
     pub(crate) queued: u64,
-    /// Tasks that wait until fewer bytes do.
+    /// Tasks that wait for `queued` to fall.
     pub(crate) blocked: Vec<Waker>,
     /// When to check for idle streams next. None reaches its limit before this.
     pub(crate) check_at: Option<Instant>,

@@ -16,6 +16,7 @@ use crate::{
 impl<S: SpawnSystem> Engine<S> {
     pub(crate) async fn handle(&mut self, command: Command<S>) {
         match command {
+            // Only wakes the supervisor. The request to stop is in its `Lifecycle`.
             Command::End => {}
             Command::List(to) => drop(to.send(self.list())),
             Command::Count(to) => drop(to.send(self.count())),
@@ -43,6 +44,7 @@ impl<S: SpawnSystem> Engine<S> {
         started
     }
 
+    /// Makes a child with the supervisor's factory, and starts it. Its key is its name. A failed start removes it.
     async fn start_new(&mut self, arguments: Arguments) -> Result<NewChild, ChildError> {
         let factory = self.factory.as_ref().ok_or(ChildError::NoFactory)?;
         if self.shared.lifecycle.asked_to_stop().is_some() {
@@ -95,6 +97,7 @@ impl<S: SpawnSystem> Engine<S> {
         })
     }
 
+    /// Stops a child without a restart, and ends its references. A temporary child is also removed.
     async fn stop_named(&mut self, name: &str) -> Result<(), ChildError> {
         let key = self.named(name)?;
         self.stop_child(key).await;

@@ -201,7 +201,8 @@ impl<M: Method<A>, A: ?Sized + Callable<System = S>, S: ActorSystem> AnyCall<S> 
     }
 }
 
-/// Refuses a call whose arguments are gone. Taking its parts apart is much code, which each method would have.
+/// Refuses a call whose arguments are gone. Dropping `parts` takes much code, which this function keeps out of each
+/// method.
 #[cold]
 #[allow(clippy::boxed_local, reason = "see above")]
 fn without_arguments(parts: Box<CallParts>) -> Refused {

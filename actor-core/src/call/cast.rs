@@ -287,7 +287,7 @@ fn queue<S: ActorSystem>(cell: &ActorCell<S>, message: Box<Job<S>>) -> Result<()
     Err(error.into())
 }
 
-/// The result of `send` is often ignored, so the message would be lost in silence.
+/// Logs that a message was refused. The result of `send` is often ignored, so the loss would go unnoticed.
 #[cold]
 fn warn_of_refusal(actor: &dyn fmt::Display, error: &SystemError) {
     tracing::warn!(
@@ -304,6 +304,7 @@ fn when_full() -> WhenFull {
 }
 
 impl<A: ?Sized + Callable> WaitingCast<'_, A> {
+    /// Waits until the mailbox has room for the message. Withdraws the message if its deadline passes first.
     fn poll(&mut self, cx: &mut TaskContext<'_>) -> Poll<Result<(), SystemError>> {
         let Some(local) = self.target.as_local() else { return Poll::Ready(Ok(())) };
         if self.ticket.poll_admitted(&local.0, cx.waker()).is_ready() {

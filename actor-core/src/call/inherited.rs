@@ -18,7 +18,8 @@ impl Inherited {
         Some(Self(CallScope::current()?.lend_to(None)))
     }
 
-    /// Runs `run`, whose calls and messages carry the metadata and the trace. Within a method, they stay a part of that.
+    /// Runs `run`, whose calls and messages carry the metadata and the trace. If a method is running, they also remain
+    /// calls of that method.
     pub fn enter(&self, run: &mut dyn FnMut()) {
         let scope = match CallScope::current() {
             Some(running) => self.0.lend_to(Some(running)),

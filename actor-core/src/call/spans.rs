@@ -88,7 +88,7 @@ fn current_span() -> Option<Span> {
 /// Returns the span of a method that runs, or `None` if no subscriber can want it. `trace` is called only if one does.
 ///
 /// If any crate of the program enables the feature `log` of `tracing`, a span without a subscriber takes as long as the
-/// rest of a local call. Entering `Span::none()` takes an eighth of it.
+/// rest of a local call. Even entering `Span::none()` has a cost, so the result is an `Option`.
 #[inline]
 pub(crate) fn callee_span(
     settings: &Settings,

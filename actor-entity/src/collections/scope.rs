@@ -236,7 +236,8 @@ impl Scope {
         Self { known, removed: removed.into(), mode, ..Self::default() }
     }
 
-    /// Finds the stored entries that the new collections in `record` take the place of. Returns `true` if there are some.
+    /// Finds the *heirs*: new collections in `record` that replace stored entries which may have unknown fields. Drops
+    /// their edits, because they are written again. Returns `true` if there are some.
     fn find_heirs(&mut self, record: &[u8]) -> bool {
         let Self { known, written, heirs, edits, added, .. } = self;
         let is_new = |number: &u64| written.contains_key(number) && known.numbers.binary_search(number).is_err();

@@ -323,6 +323,7 @@ impl OpenLedger {
         self.rules.has_expired(&self.ledger)
     }
 
+    /// Returns `true` if the store has confirmed this owner, or the ledger was tended, within `CONFIRMED_TIME`.
     pub(crate) fn is_confirmed(&self) -> bool {
         self.confirmed_at.elapsed() < CONFIRMED_TIME
     }
@@ -449,6 +450,7 @@ impl OpenLedger {
         Some(saved)
     }
 
+    /// Notes that a commit up to `revision` has succeeded, and wakes its waiters. That also confirms this owner.
     pub(crate) fn was_saved(&mut self, revision: u64) {
         self.saved = self.saved.max(revision);
         self.confirmed_at = Instant::now();

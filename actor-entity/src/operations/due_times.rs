@@ -113,7 +113,8 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
     }
 }
 
-/// Corrects the rows without an owner. Also returns those of other nodes.
+/// Claims the rows without an owner, corrects their due times, and releases them. Returns the entities that other nodes
+/// own, which this cannot correct.
 async fn correct<S: ActorSystem>(host: &HostCore<S>, ids: &[EntityId]) -> (Vec<EntityId>, Result<(), StoreError>) {
     let committer = host.committer();
     let lifetime = host.rules().lifetime;

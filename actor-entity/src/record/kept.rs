@@ -2,7 +2,8 @@
 //!
 //! The stored state is compared with what the program would write for it. A stored field that is missing there may be
 //! unknown, but also an alias, or skipped for its value. Most structs tell the reader what they ignore. Where serde
-//! buffers a value, an experiment decides: a field is unknown if nonsense in its place changes nothing.
+//! buffers a value, an experiment decides: a field is unknown if nonsense in its place changes nothing. Values are
+//! compared by their *prints*, which are hashes of all that they tell serde (`survey.rs`).
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -148,6 +149,8 @@ impl Search<'_> {
         }
     }
 
+    /// Compares a stored struct or map with its known form, key by key. Fields that only `stored` has go into the patch
+    /// if they are unknown, and were not removed on purpose.
     fn compare_maps(&mut self, stored: &Item<'_>, known: &Item<'_>) -> Option<Patch> {
         let values: HashMap<_, _> = known.entries().map(|(key, value)| (key.bytes, value)).collect();
         let mut unknown = Vec::new();

@@ -131,6 +131,7 @@ struct Patching {
 }
 
 impl Patching {
+    /// Writes `item`, with its patch if that still fits the kind of value that `item` is.
     fn value(&mut self, patch: Option<&Patch>, item: &Item<'_>) -> Result<(), Fault> {
         match (patch, item.head) {
             (Some(Patch::Variant { read, stored }), _) if **read == *item.bytes => self.out.extend_from_slice(stored),
@@ -147,6 +148,7 @@ impl Patching {
         Ok(())
     }
 
+    /// Writes a struct or map, and appends the unknown fields whose keys it does not have itself.
     fn map(&mut self, patch: &MapPatch, item: &Item<'_>) -> Result<(), Fault> {
         if patch.mark.form != item.mark.form && !patch.unknown.is_empty() {
             return Err(would_lose(&patch.name(), "it may belong to a variant that was replaced"));

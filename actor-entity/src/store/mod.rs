@@ -376,6 +376,7 @@ impl StoreError {
         Self { why: "another transaction has locked its row in the database".into(), locked: Some(rows.into()) }
     }
 
+    /// Returns the locked rows, as far as they are known, if the request has failed because of a lock.
     pub(crate) fn locked(&self) -> Option<&[EntityId]> {
         self.locked.as_deref()
     }

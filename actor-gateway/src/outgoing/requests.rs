@@ -44,6 +44,7 @@ struct ItemSource {
 }
 
 impl Requests {
+    /// `first` is the message with the call's arguments. It is left out if the method takes only a stream's items.
     pub(super) fn new(
         method: Arc<Method>,
         first: Vec<u8>,

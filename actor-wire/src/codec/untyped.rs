@@ -35,6 +35,7 @@ impl<'de> Untyped<'_, 'de> {
     }
 }
 
+/// Implements the methods in which a type says what it expects, by passing them to a `SourceDeserializer`.
 macro_rules! typed {
     ($($deserialize:ident($($argument:ident: $ty:ty),*))*) => {$(
         fn $deserialize<V: Visitor<'de>>(self, $($argument: $ty,)* visitor: V) -> Result<V::Value, Fault> {

@@ -30,6 +30,7 @@ pub(crate) fn round(round: usize, time: Duration, rows: &[&Row]) -> Result<(), S
     Ok(())
 }
 
+/// Runs this program again as a child, which measures one row for one contender. Waits until it has ended.
 fn start(row: &Row, contender: &Contender, time: Duration) -> Result<(), String> {
     let command = if let Work::Lossy(_) = row.work { process::again_with_losses() } else { Some(process::again()) };
     let Some(mut command) = command else {
@@ -41,7 +42,7 @@ fn start(row: &Row, contender: &Contender, time: Duration) -> Result<(), String>
     if status.success() { Ok(()) } else { Err(format!("{} failed in the row {}", contender.name, row.id)) }
 }
 
-/// The child's side.
+/// Runs in the child process: measures one row for one contender, prints the figures, and exits.
 pub(crate) fn measure(row: &Row, contender: &Contender, time: Duration) {
     if row.work == (Work::One { is_pinned: true }) {
         process::stay_on_one_core();

@@ -49,6 +49,7 @@ pub(crate) async fn guests(meter: &mut Meter, size: usize) -> Outcome {
     come_and_go(meter, size, listening().guests()).await
 }
 
+/// Measures what it costs for `size` clients to join a server, and then to leave until all their carts have ended.
 async fn come_and_go(meter: &mut Meter, size: usize, builder: NodeBuilder) -> Outcome {
     let server = builder.start().await?;
     open_shop(&server)?;

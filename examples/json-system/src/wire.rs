@@ -23,7 +23,7 @@ pub struct Wire {
 /// What nodes send each other.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Envelope {
-    /// With a number where `from` waits for an answer.
+    /// A request to an actor. It has a `number` if `from` waits for an answer.
     Ask {
         from: String,
         number: Option<u64>,
@@ -81,7 +81,7 @@ impl Wire {
         self.lock().contains_key(node)
     }
 
-    /// A new node; what is sent to it comes out of the receiver.
+    /// Adds a node. Returns the receiver of the texts that are sent to it.
     pub(crate) fn attach(&self, node: &str) -> Result<UnboundedReceiver<String>, SampleError> {
         let mut nodes = self.lock();
         if nodes.contains_key(node) {
@@ -92,7 +92,7 @@ impl Wire {
         Ok(receiver)
     }
 
-    /// The node has ended; the others are told.
+    /// Removes a node that has ended, and notifies the others.
     pub(crate) fn detach(&self, node: &str) {
         let mut nodes = self.lock();
         nodes.remove(node);

@@ -6,7 +6,7 @@ use distributed_actor::{ActorId, ActorRef, Node, distributed_actor};
 use pipe_transport::{PipeTransport, start};
 use tokio::{process::Command, sync::mpsc};
 
-/// The parent's.
+/// Runs in the parent, and passes the workers that join to `parent`.
 struct Office {
     workers: mpsc::UnboundedSender<ActorRef<Worker>>,
 }
@@ -22,7 +22,7 @@ impl Office {
     }
 }
 
-/// The child's.
+/// Runs in the child.
 struct Worker;
 
 #[distributed_actor]
@@ -54,7 +54,7 @@ async fn parent() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The office's id says which node and which actor; where that node is, a child knows.
+/// Joins the office with a worker. The office's id has no address: a child reaches its parent at `pipe://parent`.
 async fn child(office: ActorId) -> Result<(), Box<dyn Error>> {
     let node = Node::builder().transport(PipeTransport).start().await?;
     node.introduce(office.node(), &["pipe://parent".parse()?]);

@@ -64,6 +64,7 @@ impl SubjectHandlers {
         lock(&self.table).complaint.clone()
     }
 
+    /// Passes the messages at `subject` to `handler` from now on. Fails if the uplink has ended.
     pub(crate) fn add(&self, subject: &Subject, handler: SubjectHandler) -> Result<(), Fault> {
         let mut table = lock(&self.table);
         if let Some(fault) = &table.fault {

@@ -165,6 +165,8 @@ pub(super) struct QueuedJob<J> {
 }
 
 impl<J: MailboxItem> MailboxState<J> {
+    /// Returns `true` if a job is queued, or the actor stops or has ended. The mailbox copies this into its flag
+    /// `attention`, which is read without the lock.
     #[inline]
     pub(super) fn needs_attention(&self) -> bool {
         self.stop != Stop::No || self.ended || self.backlog.as_ref().is_some_and(|backlog| !backlog.queue.is_empty())
@@ -186,8 +188,8 @@ impl<J: MailboxItem> MailboxState<J> {
         self.backlog.as_mut()?.sharing.as_mut()
     }
 
-    /// Queues `job` behind the `running` call. Sets `activity` to the waker of the jobs that interleave, if this job may
-    /// join them.
+    /// Queues `job` behind the `running` call. The queue has `room` for that many jobs, and takes `excess` more. Sets
+    /// `activity` to the waker of the jobs that interleave, if this job may join them.
     #[inline]
     pub(super) fn push<S>(
         &mut self,
@@ -245,6 +247,7 @@ impl<J: MailboxItem> MailboxState<J> {
         Pushed::Queued { ticket, has_room, is_only }
     }
 
+    /// Takes the next job that descends from one of the running calls that interleave.
     pub(super) fn next_nested(&mut self) -> Option<QueuedJob<J>> {
         self.sharing()?.nested.pop_front()
     }

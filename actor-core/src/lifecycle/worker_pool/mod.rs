@@ -129,7 +129,7 @@ impl<A: Callable> fmt::Debug for WorkerFactory<A> {
     }
 }
 
-/// All of a pool that is compiled for each type of worker.
+/// The only part of a pool that is compiled for each type of worker. The rest uses it as an `AnyFactory`.
 struct Factory<A>(Box<dyn Fn() -> A + Send + Sync>);
 
 impl<A: DistributedActor> AnyFactory<A::System> for Factory<A> {

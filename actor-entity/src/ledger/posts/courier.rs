@@ -112,7 +112,7 @@ impl<S: ActorSystem> Courier<S> {
         })
     }
 
-    /// Returns the latest stamp that this host has from a receiver.
+    /// Returns the latest stamp that this host has from a receiver. Posts carry it: `posts/mod.rs` explains why.
     pub(crate) fn stamp_of(&self, to: &PostAddress) -> PostNumber {
         lock(&self.receivers).get(to).map(|receiver| *lock(&receiver.stamp)).unwrap_or_default()
     }
@@ -330,8 +330,8 @@ impl<S: ActorSystem> Courier<S> {
         }
     }
 
-    /// Sends the confirmations of lanes that have rested. They share a task, because one costs about as much as a
-    /// confirmation.
+    /// Sends the confirmations of lanes that have rested. They share a task, because spawning a task costs about as
+    /// much as a confirmation.
     fn confirm(self: &Arc<Self>, lanes: Vec<(Arc<Activation<S>>, Way)>) {
         let me = self.clone();
         drop(self.system.execute(Box::pin(async move {
@@ -466,7 +466,7 @@ impl<S: ActorSystem> Courier<S> {
         Some(entered)
     }
 
-    /// Returns `None` if another task has entered the way.
+    /// Reserves a way for this task, until the result is dropped. Returns `None` if another task has entered it.
     fn enter<'a>(&'a self, way: &'a Way) -> Option<Entered<'a>> {
         let is_free = lock(&self.entered).insert(way.clone());
         if is_free { Some(Entered(&self.entered, way)) } else { None }

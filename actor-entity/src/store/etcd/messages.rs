@@ -231,6 +231,7 @@ pub(super) struct KeyValue {
     pub(super) value: Vec<u8>,
 }
 
+/// In etcd's JSON, bytes are written in base64.
 mod as_base64 {
     use base64::{Engine, prelude::BASE64_STANDARD};
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
@@ -244,6 +245,7 @@ mod as_base64 {
     }
 }
 
+/// In etcd's JSON, numbers of 64 bits are written as strings.
 mod as_text {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 

@@ -39,7 +39,7 @@ const UNAUTHENTICATED: u64 = 16;
 pub(super) struct Servers {
     pub(super) endpoints: Vec<EtcdEndpoint>,
     options: EtcdOptions,
-    /// The position of the server that is asked first, counted on when one has failed.
+    /// The position of the server that is asked first. It moves to the next server when one has failed.
     preferred: AtomicUsize,
     /// Each with the position of its server.
     idle: Mutex<Vec<(usize, EtcdConnection)>>,
@@ -228,7 +228,8 @@ impl Servers {
     }
 }
 
-/// etcd has one limit for a request, and its gRPC layer a slightly higher one.
+/// Returns `true` if a request was refused for its length. etcd has one limit, and its gRPC layer a slightly higher
+/// one, each with its own message.
 fn is_too_large(message: &str) -> bool {
     message.contains("request is too large") || message.contains("received message larger than max")
 }
@@ -247,6 +248,7 @@ struct Suspicion<'a> {
 }
 
 impl Suspicion<'_> {
+    /// Keeps the server: neither its idle connections are dropped, nor is the next server preferred.
     fn clear(self) {
         std::mem::forget(self);
     }

@@ -91,6 +91,7 @@ impl RowTable {
         })
     }
 
+    /// Claims rows, and reads the states of those that are won. If a row has a state, only its new holder is logged.
     pub(super) fn claim(&mut self, owner: NodeId, claims: Vec<Claim>) -> io::Result<Vec<Claimed>> {
         let claims = claims.into_iter().map(|Claim { id, replaces }| (id, replaces));
         let removed = self.index.removed();
@@ -108,7 +109,8 @@ impl RowTable {
         })
     }
 
-    /// `builds_on` returns `false` for a change that was made to a row of another folder.
+    /// Writes the changes whose epochs are those of their rows. `builds_on` returns `false` for a change that was made
+    /// to a row of another folder, and that change is fenced.
     pub(super) fn save(
         &mut self,
         changes: Vec<(Change, Vec<Edit>)>,
@@ -122,6 +124,7 @@ impl RowTable {
                 return Err(io::Error::other(format!("the state of {id} has {length} bytes, and the limit is 1 GiB")));
             }
         }
+        // A batch that only deletes may use the reserve of a full disk.
         let frees = |(change, edits): &(Change, Vec<Edit>)| {
             // A deletion also writes to a long ledger, which keeps the keys of calls without their results.
             let mut edits = edits.iter().filter(|edit| !journal::is_own(edit)).peekable();
@@ -166,6 +169,7 @@ impl RowTable {
         entries.collect::<io::Result<_>>().map(Some)
     }
 
+    /// Gives up the rows that still have these epochs. A vacant row is removed.
     pub(super) fn release(&mut self, held: Vec<(EntityId, Epoch)>) -> io::Result<()> {
         let results = self.run(RequestKind::Holds, held.into_iter(), |_, id, indexed, epoch| {
             let mut row = holder(indexed).row();

@@ -218,7 +218,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
         }
     }
 
-    /// Writes a message, and those that are ready behind it.
+    /// Writes a message, and those that are ready behind it. Gives the socket up if the client takes too long: sooner
+    /// if far too many replies wait, or if the gateway stops.
     async fn write(&mut self, first: Message) -> Result<(), CloseReason> {
         let stopping = self.handshake.shared.stopping();
         let flow = self.flow.clone();
@@ -249,7 +250,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> ServedSocket<S> {
         }
     }
 
-    /// Buffers a message, and returns its length.
+    /// Buffers a message, and returns its length. A mark follows it when one is due: the client sends that back, to
+    /// show how much it has received.
     async fn feed(&mut self, message: Message) -> Result<usize, Error> {
         let length = message.len();
         self.socket.feed(message).await?;

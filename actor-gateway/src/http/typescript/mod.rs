@@ -55,7 +55,7 @@ pub(crate) fn client(listed: &[Listed]) -> String {
     )
 }
 
-/// Returns the same client as JavaScript, for pages without a build step.
+/// Returns the client as JavaScript, for pages without a build step.
 pub(crate) fn without_types(listed: &[Listed]) -> String {
     let is_type =
         |line: &str| ["type ", "export type ", "export interface "].iter().any(|start| line.starts_with(start));

@@ -32,7 +32,7 @@ pub(crate) fn can_stand_in(member: &Member, kind: &str) -> bool {
     member.labels().get(&label(kind)).is_some_and(|store| store == POOLED)
 }
 
-/// Returns the error for an entity on whose place the nodes do not agree yet.
+/// Returns the error for an entity while the nodes do not agree yet on where it runs.
 pub(crate) fn moving(id: &EntityId) -> SystemError {
     SystemError::WrongNode { actor: id.to_string().into(), why: "it is moving to another node".into() }
 }

@@ -96,6 +96,7 @@ impl Node {
         }
     }
 
+    /// Runs the constructor on this node, and retains the actor, so that it lives without references, as on a peer.
     async fn spawn_here<A: DistributedActor<System = Self>, E: Send + 'static>(
         &self,
         spawn: &Spawn<A, E>,
@@ -118,6 +119,8 @@ impl Node {
         Ok(actor)
     }
 
+    /// Sends the constructor's call to a peer, and resolves the id in its reply. The wanted name and owner travel ahead
+    /// of the arguments.
     async fn spawn_there<A: DistributedActor<System = Self>, E: Send + 'static>(
         &self,
         node: NodeId,

@@ -111,12 +111,12 @@ impl HeldActors {
         lock(&self.table).by_lender.contains_key(&peer)
     }
 
-    /// Returns `true` if this node has references to actors of a node with this id that was no guest.
+    /// Returns `true` if `node` has lent this node one of its own actors, and was not a guest then.
     pub(crate) fn has_trusted_at(&self, node: NodeId) -> bool {
         self.from(node).iter().any(|held| held.id.node() == node && !held.is_of_guest.load(Ordering::Relaxed))
     }
 
-    /// Returns `true` if one of the actors runs on this node.
+    /// Returns `true` if one of the held actors runs on `node`.
     pub(crate) fn has_at(&self, node: NodeId) -> bool {
         lock(&self.table).counts.contains_key(&node)
     }
@@ -128,7 +128,7 @@ impl HeldActors {
         suspects
     }
 
-    /// Returns `true` if a reference to the actor may have gone round, and that is not dealt with yet.
+    /// Returns `true` if the actor may be in a cycle of loans, and that is not resolved yet.
     pub(crate) fn is_suspect(&self, id: &ActorId) -> bool {
         lock(&self.table).actors.get(id).is_some_and(|entry| entry.is_suspect)
     }

@@ -48,6 +48,7 @@ impl Permission {
         Self { info, is_public: false }
     }
 
+    /// Grants the permission to peers without a certificate, too: see `is_public`.
     pub(crate) const fn public(self) -> Self {
         Self { is_public: true, ..self }
     }
@@ -150,6 +151,7 @@ impl<A: Payload, R: Payload> Operation<A, R> {
         Handler { name: self.name(), serve }
     }
 
+    /// Checks the peer's permission and the length of the arguments, and only then decodes them.
     fn read(&self, link: &PeerLink, body: &Bytes) -> Result<A, SystemError> {
         match self.needs {
             Needs::Own => self.permission.check(link)?,

@@ -29,8 +29,8 @@ pub(crate) struct CallerVersions {
 impl CallerVersions {
     /// Compares the caller's version of a method with this node's.
     ///
-    /// Returns `None` if the caller has to send its schema first, and asks for it. Otherwise returns how it writes the
-    /// arguments.
+    /// Returns `None` if the caller has to send its schema first, and asks for it. Otherwise returns how the caller
+    /// writes the arguments: `Ok(None)` if it writes them as this node does.
     pub(crate) fn compare(
         &mut self,
         link: &PeerLink,

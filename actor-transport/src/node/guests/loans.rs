@@ -26,7 +26,8 @@ const UNREAD_PAUSE: Duration = Duration::from_millis(100);
 struct ReleasedLoans(Mutex<Option<BTreeMap<ActorId, u64>>>);
 
 impl Guest {
-    /// Handles the end of one of the guest's links. Its loans and its alias last a while, if it can prove who it is when it comes back.
+    /// Handles the end of one of the guest's links. A guest that has ended, or has no token, leaves at once. Any other
+    /// can prove who it is when it comes back, so its loans and its alias last a while.
     pub(crate) fn lost(self: &Arc<Self>, inner: &Arc<Inner>, has_ended: bool) {
         let token = self.token();
         if has_ended || token.is_none() {

@@ -243,7 +243,8 @@ impl Inner {
         self.guests.by_id.get(&node)?.token()
     }
 
-    /// Dismisses the sender of a hello, if that proves to be a guest of this node with another user.
+    /// Dismisses a guest that comes back as another user, so that it can be admitted as a new guest. The token in its
+    /// hello must prove that it is that guest.
     pub(crate) fn end_former_login(&self, hello: &PeerHello, user: Option<&Arc<str>>) {
         if let Some(former) = self.guest(hello.node)
             && former.user.as_ref() != user

@@ -216,9 +216,9 @@ fn serve_turn(link: &Arc<PeerLink>, reader: Box<ReaderState>) -> AfterServing {
 /// run.
 ///
 /// If a worker thread wakes tasks one by one, it wakes another worker for the first of them. That worker takes the
-/// task, finds no more, and sleeps again: with 1,024 calls in flight, once for every 23 of them. Tasks that yield are
-/// instead woken together, in reverse order, once the worker has run what was ready before. So this function wakes the
-/// callers as if each of them had yielded. The reader yields before all of them, and therefore runs last.
+/// task, finds no more, and sleeps again, and this repeats for later tasks. Tasks that yield are instead woken
+/// together, in reverse order, once the worker has run what was ready before. So this function wakes the callers as if
+/// each of them had yielded. The reader yields before all of them, and therefore runs last.
 ///
 /// With one thread, they are simply woken in order. That saves the system call which tokio makes for tasks that yield.
 async fn wake(link: &PeerLink, callers: &mut Vec<Waker>) {

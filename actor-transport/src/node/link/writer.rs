@@ -60,8 +60,8 @@ async fn write(guard: LinkGuard, number: u32) {
     // `true` if the link has closed and all its data was sent.
     let is_flushed = loop {
         let is_timer = woken_by == WokenBy::Timer;
-        // Callers that are ready to run append their calls first, so that one write sends all of them. With 64 calls
-        // in flight, this triples the calls per second.
+        // Callers that are ready to run append their calls first, so that one write sends all of them. The writer does
+        // not yield for that if the last of the peer's calls has ended, and no caller is expected.
         let is_complete = link.writer_turns.take_hurry() && !link.session.expects_callers();
         let yields = if is_timer || is_complete { 0 } else { YIELDS_MAX };
         for _ in 0..yields {
@@ -84,6 +84,7 @@ async fn write(guard: LinkGuard, number: u32) {
         {
             *since = later(*since, began.saturating_duration_since(planned));
         }
+        // A connection that has carried only pings for a while begins to rest, unless something depends on it.
         if is_timer && link.session.peek(Session::can_rest) && !is_depended_on(link) {
             link.session.update(SentBy::NextOperation, Session::rest);
             // The link now rests, which means that it pings less often. Undo that if a watch has begun meanwhile.

@@ -27,6 +27,7 @@ impl FaultPath {
     /// `left`, the number of bytes that were left at the fault, identifies the fault.
     #[cold]
     pub(super) fn note(&mut self, parts: &Parts<'_>, left: usize, is_json: bool) {
+        // `true` if the fault is in a value that has a key or a variant's name, which then names the step.
         let is_in_key = match parts.want {
             Want::Enum => parts.form != Form::NameAlone || !is_json,
             _ => parts.is_in_value,

@@ -2,8 +2,7 @@
 //!
 //! The crate `postcard` writes and reads the same bytes. Its deserializer has no limits: bytes from a peer could nest
 //! until the stack overflows, announce 2^64 elements that take no bytes, or need hundreds of times their own length in
-//! memory. Its serializer calls `memmove` for each integer and each length, which was a third of the work for a stream of
-//! numbers.
+//! memory. Its serializer calls `memmove` for each integer and each length, which slows a stream of numbers.
 
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -248,6 +247,7 @@ const fn may_be_byte_string<T>() -> bool {
         && (size_of::<T>() == size_of::<Bytes>() || size_of::<T>() == size_of::<Vec<u8>>())
 }
 
+/// Returns the plan by which the encoding of a type's values is chosen. Plain types have theirs ready.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn plan_of(ty: UserType) -> &'static Plan {
     match top_level::plain(ty.id) {

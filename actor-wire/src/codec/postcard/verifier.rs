@@ -48,6 +48,8 @@ pub(super) struct Verifier<'a> {
 }
 
 impl<'a> Verifier<'a> {
+    /// Writes the value in the forms with which copies are compared. The human-readable one is needed only if the type
+    /// asks whether the format is human-readable, or if the binary one cannot be written.
     pub(super) fn new(value: &'a dyn Subject, ty: UserType) -> Self {
         let mut forms = vec![(Dialect::Binary, write(Dialect::Binary, &|writer| value.write(writer)))];
         let has_one_form = matches!(forms.first(), Some((_, Ok(form))) if !form.was_asked.get());
@@ -238,7 +240,8 @@ impl<'a> Verifier<'a> {
 }
 
 impl Named {
-    /// `bytes` is the marked `form`, and `log` says how its type has read it.
+    /// Returns the value in the form that release 0.1.1 reads. If that has grown too long, `bytes` is kept as the
+    /// shorter form. `bytes` is the marked `form`, and `log` says how its type has read it.
     fn of(dialect: Dialect, form: &Writer, bytes: Bytes, log: &ReadLog) -> Self {
         let Some(released) = Released::of(form, log) else {
             return Self { bytes, with_byte_lists: None };

@@ -156,6 +156,7 @@ impl<'de> Source<'de> for Reading<'de> {
     fn enter(&mut self, at: u32, ty: Type) -> Result<Entered, Fault> {
         let entered = Entered { outer: self.input.budget.enter(ty.size)?, ..Entered::at(at) };
         Ok(match self.schema.finding(at) {
+            // The writer has a tuple where the reader has only its first field. `leave` skips the other fields.
             Finding::First => Entered { at: self.shape(at).part(0), first_of: at, ..entered },
             _ => entered,
         })
@@ -311,7 +312,7 @@ impl<'de> Source<'de> for Reading<'de> {
         self.enter_part(parts.value, ty)
     }
 
-    /// A variant that stands for all unknown ones has no content, whatever the peer sends.
+    /// Skips the content that the peer has sent. A variant that stands for all unknown ones has none in this program.
     fn no_content(&mut self, parts: &mut Parts<'de>) -> Result<(), Fault> {
         self.skip_content(parts.value)
     }

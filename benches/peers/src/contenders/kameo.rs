@@ -131,6 +131,7 @@ fn swarm() -> Swarm<remote::Behaviour> {
     swarm
 }
 
+/// Polls the swarm on a task of its own. It makes progress only while it is polled.
 fn run(mut swarm: Swarm<remote::Behaviour>) {
     tokio::spawn(async move {
         loop {

@@ -29,6 +29,7 @@ pub(crate) fn measure(work: Work, time: Duration) -> BoxFuture<'static, Figures>
     })
 }
 
+/// Processes in a ring, each of which passes a number on to the next. The measuring process is one of them.
 struct Ring {
     me: Handle,
     numbers: Mailbox<u64>,
@@ -72,6 +73,8 @@ struct Client {
 }
 
 impl Client {
+    /// Starts the server. If `others_wait`, the mailbox for replies first gets messages that match no request, so that
+    /// each receive is selective.
     async fn new(node: &Node, mut me: Handle, others_wait: bool) -> Self {
         let requests = Mailbox::local();
         let replies = Mailbox::local();

@@ -38,6 +38,7 @@ impl Street {
         self.room.enter(customer).send().unwrap();
     }
 
+    /// Lets a customer wait until another one leaves. If none is inside, none will leave, so it goes back in at once.
     #[distributed]
     fn turn_away(&mut self, customer: ActorRef<Customer>) {
         self.inside -= 1;

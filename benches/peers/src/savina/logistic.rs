@@ -21,11 +21,12 @@ const fn next(rate: f64, term: f64) -> f64 {
     rate * term * (1.0 - term)
 }
 
-/// Integers, whose sum does not depend on their order.
+/// Turns a term into an integer, so that the sum of the terms does not depend on their order.
 const fn digits(term: f64) -> u64 {
     (term * 1e9) as u64
 }
 
+/// Computes the expected sum without actors.
 const fn result() -> u64 {
     let mut sum = 0;
     let mut number = 0;

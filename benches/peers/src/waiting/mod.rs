@@ -62,6 +62,7 @@ const SERVICE_PERIOD: Duration = Duration::from_millis(100);
 const IDLE_CLIENTS: usize = 10_000;
 const IDLE_TIME: Duration = Duration::from_secs(4);
 
+/// Starts a server process, and takes one measurement. Its figures go to the rows with this work, in their order.
 pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
     let (server, like) = match work {
         Work::Cloned(id) => (Server::start(Some(CLONED)), Work::Waiting(id)),
@@ -88,6 +89,7 @@ pub(crate) async fn measure<C: Callee>(work: Work, time: Duration) -> Figures {
         }
         Work::Waiting("service") => {
             let callee = connect(1).await.remove(0);
+            // The first run only warms up.
             at_fixed_rate(&server, &callee, time / 2).await;
             at_fixed_rate(&server, &callee, 2 * time).await
         }

@@ -33,8 +33,8 @@ pub(super) struct ClonerActivity<S: ActorSystem> {
     clone: fn(&mut dyn AnyActor<S>) -> Box<CellState<S>>,
     calls: Arc<Calls<S>>,
     next_number: u64,
-    /// Marks that have left the queue, so that later jobs need not wait for them. Each has the number of the next call, and
-    /// passes when all calls below that number have ended.
+    /// Marks that have left the queue, so that later jobs need not wait for them. A mark is a job that only marks a
+    /// place in the mailbox. Each has the number of the next call, and passes when all calls below it have ended.
     marks: VecDeque<(u64, Box<Job<S>>)>,
     /// Calls whose condition cannot be checked yet, because an earlier call with a condition has not reached an await.
     unchecked: VecDeque<Envelope<S>>,
@@ -64,6 +64,7 @@ impl<S: ActorSystem> Future for ClonerActivity<S> {
         }
         let passed = self.marks.partition_point(|(behind, _)| Some(*behind) <= ended_below);
         let passed_marks: Vec<_> = self.marks.drain(..passed).collect();
+        // A mark runs no method. It passes by being refused.
         for (_, mark) in passed_marks {
             self.front.refuse(mark.into(), self.front.stopped());
         }
@@ -115,7 +116,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
         }
     }
 
-    /// Passes the request on to the running calls, and refuses all jobs but their own calls without a condition.
+    /// Passes a request to stop on to the running calls, and refuses the waiting jobs. Unless the stop is immediate, a
+    /// job that a running call has sent to this server still runs, if it has no condition.
     fn stop(&mut self, stop: Stop, original: &mut CellState<S>) {
         let earlier = mem::replace(&mut self.stop, stop);
         if earlier < stop {
