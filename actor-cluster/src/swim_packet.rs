@@ -15,6 +15,7 @@ use crate::identity::{About, Identity};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Who {
     pub(crate) node: NodeId,
+    /// How often the node has come back after it was declared dead.
     pub(crate) life: u32,
 }
 
@@ -84,7 +85,7 @@ impl SwimPacket {
         let header = Header {
             src: identity(sender, known(from).or(self.about.map(Arc::new))?),
             src_incarnation: self.incarnation,
-            // `foca` learns nothing from this.
+            // `foca` learns nothing from the description of the receiver, so an empty one is enough.
             dst: identity(receiver, Arc::default()),
             // `foca` passes messages on to these nodes, but does not remember them.
             message: exchanged(self.message, |who| {

@@ -37,6 +37,7 @@ pub(crate) struct Output {
 }
 
 impl Output {
+    /// Prepares the buffer for a connection. `checksum` says whether its frames carry one.
     pub(crate) fn attach(&mut self, checksum: bool) {
         self.checksum = if checksum { Some(Hasher::new()) } else { None };
         // Epoch 0 means before the first frame.
@@ -164,6 +165,7 @@ impl Output {
         self.messages
     }
 
+    /// Returns the unsent bytes of `unbounded_frame`. The session limits them, because the peer may not be reading.
     pub(crate) fn unbounded_len(&self) -> usize {
         self.unbounded
     }

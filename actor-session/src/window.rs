@@ -21,17 +21,16 @@ const CHUNKS_MIN: u64 = 4;
 /// While no small messages are sent, the window may be as long as what the path carries in this time. Both sides then
 /// sleep less often. A small message that comes all the same waits this long.
 const PATIENCE: Duration = Duration::from_millis(1);
-/// The largest factor by which the minimum grows for that. Larger ones made streams of 64 KiB items no faster.
+/// The largest factor by which the window grows beyond its minimum for `PATIENCE`.
 const ALONE: u64 = 4;
-/// Divisor for the minimum while small messages are sent, on a path that needs no larger window. The result is four times
-/// what the receiver reports at once. Next to transfers of 16 MiB, small calls took half as long with it.
+/// Divisor for the minimum while small messages are sent, on a path that needs no larger window. The result is four
+/// times what the receiver reports at once.
 const SHARED: u64 = 2;
-/// Divisor for the minimum on a path with a round trip of less than [`NEAR`]. The result is what the receiver reports at
-/// once. Next to a stream of 64 KiB items, 99 of 100 small calls take at most 83 us with it. With twice as much in flight,
-/// that is 130 us, and the stream carries 1.3 times as much.
+/// Divisor for the minimum while small messages are sent, on a path with a round trip of less than [`NEAR`]. The result
+/// is what the receiver reports at once. A larger window would carry more, but delay the small messages.
 const SHARED_NEAR: u64 = 8;
 const NEAR: Duration = Duration::from_micros(200);
-/// How long a small message counts after it was sent. A stream of 64 KiB items carries a fifth in this time, so this is
+/// How long a small message counts after it was sent. The smaller window slows large messages for this time, which is
 /// not worth it for a few small messages in a second.
 const SHARE_AGE: Duration = Duration::from_millis(50);
 /// More small messages are expected after this many, each within `SHARE_AGE` of the one before.
@@ -193,7 +192,8 @@ impl WindowOut {
         self.pacer.advance(now);
     }
 
-    /// Counts bytes of the peer's chunks that have arrived.
+    /// Counts bytes of the peer's chunks that have arrived. The peer's reports may have waited behind them, which makes
+    /// a measured round trip look too long: see `end_measurement`.
     pub(crate) fn cross(&mut self, length: u64) {
         self.crossed = self.crossed.saturating_add(length);
     }
@@ -223,11 +223,12 @@ impl WindowOut {
         }
     }
 
-    /// Returns when bytes were last sent or reported.
+    /// Returns when bytes were last sent or reported. The session measures from then how long a closed window stalls.
     pub(crate) fn still_since(&self) -> Option<Instant> {
         self.moved
     }
 
+    /// Lets the session postpone that time together with its other timers.
     pub(crate) fn still_since_mut(&mut self) -> Option<&mut Instant> {
         self.moved.as_mut()
     }

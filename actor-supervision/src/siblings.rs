@@ -77,6 +77,7 @@ where
     Box::new(Local::wired(Recipe::Function { name: type_name::<F>(), make: Arc::new(make_state) }, given))
 }
 
+/// Returns the text of a wired function's error, with a hint if it has asked for an unknown sibling.
 fn explain(error: &AnyError) -> String {
     if let Some(ChildError::Unknown { .. }) = error.downcast_ref() {
         return format!(

@@ -78,7 +78,7 @@ pub(super) fn of_other_versions(method: &MethodInfo, encode: Encode<'_>) -> Vec<
             }
         }
     }
-    // The first is that of this version.
+    // Skip the first fingerprint, which is that of this version.
     found.into_iter().skip(1).take(TRIED_MAX).rev().collect()
 }
 

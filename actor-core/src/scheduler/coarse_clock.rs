@@ -45,6 +45,7 @@ pub fn wake_watchdog() {
     read();
 }
 
+/// Returns the time in milliseconds, and renews it if it has expired.
 #[inline(always)]
 pub(crate) fn read() -> u32 {
     match MILLIS.load(Relaxed) {
@@ -53,6 +54,7 @@ pub(crate) fn read() -> u32 {
     }
 }
 
+/// Sets the clock to the real time, and wakes the threads that sleep until it is read.
 #[cold]
 fn renew() -> u32 {
     static ORIGIN: OnceLock<Instant> = OnceLock::new();

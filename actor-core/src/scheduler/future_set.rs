@@ -58,7 +58,8 @@ impl<T> FutureSet<T> {
         }
     }
 
-    /// Adds a member that has to be polled. Returns the waker of the task that does this, which the caller has to wake.
+    /// Adds a member that has to be polled, if there is one. Returns the waker of the task that polls the set, which
+    /// the caller has to wake.
     pub(crate) fn add_woken(&mut self, member: Option<T>) -> Option<Waker> {
         let task = self.queue.take_task();
         let (place, waker) = self.reserve();

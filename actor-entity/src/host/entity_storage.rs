@@ -55,7 +55,7 @@ impl<S: ActorSystem> HostCore<S> {
             running.as_ref().and_then(|it| it.with_ledger(|open| (open.is_only_posting(), open.has_expired())));
         match of_ledger {
             Some((is_only_posting, _)) if is_only_posting => return Some(Ok(false)),
-            // It is deleted when it is loaded again.
+            // An expired entity is deleted when it is loaded, so unload it. The call below loads it again.
             Some((_, has_expired)) if has_expired => entity.unload(),
             // A first call also checks the owner. Later ones are only needed for further reminders.
             None if running.is_some_and(|it| it.with_notes(|notes| notes.reminders.are_done(now, &lock(tried)))) => {
@@ -461,6 +461,7 @@ impl<S: ActorSystem> Receiving<S> for (Arc<Entity<S>>, AnyLocal<S>) {
     }
 
     fn check_owned(&self) -> BoxFuture<'_, Result<(), SystemError>> {
+        // This calls no reminder. But the job counts as a possible change, so the store has to confirm the owner.
         Box::pin(async move { self.0.host.ty.call_reminder(&self.1, Box::new(|| None)).await.map(drop) })
     }
 }

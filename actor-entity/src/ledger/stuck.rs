@@ -9,7 +9,8 @@ use actor_wire::lock;
 
 use crate::EntityId;
 
-/// Only another program can call such a reminder, so its pauses grow longer than those of posts.
+/// The pauses of a stuck entity. A reminder without a method waits for another version of the program, so its pauses
+/// grow longer than those of posts.
 const PAUSES: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_secs(10 * 60));
 const POSTING_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// An entity that was not woken for so many milliseconds has moved, or is no longer due.
@@ -38,6 +39,7 @@ impl Stuck {
         later_time: Option<u64>,
     ) {
         let mut all = lock(&self.0);
+        // Forget old pauses only when the map is full. The room for as many again keeps that search rare.
         if all.len() == all.capacity() {
             all.retain(|_, pause| pause.is_recent(now));
             let count = all.len();
@@ -60,7 +62,7 @@ impl Stuck {
         lock(&self.0).remove(id);
     }
 
-    /// Ends the pauses of saved entities by the times at which these have something to do next.
+    /// Shortens the pauses of entities that were just saved, so that each ends no later than the new due time.
     pub(crate) fn saved<'a>(&self, saved: impl Iterator<Item = (&'a EntityId, Option<u64>)>) {
         let mut all = lock(&self.0);
         if all.is_empty() {

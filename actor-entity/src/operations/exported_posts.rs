@@ -36,7 +36,7 @@ enum Exported {
 /// A sender, the last of its posts that has run, and the results that it has not confirmed.
 type Mark = (u128, PostNumber, Vec<(PostNumber, StoredValues)>);
 
-/// Returns `None` if the entity has no open posts, and has received none.
+/// Returns the `posts` of an export, or `None` if the entity has no open posts, and has received none.
 pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     let get = |values: &Values| ledger.signatures.get(values);
     let open = ledger.outbox.all().filter_map(|post @ (to, location, call, reply)| {
@@ -71,7 +71,8 @@ pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
     ]))
 }
 
-/// Returns `true` if the posts that an entity has run were run before its export, which has these `posts`.
+/// Returns `true` if an export with these `posts` knows all posts that the entity has run. Otherwise importing it would
+/// lose the effects of the others.
 pub(super) fn knows_received(posts: Option<&Posts>, marks: &Marks) -> bool {
     let Some(posts) = posts else { return marks.is_empty() };
     let exported: HashSet<_> = posts.marks.iter().map(|(sender, last, _)| (*sender, last.0, last.1)).collect();

@@ -32,6 +32,7 @@ impl<S: ActorSystem> HostCore<S> {
         Ok(keys)
     }
 
+    /// Returns the open posts of an entity: from memory if it is loaded, and otherwise from its row.
     pub(crate) async fn list_posts(&self, key: &str) -> Result<Vec<OpenPost>, SystemError> {
         let id = EntityId::new(self.kind(), key);
         let failures = &self.courier.failures;
@@ -46,6 +47,7 @@ impl<S: ActorSystem> HostCore<S> {
         Ok(listing::list(&id, &ledger, failures))
     }
 
+    /// Ends the pauses after an entity's failed posts, so that they are sent again soon.
     pub(crate) fn retry_posts_of(&self, key: &str) -> Result<(), SystemError> {
         check_key(key)?;
         let id = EntityId::new(self.kind(), key);
@@ -54,7 +56,7 @@ impl<S: ActorSystem> HostCore<S> {
         Ok(())
     }
 
-    /// Returns how many of the posts were open.
+    /// Unloads the entity, and removes the posts with these ids from its row. Returns how many of them were open.
     pub(crate) async fn drop_posts_of(&self, key: &str, ids: &[String]) -> Result<usize, SystemError> {
         let row = self.take_row(key, SlowMethod::Ends).await?;
         let id = row.id.clone();

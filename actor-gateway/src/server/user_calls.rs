@@ -17,6 +17,7 @@ pub(crate) struct UserCalls(Mutex<HashMap<Arc<str>, usize>>);
 pub(crate) struct UserCall(Arc<UserCalls>, Arc<str>);
 
 impl UserCalls {
+    /// Counts a call of the user until the result is dropped. Fails if the user has `limit` calls already.
     pub(crate) fn begin(self: &Arc<Self>, user: &str, limit: usize) -> Result<UserCall, Failure> {
         let mut counts = lock(&self.0);
         let user = Arc::<str>::from(user);

@@ -75,6 +75,7 @@ fn item(common: &Common<'_>, hook: &Hook) -> TokenStream {
     }
 }
 
+/// Generates the call of the user's hook, with the arguments that it takes.
 fn call(common: &Common<'_>, hook: &Hook) -> TokenStream {
     // In a second own impl, `Self` is not the actor. With the checked type, rustc does not report that, too.
     let common = &Common { ty: common.checked.clone(), ..common.clone() };

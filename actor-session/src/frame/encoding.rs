@@ -81,7 +81,7 @@ impl<'a> Frame<'a> {
     }
 
     /// Returns `true` if the body belongs to a frame that carries no call, cast or reply, and whose number neither
-    /// credit nor slots limit.
+    /// credit nor slots limit. One read may contain thousands of them, so the session processes only a few at a time.
     #[inline]
     pub(crate) fn is_minor(body: &[u8]) -> bool {
         let Some(kind) = body.first() else { return false };

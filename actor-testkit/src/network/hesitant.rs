@@ -26,6 +26,7 @@ struct Pauses {
 }
 
 impl Pauses {
+    /// Returns `Pending` at random, but never twice in a row. It then wakes the task at once.
     fn poll(&mut self, cx: &Context<'_>) -> Poll<()> {
         if mem::take(&mut self.has_paused) || self.random.below(2) == 0 {
             return Poll::Ready(());
@@ -57,6 +58,8 @@ struct HesitantSender {
 
 impl Sender for HesitantSender {
     fn poll_send(&mut self, cx: &mut Context<'_>, batch: &mut VecDeque<Bytes>) -> Poll<Result<(), TransportError>> {
+        // Take the batch first, and send it in a later step. A poll can then be pending with an empty batch, as a flush
+        // is.
         while !self.buffer.is_empty() || !batch.is_empty() {
             ready!(self.pauses.poll(cx));
             if self.buffer.is_empty() {

@@ -31,7 +31,8 @@ struct Member {
     worker: ActorRef<Worker>,
 }
 
-/// Each member connects to all others. So the item whose cost is level is what one member does for one other member.
+/// Measures each stage in the life of a cluster. Each member connects to all others, so costs are divided by the number
+/// of pairs of members.
 pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
     let network = Network::seeded(1);
     network.latency(Duration::from_millis(1));
@@ -73,7 +74,7 @@ pub(crate) async fn cluster(meter: &mut Meter, size: usize) -> Outcome {
     Ok(())
 }
 
-/// The two contacts are never restarted together.
+/// Makes a node join through two contacts, which are so far apart that they are never restarted together.
 fn join(builder: NodeBuilder, size: usize) -> NodeBuilder {
     builder.join([String::from("sim://node0"), format!("sim://node{}", size / 2)])
 }

@@ -168,7 +168,7 @@ impl Driver {
 }
 
 impl Drop for Driver {
-    /// The task also ends with its runtime.
+    /// Fails the connections of the uplink, also if the task is dropped because its runtime ends.
     fn drop(&mut self) {
         self.handlers.fail("it was closed");
     }

@@ -34,6 +34,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.began.store(coarse_clock::read(), Relaxed);
     }
 
+    /// Records that no method runs, so that `blocked` reports none.
     #[inline]
     pub(crate) fn method_has_ended(&self) {
         self.began.store(0, Relaxed);

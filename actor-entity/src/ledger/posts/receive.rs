@@ -55,7 +55,8 @@ pub(crate) async fn receive<S: ActorSystem>(
     }
     match awaited {
         Some(revision) if !committer.saved(&activation, revision).await => return Err(error.unwrap_or_else(ended)),
-        // A confirmation alone has found no mark. That proves nothing at a former owner, which may not know the mark.
+        // The delivery only confirms earlier posts, and this node has no mark for them. A former owner may not know the
+        // mark, so check with the store that this node still owns the entity.
         None if delivery.posts.is_empty() => {
             entity.check_owned().await?;
             if !activation.is_running() {
@@ -71,6 +72,7 @@ pub(crate) async fn receive<S: ActorSystem>(
     if !committer.saved(&activation, revision).await {
         return Err(error.unwrap_or_else(ended));
     }
+    // If a post of the delivery has not run, the receipt says why.
     let Some(next) = marks(delivery).find(|mark| Some(mark.number) > receipt.ran) else { return Ok(receipt) };
     receipt.refusal = Some(match (error, activation.verdict(&next)) {
         (Some(error), _) => Refusal::of(&error),
@@ -92,7 +94,8 @@ async fn active<S: ActorSystem>(entity: &dyn Receiving<S>) -> Result<Arc<Activat
 /// Reports the end of a post's method.
 type PostEnd = oneshot::Receiver<Result<(), SystemError>>;
 
-/// Queues the posts that have not run. Each is checked again at its turn.
+/// Queues the posts that have not run. Each is checked again at its turn. Returns their ends, and the error of the
+/// first post that could not be queued.
 fn begin<S: ActorSystem>(
     activation: &Activation<S>,
     delivery: &Delivery,

@@ -44,7 +44,7 @@ impl Connector {
         Ok(Self { config: Arc::new(config), host: host.into(), has_begun: Arc::default() })
     }
 
-    /// Returns `true` if the server has agreed to TLS.
+    /// Returns `true` if the server has agreed to TLS. Only then is a failed attempt worth repeating without TLS.
     pub(super) fn has_begun(&self) -> bool {
         self.has_begun.load(Ordering::Relaxed)
     }

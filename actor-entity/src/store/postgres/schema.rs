@@ -89,10 +89,12 @@ impl Schema {
     }
 }
 
+/// Returns `true` if the query `check` answers `true`. An error counts as `false`.
 async fn is_met(pool: &ConnectionPool, check: &str) -> bool {
     pool.query(check, &[]).await.is_ok_and(|rows| rows.first().is_some_and(|row| row.try_get(0).unwrap_or(false)))
 }
 
+/// Returns the error for a failed `ADD_FLOOR`, which restores the row from which new entities get their first epoch.
 pub(super) fn no_floor(error: &StoreError) -> StoreError {
     let advice = "have an administrator run `additions.sql` of `PostgresStore`";
     StoreError::new(format_args!("cannot add the missing row of `distributed_actor_removed`; {advice}: {error}"))

@@ -128,6 +128,7 @@ impl<'a> MessageWriter<'a> {
                 let count = self.input.length()?;
                 self.elements(*element, count, number)
             }
+            // A tuple whose parts all have the same type is a repeated field.
             TypeNode::Tuple(parts) if self.ty.is_wrapped(at) => self.elements(parts[0], parts.len(), number),
             TypeNode::Map(key, value) => {
                 for _ in 0..self.input.length()? {

@@ -168,7 +168,8 @@ async fn receive(
     host.receive(id.key(), delivery, &|entity, attempt| run(inner, entity, link, attempt)).await
 }
 
-/// Queues the method of a post. `link` leads to the sender, if that runs on another node.
+/// Queues the method of a post, and returns the signature that the method has in this program. `link` leads to the
+/// sender, if that runs on another node.
 fn run(
     inner: &Arc<Inner>,
     actor: &AnyLocal<Node>,

@@ -70,6 +70,7 @@ pub(super) fn handlers() -> [Handler; 2] {
     ]
 }
 
+/// Serves a peer's request to stop. An ordinary actor is left to the node's usual handlers, which these replace.
 fn serve(link: &Arc<PeerLink>, instance: u64, reply: Responder<()>, time: StopTime) {
     match (link.inner.actors.open_to_peers(instance).filter(AnyLocal::is_stored), time) {
         (Some(entity), _) => reply.later(stop_here(entity, time)),

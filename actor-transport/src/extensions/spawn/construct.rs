@@ -80,7 +80,7 @@ fn construct(
     reply: NodeReply,
     call: IncomingCall,
 ) -> Option<CancelToken> {
-    // No later request has to wait for a constructor.
+    // If the constructor blocks this thread, another task may take over the reading, and serve the later requests.
     takeover::allow();
     match prepare(link, &mut decoder, reply.method()) {
         Ok(keep) => entry.execute(&Node::without_guard(link.inner.clone()), decoder, reply.into(), call, pace, keep),

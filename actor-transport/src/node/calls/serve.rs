@@ -242,7 +242,7 @@ fn refusal_of_unknown(link: &PeerLink, call: &mut ArrivedCall) -> Option<SystemE
     let name = &call.reply.method().name;
     let is_for_node = call.instance == NODE_INSTANCE;
     let refusal = admit_unknown(link, name, is_for_node, &mut call.header).err()?;
-    // A later release has to learn that it must do without one of its operations.
+    // A peer of a later release must see that this node lacks the operation, so that it can do without it.
     if is_for_node && name.starts_with(OPERATION_PREFIX) {
         return Some(unknown_operation(name, link.inner.id));
     }
@@ -332,7 +332,7 @@ fn execute(link: &Arc<PeerLink>, reader: &mut Option<Box<ReaderState>>, callee: 
 #[inline(always)]
 fn note_call(link: &PeerLink, info: &'static MethodInfo) -> impl Sized {
     let inner = &link.inner;
-    // Members of the cluster report what they call. Others are not asked.
+    // Members of the cluster report their own calls. Other peers are not asked, so their calls are counted here.
     if inner.statistics.records_flows() && inner.peers.is_outsider(link.peer()) {
         inner.statistics.flow(info, None);
     }

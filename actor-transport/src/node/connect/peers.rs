@@ -611,6 +611,7 @@ impl PeerTable {
 }
 
 impl KnownNode {
+    /// Returns `true` if the node has never had a session, has no link, and is not a member.
     fn is_unused(&self) -> bool {
         self.sessions == 0 && self.link.is_none() && !self.is_member
     }
@@ -640,6 +641,7 @@ impl KnownNode {
         }
     }
 
+    /// Adds addresses at which the peer may be dialed, up to `ADDRESSES_MAX`. A direct one replaces all relays.
     fn learn(&mut self, addresses: impl IntoIterator<Item = Address>) {
         for address in addresses {
             // Relays are used only if no direct address is known.

@@ -2,7 +2,7 @@
 //!
 //! They send messages without asking again, and would not learn of a refusal. So a node that shuts down waits until its
 //! answers are outdated. It then asks each of these peers for a receipt, which follows the messages that are still under way.
-//! A peer holds its receipt back for that, because a message that is queued behind calls shows the node no sign of itself.
+//! The peer sends its receipt only after those messages, because the node cannot see one that is queued behind calls.
 
 use std::{
     sync::{
@@ -47,8 +47,8 @@ impl PeerLink {
         *lock(&self.state::<PromisedUntil>().0) = Some(later(now(), PROMISE_TIME));
     }
 
-    /// Returns `true` if the peer may still send messages. If one `is_arriving`, more may follow, with the peer's look-up
-    /// behind them.
+    /// Returns `true` if the peer may still send messages. One that `is_arriving` extends that time: more may follow,
+    /// and the peer's next look-up waits behind them.
     pub(crate) fn is_promised(&self, is_arriving: bool) -> bool {
         self.promise_end(is_arriving).is_some()
     }

@@ -26,6 +26,7 @@ impl PeerLink {
             return;
         }
         chain.retain(|entry| !compat::needs_trust(entry));
+        // Mix the user into the id of an `exactly_once` call, so that the peer cannot get another user's stored result.
         if let Some(once) = &mut rare.once {
             for route in self.inner.extensions.routes() {
                 route.tie_to_user(once, self.user());

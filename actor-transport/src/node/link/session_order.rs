@@ -58,6 +58,7 @@ impl SessionOrder {
         wait_for(&self.order.over, || (self.order.turns.load(SeqCst) == 0).then_some(())).await;
     }
 
+    /// Begins a turn in which this session serves what it has read. A newer session waits until the result is dropped.
     pub(crate) fn begin(&self) -> ServingGuard<'_> {
         self.order.turns.fetch_add(1, SeqCst);
         ServingGuard { session_order: self, is_last: self.is_last() }

@@ -95,7 +95,8 @@ fn put_varint(mut number: u64, bytes: &mut [u8], mut at: usize) -> usize {
     at
 }
 
-/// An optimized build compares the types at compile time, so that other types cost nothing.
+/// Generates `is_list`, `encode` and `decode` for vectors of these numbers. An optimized build compares the types at
+/// compile time, so that other types cost nothing.
 macro_rules! lists {
     ($($number:ty)*) => {
         /// Returns `true` if [`decode`] takes this type.

@@ -81,6 +81,7 @@ pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules
         depth: 0,
     };
     comparison.compare(0, 0, path)?;
+    // An alias that the reader lacks counts as a change, unless the value is only readable without any change.
     if comparison.hidden.is_none() {
         for part in &mut comparison.parts {
             if part.has_other_names {
@@ -141,6 +142,7 @@ struct Part {
 }
 
 impl Part {
+    /// Returns what the reader has to know of this node when it reads a value.
     fn finding(&self) -> Finding {
         match self {
             Self { is_first: true, .. } => Finding::First,
@@ -306,7 +308,7 @@ impl Comparison<'_> {
     fn may_be_the_same(&self, at_writer: u32, at_reader: u32) -> bool {
         // `name` is that of the opaque type at `at` in `schema`. `other` is the shape that the other version has there.
         let is_like = |schema: &Schema, at: u32, name: &str, other: &Shape| match other {
-            // That is the error of a method that has none.
+            // `Never` is the error type of a method that cannot fail. It is no version of another type.
             Shape::Opaque(other) => name != "Never" && **other != *"Never",
             Shape::Tuple(_) => !schema.has_note(at, &Note::Named) || name.is_empty() || name.starts_with('('),
             _ if schema.has_note(at, &Note::Named) && !name.contains('<') => false,
@@ -430,7 +432,7 @@ fn other_type(writer: &Shape, reader: &Shape, path: &str) -> Mismatch {
     Mismatch::new(path, format!("the peer sends {}, but this program expects {}", writer.describe(), reader.describe()))
 }
 
-/// A list of bytes is written like a byte string.
+/// Returns `true` for a byte string, and for a list of bytes, which is written in the same way.
 fn is_byte_string(schema: &Schema, shape: &Shape) -> bool {
     match shape {
         Shape::Bytes => true,

@@ -24,7 +24,7 @@ pub(super) trait Round {
     fn run(&mut self) -> impl Future<Output = ()> + Send;
 }
 
-/// Returns the nanoseconds for each message.
+/// Warms up for a quarter of `time`, then measures for `time`. Returns the nanoseconds for each message.
 pub(super) async fn nanoseconds<R: Round>(mut round: R, time: Duration) -> f64 {
     repeat(&mut round, time / 4).await;
     repeat(&mut round, time).await

@@ -245,7 +245,8 @@ impl Watching {
         }
     }
 
-    /// Stores the state in both channels. `shifted` notifies only if one of the fields in `outline` has changed.
+    /// Stores the state in both channels. `shifted` notifies only if a watch has begun or ended, or if the entity was
+    /// loaded, was unloaded, or may have changed on another node.
     fn publish(&self, state: FeedState) {
         let outline =
             |state: &FeedState| (state.session, state.place.is_some(), state.progress.doubts, state.progress.loads);

@@ -136,6 +136,7 @@ async fn ask<N: Serialize + DeserializeOwned + Send + 'static>(
     })
 }
 
+/// Returns the handlers of both operations. They differ only in whether the notices list the readers.
 pub(crate) fn handlers() -> Vec<Handler> {
     let whole = |link: &Arc<PeerLink>, body: &Bytes, reply: NodeReply| match serve(link, body) {
         Ok(answer) => reply.on_return(&answer),
@@ -161,6 +162,7 @@ fn serve(link: &Arc<PeerLink>, body: &Bytes) -> Result<Opened, SystemError> {
         decoder.next_argument().map_err(|error| decoder.failure(WATCH.info(), &error))?;
     let id = with_current_kind(&link.inner, EntityId::new(&kind, &key));
     Entities::of(&link.inner).check_access(link, id.kind())?;
+    // Only a trusted peer without a user, such as a gateway's node, may report any user as present.
     let updates = if link.speaks_for_all() { updates } else { only_of_user(updates, link.user()) };
     let (entity, notices) = watch(&link.inner, &id, updates)?;
     let name = || format!("a live method of {id}");
