@@ -43,7 +43,7 @@ fn write(directory: &Path, nodes: &[String]) -> Result<(), Box<dyn Error>> {
     ca.save(directory)?;
     for node in nodes {
         ca.issue(node)?.write_to(directory)?;
-        // What was written can be used.
+        // Load the files as a node would, to check that they work.
         let file = |ending: &str| directory.join(format!("{node}.{ending}"));
         let trust = Trust::from_pem_file(directory.join("ca.pem"))?;
         Tls::mutual(Identity::from_pem_files(file("pem"), file("key"))?, trust)?;

@@ -2,8 +2,8 @@
 //!
 //!     cargo run --example partition
 //!
-//! A client moves money between two accounts on different nodes. The network fails in the middle. The client finds out
-//! whether the money has arrived, and sends it again only if it has not. The simulated clock makes the wait for the
+//! A client deposits money into an account on another node, while the network fails. It repeats a call that may not
+//! have run. Each deposit has a number, so the account counts it only once. The simulated clock makes the wait for the
 //! timeout take no time. In your own crate, write this as a test with `#[tokio::test(start_paused = true)]`.
 
 use std::{collections::BTreeSet, error::Error, time::Duration};

@@ -247,6 +247,7 @@ impl Driver {
         self.ask_loads();
     }
 
+    /// Sends packets of the registry, each to one member or to all.
     fn tell(&mut self, outgoing: Vec<Outgoing>) {
         for outgoing in outgoing {
             match outgoing {
@@ -324,6 +325,7 @@ impl Driver {
         }
     }
 
+    /// Drops a member at whose address another node answers now, and records that it is gone for good.
     fn replaced(&mut self, node: NodeId) {
         self.connected.remove(&node);
         self.host.disconnect(node);

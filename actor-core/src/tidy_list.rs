@@ -6,6 +6,7 @@
 pub fn push_and_tidy<T>(list: &mut Vec<T>, item: T, needed: fn(&T) -> bool) {
     if list.len() == list.capacity() {
         list.retain(needed);
+        // Leave room for as many items as remain, so that the next pass over the list is that many pushes away.
         list.shrink_to(2 * list.len());
         list.reserve(list.len());
     }

@@ -32,8 +32,8 @@ use crate::digest;
 const PERIOD: Duration = Duration::from_secs(1);
 /// How long a holder relies on a renewal, counted from the moment that it was sent.
 const RELIANCE: Duration = Duration::from_millis(4500);
-/// How long the lease has to be seen without a renewal before another node takes it. The difference is the time that a
-/// singleton has to stop.
+/// How long the lease has to be seen without a renewal before another node takes it. What this exceeds `RELIANCE` by is
+/// the time that a singleton has to stop.
 const SILENCE_MAX: Duration = Duration::from_secs(6);
 /// Time limit for one request to the store.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
@@ -335,7 +335,8 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> LeasedSingleton<M>
         self.registry.shared().change(|state| state.leases -= 1);
     }
 
-    /// Returns what keeps this member from starting the actor. Another holder of the lease is no obstacle: it runs one.
+    /// Returns why the singleton does not run, for the health report. `None` if another node keeps the lease, because
+    /// that node runs it.
     fn obstacle(&self, failure: Option<String>) -> Option<String> {
         match &self.lease.failure {
             Some(error) => Some(format!("its store fails: {error}")),

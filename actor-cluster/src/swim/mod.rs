@@ -371,7 +371,7 @@ impl Swim {
         self.settle(now, applied);
     }
 
-    /// Handles the results of an operation of `foca`.
+    /// Takes the timers, notifications and packets that an operation of `foca` has left in `runtime`, and acts on them.
     fn settle(&mut self, now: Instant, result: Result<(), foca::Error>) {
         if let Err(error) = result {
             tracing::debug!(error = %actor_core::OneLine(error), "a message or a timer of the cluster came to nothing");
@@ -403,6 +403,7 @@ impl Swim {
         if self.size != self.size() {
             self.configure();
         }
+        // This node was declared dead, and has begun a new life. The members that it has lost may be alive, too.
         if has_renewed {
             self.recontact(now);
         }

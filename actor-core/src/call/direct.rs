@@ -55,7 +55,8 @@ pub(crate) fn run_method<M: Method<A>, A: ?Sized + Callable>(
     recipient.receive(result);
 }
 
-/// Returns `true` for the methods that an [`Attempt`] is for.
+/// Returns `true` if a caller may try to begin the method on its own task, with an `Attempt`. That is for methods that
+/// can wait or interleave, unless they delegate their reply.
 pub(crate) const fn may_begin_now<M: Method<A>, A: ?Sized + Callable>() -> bool {
     (M::CAN_WAIT || M::INTERLEAVES) && !M::DELEGATES
 }

@@ -138,7 +138,8 @@ impl CallScope {
         }
     }
 
-    /// Returns `other`, or else a scope outside of any actor, with the metadata and the trace of this one.
+    /// Returns a copy of `other` with the metadata and the trace of this scope, where this has them. Without `other`,
+    /// the result carries only those two, and belongs to no chain of calls.
     pub(crate) fn lend_to(&self, other: Option<Self>) -> Self {
         let other = other.unwrap_or_else(|| Self::outside(None, None));
         let metadata = self.0.metadata.as_ref().or(other.0.metadata.as_ref());

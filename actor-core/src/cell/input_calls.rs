@@ -60,7 +60,7 @@ impl InputCalls {
         Poll::Pending
     }
 
-    /// Waits for the end of the pending calls. One of them may be waiting for a paused input, so this gives up.
+    /// Waits for `ended`, but only for a limited time: a pending call may itself be waiting for a paused input.
     async fn or_give_up<S: ActorSystem>(&self, system: &S, ended: impl Future<Output = ()>) {
         let given_up = self.given_up.load(Relaxed);
         let limit = FIRST_PAUSE_MAX.saturating_mul(2_u32.saturating_pow(given_up));
@@ -88,6 +88,7 @@ pub(crate) fn pause_if_abandoned<S: ActorSystem>(cell: &ActorCell<S>, kind: Meth
     // The activity has one reference, and `Interleaving` another one.
     let calls = cell.input_calls();
     let of_activity = 1 + usize::from(kind == MethodKind::Shared);
+    // If there are more references than those and the pending calls of inputs, the actor is still in use.
     if cell.me.strong_count() != of_activity + calls.pending.load(Relaxed) {
         return;
     }

@@ -227,7 +227,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         inner.stop == Stop::No && !inner.ended && !inner.stops_input
     }
 
-    /// Notes that the present state is about to end.
+    /// Notes that the present state is about to end, so that the actor's inputs take no further items.
     pub(crate) fn stop_input(&self) {
         self.lock().stops_input = true;
     }

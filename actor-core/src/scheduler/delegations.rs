@@ -29,7 +29,8 @@ impl Delegations {
         counted
     }
 
-    /// Waits until a reply is pending.
+    /// Waits until a reply is pending. During a shutdown, inputs go on only then, because the reply may need their
+    /// items.
     pub(crate) fn poll_any(&self, waker: &Waker) -> Poll<()> {
         let mut waiting = lock(&self.waiting);
         if Arc::strong_count(&self.pending) > 1 {

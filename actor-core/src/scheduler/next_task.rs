@@ -121,6 +121,8 @@ pub(crate) fn wake_actor(task: Option<Waker>) {
     }
 }
 
+/// Wakes a task so that it cannot be stranded here: it is released to other threads at once, or put on the list of this
+/// thread, from which the watchdog can rescue it.
 #[inline(never)]
 fn wake_within_reach(task: Waker) {
     if MAY_BE_LONG.get() {

@@ -153,7 +153,8 @@ fn with_ready<R>(run: impl FnOnce(&mut Queue) -> R) -> R {
     })
 }
 
-/// Unlike `with_borrow_mut`, this is inlined in builds with several codegen units.
+/// Calls `run` with the queue in `READY`. Unlike `with_borrow_mut`, this is inlined in builds with several codegen
+/// units.
 #[inline]
 #[allow(clippy::expect_used, reason = "a thread-local without a destructor is always there")]
 fn with_thread_queue<R>(run: impl FnOnce(&mut Option<ThreadQueue>) -> R) -> R {
@@ -343,6 +344,7 @@ impl<S: ActorSystem> Round<S> {
             in_order_at = 0;
             // If the clock has not moved, time is virtual, so stretches are counted instead.
             let has_time = if looked == before { stretches < STRETCHES_MAX } else { looked - began < ROUND_MAX };
+            // True if `block_in_place` has taken this thread out of the runtime's workers: see `APART_MAX`.
             let is_apart = || self.system.settings().pool.is_some() && workers() > 1 && !is_worker();
             if has_time || (looked - began < APART_MAX && is_apart()) {
                 continue;

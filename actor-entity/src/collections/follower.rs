@@ -99,6 +99,7 @@ impl<T> Tail<T> {
 impl<T> Drop for Tail<T> {
     fn drop(&mut self) {
         if let Some((tail, _)) = self.0.get() {
+            // Decides whether followers end with `UNLOADED` or with `GONE`.
             tail.send_modify(|tail| tail.is_unloaded = PendingChange::is_unloading());
         }
     }

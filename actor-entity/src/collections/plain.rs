@@ -35,7 +35,8 @@ pub(super) fn reading<R>(source: Bytes, carrier: Bytes, read: impl FnOnce() -> R
     read()
 }
 
-/// Runs `create`, which returns the state of an entity that has no stored one.
+/// Runs `create`, which returns the state of an entity that has no stored one. This counts as loading from no bytes, so
+/// `next_id` returns the same ids each time.
 pub(crate) fn creating<R>(create: impl FnOnce() -> R) -> R {
     reading(Bytes::new(), Bytes::new(), create)
 }

@@ -11,6 +11,7 @@ use crate::{
 };
 
 impl<S: ActorSystem> HostCore<S> {
+    /// Watches an entity for its subscribers, without loading it. Returns `None` if it does not run on this node.
     pub(crate) fn begin_watch(&self, key: &str) -> Option<(AnyLocal<S>, Watch)> {
         let (entity, actor) = self.with_actor(key)?;
         let watchers = self.committer().watched.get_or_add(key);
@@ -19,6 +20,7 @@ impl<S: ActorSystem> HostCore<S> {
             return None;
         }
         let erased = actor.clone();
+        // A store that is not shared has no `stale_max`. No other node can take the entity then, so nothing is checked.
         let is_shared = self.settings.stale_max != Duration::MAX;
         let check = move || -> BoxFuture<'static, ()> {
             let entity = entity.clone();
@@ -47,6 +49,7 @@ async fn check<S: ActorSystem>(entity: &Entity<S>) {
             watchers.doubt();
         }
     } else if watchers.has_left() {
+        // The entity was unloaded. Claim its row for a moment, to compare it with the one that this node has left.
         let committer = committer.clone();
         let id = id.clone();
         let watchers = watchers.clone();

@@ -10,10 +10,10 @@ use super::{
     writer::survey,
 };
 
-/// Compares a state with its copy, field by field, after their prints have differed.
+/// Compares a state with the copy that was read back, field by field, after their prints (hashes) have differed.
 ///
 /// # Errors
-/// Names the field that differs, unless its type means it to.
+/// Names the field that differs. A field may differ if it is written differently each time, or is never read.
 pub(super) fn compare<A: Serialize>(state: &A, copy: &A, dialect: Dialect, unread: &Unread) -> Result<(), Fault> {
     let mut excluded = Vec::new();
     loop {
@@ -41,7 +41,7 @@ fn is_never_read(field: &Field, survey: &Survey, unread: &Unread) -> bool {
 
 /// Explains why a state could not be read back.
 pub(super) fn unreadable<A: Serialize>(state: &A, dialect: Dialect, fault: &Fault) -> Fault {
-    // serde reports this one when it has left the field.
+    // serde reports this error only after it has left the field, so the field is looked up in a survey.
     if fault.why().contains("128 is not supported")
         && let Ok((_, Survey { wide: Some(field), .. })) = survey(state, dialect, &[])
     {

@@ -80,6 +80,7 @@ impl<'a> Item<'a> {
         }
         let take = |element: &Self| by_print.get_mut(&element.print_of_keys(&shared))?.pop_front();
         let mut origins: Vec<_> = self.parts.iter().map(take).collect();
+        // If the lengths are equal, pair the elements that have found no match in their order.
         if self.parts.len() == stored.parts.len() {
             let mut left: Vec<_> = by_print.into_values().flatten().collect();
             left.sort_unstable_by_key(|element| element.at);

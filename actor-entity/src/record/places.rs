@@ -1,4 +1,5 @@
-//! Finds what a state has had in the places of its new collections.
+//! Finds the stored value that a new table or log replaces, such as the `Vec` that a field was before it became a
+//! `Log`. In a record, a collection is only a marker, which is a byte string.
 
 use std::collections::HashMap;
 

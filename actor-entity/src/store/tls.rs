@@ -153,7 +153,8 @@ impl Verifier {
         Ok(Self { verify: options.verify, roots, named, algorithms })
     }
 
-    /// Returns `true` for a certificate that may be any, and whose key rustls cannot read (X.509 version 1).
+    /// Returns `true` if the handshake's signature is left unchecked: the user has asked for no verification, and
+    /// rustls cannot read the key from the certificate (X.509 version 1).
     fn skips(&self, certificate: &CertificateDer<'_>) -> bool {
         self.verify == Verify::Nothing && ParsedCertificate::try_from(certificate).is_err()
     }

@@ -21,6 +21,7 @@ pub(crate) enum Idempotency {
 }
 
 impl Idempotency {
+    /// Reads the key of a request, if it has one. With `Idempotency-Oldest`, the key has the form `client.number`.
     pub(crate) fn read(headers: &HeaderMap) -> Result<Option<Self>, Failure> {
         let invalid = |why| Failure::new(Code::InvalidArgument, format_args!("`Idempotency-Key` {why}"));
         let mut keys = headers.get_all("idempotency-key").iter();

@@ -391,7 +391,8 @@ impl Session {
         }
     }
 
-    /// Returns the method that the peer has defined under this index, and counts one use of a method.
+    /// Returns the method that the peer has defined under this index. Each request lowers `unused_methods`, by which
+    /// `receive_method` notices a peer that keeps defining methods without calling them.
     #[inline]
     fn method(&mut self, on: ByteStreamId, index: u32) -> Result<Arc<RemoteMethod>, CloseReason> {
         self.unused_methods = self.unused_methods.saturating_sub(1);

@@ -64,7 +64,8 @@ impl Session {
         if self.paused.set(instance, is_paused) { Ok(()) } else { self.anomaly("a pause that changes nothing") }
     }
 
-    /// Begins the first request of each actor that has a queue, if it may. Returns `true` if any has begun.
+    /// An actor that is paused or held back has a queue of its own. Begins the first request of each such queue, if
+    /// that request may go and has room. Returns `true` if any has begun.
     ///
     /// Short calls pass a pause if no cast is before them: the actor may need one to go on.
     pub(super) fn begin_resumed(&mut self, now: Instant) -> bool {

@@ -159,7 +159,7 @@ impl EncodeBuffer {
         if value < 0x80 { self.put_u8(value as u8) } else { self.put_long_varint(value) }
     }
 
-    /// Appends a varint of at least two bytes. A stream carries 1.3 times as many numbers with this inlined.
+    /// Appends a varint of at least two bytes. It is inlined for the sake of streams of numbers.
     ///
     /// The cases that call other functions are moved to functions of their own. So this one has no registers to save,
     /// which would take as long as all its other work.
@@ -217,7 +217,8 @@ impl EncodeBuffer {
         rest
     }
 
-    /// Returns `true` if `wanted` was appended at once, alone or as part of a byte string.
+    /// Returns `true` if `wanted` occurs within one piece of the message. This finds the mark of the encoding with
+    /// names, which is never split between pieces.
     pub(super) fn contains(&self, wanted: &[u8; 16]) -> bool {
         // Searching for one byte is much faster than comparing at each position.
         const BLOCK: usize = 64;

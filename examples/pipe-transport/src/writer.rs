@@ -8,7 +8,8 @@ use std::{
 
 use tokio::io::AsyncWrite;
 
-/// A pipe has no other end than being closed, which its `shutdown` does not do: here it does.
+/// Closes a pipe on `shutdown`. The reader sees the end only then, and the `shutdown` of the pipe itself leaves it
+/// open.
 pub(crate) struct Writer<W>(Option<W>);
 
 impl<W> Writer<W> {

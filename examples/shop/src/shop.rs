@@ -130,6 +130,7 @@ impl Order {
         (self.stage.clone(), self.history.iter().cloned().collect())
     }
 
+    /// Posts the next step: takes one more item from the stock, or charges the customer once all are taken.
     fn go_on(&mut self, ctx: &Context<Self>) {
         if let Some((item, count)) = self.wanted.pop_first() {
             ctx.post(ctx.entity::<Stock>(&item).take(count)).then(Self::reply_took(item, count));

@@ -41,7 +41,8 @@ impl<S: ActorSystem> WorkerTurn<S> {
         Job::new(head, Handed { job, turn: Some(self) })
     }
 
-    /// Runs user code. The workers must leave their system a thread, unless they share the one of a dispatcher.
+    /// Runs user code through the function `compute`, which keeps a thread free for the system's other tasks. Workers
+    /// on a dispatcher take turns on one thread, so they run the code directly.
     pub(super) fn compute(&self, run: &mut dyn FnMut()) {
         let worker = &self.workers.cells[0];
         if worker.dispatcher().is_some() { run() } else { compute(&worker.system, run) }

@@ -165,7 +165,8 @@ impl EtcdStore {
         for (number, (length, batch)) in batches.into_iter().enumerate() {
             let transaction = self.transaction(batch);
             if length > LENGTH_MAX {
-                // The server may refuse it, and the caller then sends the others again.
+                // This is one long row, which etcd may refuse. Send it before the short ones, so that a refusal leaves
+                // them unwritten.
                 answers.push((number, self.servers.ask(&transaction).await?));
             } else {
                 let servers = self.servers.clone();
@@ -356,6 +357,7 @@ impl StateStore for EtcdStore {
 
     fn release(&self, held: Vec<(EntityId, Epoch)>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
+            // A state with exactly these bytes has nothing to keep, so it is deleted together with the owner.
             let mut vacant = Vec::new();
             write_record(&Record::deleted(&[], None), &mut vacant);
             let rows = held.iter().map(|(id, epoch)| {
@@ -470,9 +472,11 @@ fn version(revision: u64) -> RowVersion {
 fn saved(record: &Record, revision: u64, row: ResponseOp) -> Result<Option<u64>, StoreError> {
     let mut row = row.response_txn.ok_or_else(unreadable)?;
     match row.responses.pop() {
+        // The epoch has matched. A nested transaction has also compared the revision of the state, and has the result.
         Some(last) if last.response_txn.is_some() => saved(record, revision, last),
         _ if row.succeeded => Ok(Some(revision)),
-        // A change may be sent again after its answer was lost.
+        // The state has another revision. If it is this very record, an earlier attempt was written and its answer
+        // lost.
         Some(last) => {
             let own = found(last)?.filter(|state| read_record(&state.value).as_ref() == Some(record));
             Ok(own.map(|state| state.mod_revision))

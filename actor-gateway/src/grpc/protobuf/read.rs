@@ -23,7 +23,8 @@ pub(super) struct MessageReader<'a> {
 type Done = Result<(), Invalid>;
 
 impl MessageReader<'_> {
-    /// Reads a value from the fields of its message.
+    /// Reads a value from the fields of its message. Here and below, `at` is the index of the value's node in
+    /// `self.ty`.
     pub(super) fn message(&mut self, at: u32, fields: &Fields<'_>) -> Done {
         let ty = self.ty;
         match ty.node(at) {

@@ -99,7 +99,7 @@ fn absent(parameter: &JsonParameter, other_fields: &[&str], query: Option<&str>)
     }
 }
 
-/// Returns the text with which the pieces of a list begin.
+/// Returns the first element of a list, if that is a text. In an item of a followed log, it is the cursor.
 pub(crate) fn first_text(mut pieces: &[u8]) -> Option<&str> {
     match (Piece::take(&mut pieces)?, Piece::take(&mut pieces)?) {
         (Piece::List, Piece::Text(text)) => Some(text),

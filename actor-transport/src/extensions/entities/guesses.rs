@@ -59,6 +59,7 @@ impl Guesses {
         let round = self.next_round(inner, host);
         let first = match &*round {
             [] => return Err(not_hosted(id)),
+            // With only one peer there is nothing to choose, so it is not asked here.
             [only] => return Ok(only.id),
             [first, ..] => first.id,
         };
@@ -140,6 +141,7 @@ impl Guesses {
 /// Releases the answer to a look-up, whose actor `peer` keeps alive for this node.
 pub(super) fn release_found(inner: &Arc<Inner>, peer: NodeId, found: &ActorId) {
     if found.node() == peer && ![ASK_THERE, ASK_THERE_IF_KNOWN].contains(&found.instance()) {
+        // Count the reference, and drop it at once: that has it released at the peer.
         drop(inner.hold_from(peer, found));
     }
 }

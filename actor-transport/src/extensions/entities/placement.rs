@@ -93,6 +93,7 @@ pub(crate) fn owner_of(inner: &Inner, id: &EntityId) -> Option<NodeId> {
     let Some(first) = owner_among(members(), id) else {
         return if left.is_some() { owner(&current, id) } else { None };
     };
+    // If that member has lost its store, choose again among those that can stand in for it.
     let lacks_store = |node| Entities::of(inner).moves.lacks_store(node, id.kind());
     if !lacks_store(first) {
         return Some(first);
@@ -106,7 +107,8 @@ pub(crate) fn arrive(inner: &Inner, id: &EntityId) -> bool {
     Entities::of(inner).host(id.kind()).is_some_and(|host| host.arrive(id.key()))
 }
 
-/// Asks the owner of an entity to save it and to let it go. Returns `false` if the owner does not agree yet.
+/// Asks the owner of an entity to save it and to let it go. Returns `true` if this node may take the entity, also if
+/// the owner is gone or does not answer in time. Returns `false` if the entity is still placed on another node.
 pub(crate) async fn lets_go(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) -> bool {
     if owner == inner.id {
         return true;

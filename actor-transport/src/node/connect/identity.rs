@@ -105,7 +105,8 @@ impl PeerIdentity {
         matches!(self.proof, Proof::Relayed { .. })
     }
 
-    /// Returns `true` if the peer has proven nothing, on a transport on which other peers show certificates.
+    /// Returns `true` if the peer has proven nothing, on a transport on which other peers show certificates. Such a
+    /// peer may call only what is public, unless an `authorize` hook allows more.
     pub(crate) fn is_stranger(&self) -> bool {
         match self.proof {
             #[cfg(feature = "proofs")]

@@ -31,6 +31,8 @@ impl Search {
         inner.clone().run_until_closed(|_| search.run());
     }
 
+    /// Locates the actor and sends the waiting requests, for as long as there is work. While the actor is lost, each
+    /// attempt after the second miss begins with a pause.
     async fn run(mut self) {
         while self.has_work().await {
             let pause = {
@@ -56,7 +58,8 @@ impl Search {
         }
     }
 
-    /// Waits until the actor has to be looked for. Returns `false` if there is no need any more.
+    /// Returns `true` when the actor has to be located: requests wait, or messages are still in flight or unconfirmed
+    /// after `RENEWAL_TIME`. Returns `false`, and ends the search, if there are none of these.
     async fn has_work(&mut self) -> bool {
         let forwarder = self.locator.forwarder();
         let confirms_at = now() + RENEWAL_TIME;

@@ -97,7 +97,7 @@ impl<'a> Packer<'a> {
         put_length(text.len().saturating_mul(2), &mut self.data);
         self.data.extend_from_slice(text.as_bytes());
         if is_short && earlier.is_none() {
-            // Names come back at once, and texts that occur only once make room.
+            // When the table is full, start over. Field names repeat, so they are soon in it again.
             if self.texts.len() >= TEXTS_MAX {
                 self.texts.clear();
             }
@@ -105,6 +105,7 @@ impl<'a> Packer<'a> {
         }
     }
 
+    /// Writes the number of the current phrase, or the whole phrase if it is new, and then the data of its tokens.
     fn end_phrase(&mut self) {
         let number = self.phrases.get(&self.phrase).copied();
         // Phrases are numbered from 1. The number 0 announces a new one.

@@ -78,7 +78,8 @@ impl Writer {
         key.map_or_else(|| "it".into(), |key| format!("`{key:.64}`"))
     }
 
-    /// Returns `true` if what was written comes back, provided that it is a `serde_json::Value`.
+    /// Returns `true` if a `serde_json::Value` that was written is certain to be read back unchanged, so that it needs
+    /// no check.
     pub(in crate::codec) fn is_plain_json(&self) -> bool {
         !self.is_unusual
     }

@@ -42,6 +42,7 @@ impl Actor for Near {
         self.0.add(n).cast().await.unwrap();
     }
 
+    /// Dropping the last reference ends the actor.
     fn stop(self) {}
 }
 
