@@ -140,6 +140,7 @@ impl<S: SpawnSystem> Engine<S> {
         started.await.map_err(no_runtime)?
     }
 
+    /// Starts the children. Fails if the node has begun to shut down before that, or has closed meanwhile.
     async fn begin(&mut self, plan: &mut impl Plan<S>) -> Result<(), StartError> {
         // The engine's actor exists by now. If the node starts to shut down after this check, it finds the actor and
         // stops it.
@@ -219,6 +220,7 @@ impl<S: SpawnSystem> Engine<S> {
         }
     }
 
+    /// Waits for the next event: a child that has ended, a restart that is due, or a command.
     async fn next(&mut self) -> Event<S> {
         poll_fn(|cx| {
             if self.has_node_closed(cx) {
@@ -470,6 +472,7 @@ impl<S: SpawnSystem> Engine<S> {
             if lifecycle.ends_in_time(system, limit, all_ended(&mut running)).await {
                 return;
             }
+            // A child with the default limit gets more time for its hook, if the program has chosen a longer one.
             if shutdown.is_none()
                 && let Some(hook_time) = chosen_hook_time(system)
                 && limit.is_some_and(|limit| limit < hook_time)
@@ -495,6 +498,7 @@ impl<S: SpawnSystem> Engine<S> {
         }
     }
 
+    /// Adds a named child after the others, without starting it.
     pub(crate) fn insert(&mut self, child: Child<S>) -> Result<Key, ChildError> {
         let Child { name, spec, dispatcher, make } = child;
         if self.by_name.contains_key(&*name) {
@@ -516,6 +520,7 @@ impl<S: SpawnSystem> Engine<S> {
         Ok(key)
     }
 
+    /// Gives a child its key and its entry. Unlike `insert`, this does not list it by name.
     pub(crate) fn enter(&mut self, name: Option<Arc<str>>, spec: Arc<Spec>, driver: Box<dyn ChildDriver<S>>) -> Key {
         let key = self.next_key;
         self.next_key += 1;

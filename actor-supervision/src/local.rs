@@ -68,6 +68,7 @@ where
         self.restartable.get_or_insert_with(|| self.recipe.reserve(system, options(self.dispatcher.as_ref())));
     }
 
+    /// Only a start hook can wait for a sibling. It may call any of those whose references the child was given.
     fn needed_to_start(&self) -> Vec<Arc<str>> {
         match &self.siblings {
             Some(siblings) if A::HAS_ON_START => lock(siblings).keys().cloned().collect(),

@@ -74,8 +74,8 @@ fn messages_do_not_grow_with_churn() {
     assert!(much.rate < little.rate * 10.0 && much.false_deaths == 0, "{little:?}, {much:?}");
 }
 
-/// News costs something, members do not: with the same number of changes, each member sends the same amount in clusters
-/// of any size. `CLUSTER_CHART` names a file for a chart of this, with up to 1,000 members.
+/// With the same number of changes, a member sends no more in a large cluster than in a small one.
+/// `CLUSTER_CHART` names a file for a chart of this, with up to 1,000 members.
 #[test]
 fn the_traffic_per_member_does_not_grow_with_the_cluster() {
     let chart = std::env::var("CLUSTER_CHART").ok();
@@ -96,6 +96,7 @@ fn the_traffic_per_member_does_not_grow_with_the_cluster() {
 /// A line of a panel: what it shows, its class, and a value for each size.
 type Line<'a> = (&'a str, &'a str, Vec<f64>);
 
+/// Returns the chart as SVG. In the runs of `share`, 1 % of the members change each minute. In `steady`, one does.
 fn draw(share: &[Figures], steady: &[Figures]) -> String {
     let of = |figures: &[Figures], value: fn(&Figures) -> f64| figures.iter().map(value).collect::<Vec<_>>();
     let sizes: Vec<_> = share.iter().map(|figures| figures.members).collect();

@@ -21,6 +21,7 @@ pub(crate) trait ReplyReceiver: Send + Sync {
     /// Reports that the job did not run, or not to its end. Does nothing if the result is there already.
     fn fail(&self, error: SystemError);
     /// Keeps the result back until [`release`](Self::release). A later failure replaces it. Called when the job runs.
+    /// An entity uses this to reply only after its change is saved.
     fn hold(&self) {}
     /// Delivers the result that was kept back.
     fn release(&self) {}

@@ -176,7 +176,7 @@ impl<S: ActorSystem> ActorCell<S> {
         Polled::Panicked(Box::new(error))
     }
 
-    /// Lets the method of this call go on without its caller. Returns its reply, unless that was done before.
+    /// Lets the method of this call go on in a task. Returns the reply to wait for, unless the caller has it already.
     #[cold]
     pub(crate) fn leave_method(&self, number: u64) -> Option<PendingReply<S>> {
         let slot = self.caller_slot()?;
@@ -227,6 +227,7 @@ impl<S: ActorSystem> CallerSlot<S> {
 }
 
 impl<S: ActorSystem> Listed for CallerSlot<S> {
+    /// Takes over the waiting method, and wakes the callers of moved methods, so that they set their deadline timers.
     fn tick(&self) {
         lock(&self.0).is_listed = false;
         self.take_over();

@@ -308,7 +308,7 @@ impl<S: ActorSystem> Job<S> {
         Self::new(JobHead::of_work(MethodKind::Async, answer), AsyncClosure(Some(begin)))
     }
 
-    /// Creates such a job without a waiting caller. It is not reported as a dead letter if it does not run.
+    /// Creates a job like `begin`, but without a waiting caller. If it does not run, that is no dead letter.
     pub(crate) fn unattended(
         begin: impl for<'a> FnOnce(&'a mut dyn AnyActor<S>) -> BoxFuture<'a, ()> + Send + 'static,
     ) -> Box<Self> {

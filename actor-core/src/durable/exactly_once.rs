@@ -299,7 +299,8 @@ async fn repeat_untyped<S: ActorSystem>(
         }
         let may_have_run = first_run.is_some();
         let known = (&error as &dyn Any).downcast_ref::<SystemError>();
-        // Another version of the program may have made the same call.
+        // The entity knows the key with another fingerprint of the arguments. Another version of the program may have
+        // made the same call, so try the fingerprints that it would have had.
         #[cfg(feature = "keys")]
         if let Some(Repeat::Key(key)) = by
             && known.is_some_and(OnceId::is_reused_key)

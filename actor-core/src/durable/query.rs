@@ -132,6 +132,7 @@ pub struct Query<M: Method<A>, A: ?Sized + Callable> {
 type CursorIn<Args> = fn(&mut Args) -> &mut dyn Any;
 
 impl<M: Method<A>, A: ?Sized + Callable + 'static> Query<M, A> {
+    /// Takes the arguments of a call that has not begun. Keeps its peer and its metadata, except for the trace state.
     fn new(call: Unopened<'_, A, M::Args>, cursor: Option<CursorIn<M::Args>>) -> Result<Self, SystemError> {
         check_encodable(info_of!(M, A), "a live value is encoded for its subscribers")?;
         let header = (call.open)()?;

@@ -122,6 +122,7 @@ impl<A: DistributedActor> Stored<A> {
     /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
     /// after they have run, with their change.
     fn needs_confirmation(&self, job: &Envelope<A::System>) -> bool {
+        // `confirm` has just asked for this job.
         if self.is_confirmed.swap(false, Ordering::Relaxed) {
             return false;
         }
@@ -177,6 +178,7 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
             && !(A::HAS_ON_START && self.is_unstarted.load(Ordering::Relaxed))
     }
 
+    /// Starts to load the state if it is unloaded, and a job other than a mark waits for it.
     fn state_is_needed(&self, cell: &ActorCell<A::System>) {
         let Some(cell) = cell.me.upgrade() else { return };
         let mut phase = self.phase();
@@ -199,6 +201,8 @@ impl<A: DistributedActor> StateOwner<A::System> for Stored<A> {
         }
     }
 
+    /// Wraps the next job so that its change is saved. Returns a future as the error if something has to happen first:
+    /// a start hook that was put off, or a confirmation by the store.
     fn prepare(
         &self,
         cell: &Arc<ActorCell<A::System>>,
@@ -338,7 +342,8 @@ async fn load<A: DistributedActor>(mut loading: Loading<A>) {
         Ok(actor) => {
             let mut context = Context::of_cell(&cell);
             context.can_move = true;
-            // Calls that were set aside may wait for what the hook does.
+            // A deleted entity puts its start hook off until a call arrives: see `prepare`. It does not if calls were
+            // set aside, because they may wait for what the hook does.
             let is_unstarted = A::HAS_ON_START && stored.storage.is_deleted() && !cell.mailbox.has_aside();
             context.is_unstarted = is_unstarted;
             stored.is_unstarted.store(is_unstarted, Ordering::Relaxed);

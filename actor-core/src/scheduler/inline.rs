@@ -107,6 +107,7 @@ pub(crate) fn begin_to_run(pool: Option<&ReadyPool>) {
 }
 
 impl InlineThread {
+    /// Notes the runtime whose tasks this thread runs. If that changes, the remembered callers have to qualify again.
     #[inline]
     fn set_runtime(&self, runtime: Option<Id>) {
         if self.runtime.replace(runtime) != runtime {
@@ -145,6 +146,7 @@ impl InlineThread {
 impl CallSite {
     const NONE: Self = Self { task: None, depth: 0 };
 
+    /// Returns the place of this caller in `InlineThread::callers`. Callers with the same place replace each other.
     #[inline(always)]
     fn index(self) -> usize {
         let mut sum = Sum(self.depth as u64);
@@ -178,7 +180,7 @@ impl Hasher for Sum {
 
 /// Returns `true` if this thread still runs tasks. After `block_in_place`, tokio uses it for `spawn_blocking` instead.
 ///
-/// Only a worker puts off the wake of a task that yields.
+/// To find out, this polls a `yield_now` once: a worker puts off its wake, and any other thread wakes at once.
 pub(super) fn is_worker() -> bool {
     struct WakeFlag(AtomicBool);
     impl Wake for WakeFlag {

@@ -50,6 +50,7 @@ pub(crate) fn note_use(last_thread: &mut usize) {
 }
 
 /// Returns how long this thread has waited in all.
+/// A round compares this with the time that it has run, and passes the result to `is_contended`.
 pub(crate) fn waited() -> Duration {
     WAITED.get()
 }
@@ -141,6 +142,7 @@ pub(crate) struct PoolState {
     shelves: Vec<ListedShelf>,
 }
 
+/// A *shelf* holds the queue of a thread that runs actors, so that others can take it if a method blocks that thread.
 struct ListedShelf {
     shelf: Arc<Shelf>,
     /// How many looks of the watchdog have found the shelf with its present user.

@@ -1,7 +1,8 @@
 //! Turns tables and logs into JSON and back, with what their cursors need.
 //!
-//! An export has that in `"cursors"`, under a hash of the place and the lines of each log, or of the entry that contains
-//! the log. So a log whose lines were edited is imported as a new one, and refuses the cursors of the old lines.
+//! A cursor stays valid only with the lineage of its log (`collections/lineage.rs`). An export has the lineages in
+//! `"cursors"`, under a hash of the place and the lines of each log, or of the entry that contains the log. So a log
+//! whose lines were edited is imported as a new one, and refuses the cursors of the old lines.
 
 use std::{
     cell::RefCell,
@@ -38,7 +39,7 @@ pub(super) struct Exported<'a> {
     entries: &'a BTreeMap<Bytes, Bytes>,
     /// The notes of each collection that was shown.
     notes: RefCell<Vec<Notes>>,
-    /// What each of them lacks.
+    /// For each collection that was shown, a text for the operator if it does not have as many entries as it should.
     losses: RefCell<Vec<Option<String>>>,
 }
 
@@ -176,6 +177,7 @@ impl Imported {
     }
 }
 
+/// Returns the lineage of an imported log that has none in `"cursors"`: a new id, and one run for all its lines.
 fn new_lineage(count: u64) -> Lineage {
     if count == 0 {
         return Lineage::default();

@@ -116,6 +116,7 @@ impl<'a> Value<'a> {
     /// Takes a value from the front of `rest`, without recursion.
     pub(super) fn take(rest: &mut &'a [u8]) -> Result<Self, Fault> {
         let whole = *rest;
+        // `left` counts the values still to read at this level, and `outer` has that count for each level around it.
         let mut left = 1_usize;
         let mut outer = Vec::new();
         let mut depth = 0;
@@ -152,7 +153,8 @@ pub(super) fn at_level<R>(level: usize, run: impl FnOnce() -> R) -> R {
     if level <= LEVELS_SHALLOW { run() } else { stacker::maybe_grow(16 * STACK_PER_LEVEL, 128 * STACK_PER_LEVEL, run) }
 }
 
-/// Runs work that recurses this deeply out of sight, as serde does for tagged enums.
+/// Makes room for `depth` levels at once, for work that recurses without calling `at_level`. serde does that for
+/// tagged enums.
 #[inline]
 pub(super) fn with_stack_for<R>(depth: usize, run: impl FnOnce() -> R) -> R {
     let size = (depth + 2 * LEVELS_SHALLOW) * STACK_PER_LEVEL;

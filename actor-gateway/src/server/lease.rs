@@ -82,6 +82,7 @@ impl Leases {
     }
 
     /// Returns a number that changes whenever a user's leases are ended.
+    /// A request compares it before and after its hook, to notice a logout that came before it had a lease to end.
     pub(crate) fn ends(&self) -> u64 {
         self.ends.load(Ordering::SeqCst)
     }

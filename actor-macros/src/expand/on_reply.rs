@@ -76,6 +76,7 @@ pub(crate) fn table(common: &Common<'_>) -> TokenStream {
     }
 }
 
+/// Generates the body of `invoke`, which calls the method with its stored arguments and then the result of the post.
 fn body(common: &Common<'_>, method: &Method) -> TokenStream {
     let ty = &common.ty;
     let ident = &method.ident;

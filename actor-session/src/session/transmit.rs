@@ -1,4 +1,6 @@
 //! Sending: what to send, and when.
+//!
+//! A *lane* is a queue for large messages, and for those that must stay behind them (`lanes.rs`).
 
 use std::collections::VecDeque;
 

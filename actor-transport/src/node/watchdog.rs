@@ -72,7 +72,8 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
             link.with(|session| session.end_overdue_calls(passed));
         }
     }
-    // A peer that misses pings closes its connection. A simulation misses them on purpose, and has to repeat exactly.
+    // Without a spare worker no pings leave, so a peer may have closed its connection. `fall_behind` holds requests
+    // back until the runtime has run again. A simulation misses pings on purpose, and has to repeat exactly.
     if let Some(one_ping_ago) = now().checked_sub(inner.limits.ping_interval)
         && !has_spare
         && inner.runtimes.wrap_task.is_none()

@@ -303,7 +303,7 @@ impl<'de> SeqAccess<'de> for Elements<'_, 'de> {
 
     #[inline(never)]
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Fault> {
-        // A call of the source for each byte would take ten times as long.
+        // The elements of a byte string are taken directly, which saves a call of the source for each byte.
         let value = if const { size_of::<S::Value>() == 1 }
             && let [byte, rest @ ..] = self.parts.bytes
         {
@@ -472,7 +472,8 @@ impl<'de> Deserializer<'de> for Key<'_, 'de> {
     }
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Fault> {
-        // A derived identifier is an enum without contents. Its visitor needs two of its twenty methods.
+        // A derived identifier is an enum without contents, so its size gives it away. Calling only the two methods
+        // that its visitor needs keeps the others from being compiled for each type.
         if const { size_of::<V::Value>() > 2 } {
             return keys!(self.deserialize_identifier(visitor));
         }

@@ -23,6 +23,7 @@ pub(crate) struct Counter {
     value: u64,
 }
 
+/// The number of counters that exist. `lives` reads it to learn that all stopped actors are gone.
 static COUNTERS: AtomicUsize = AtomicUsize::new(0);
 
 impl Counter {
@@ -43,6 +44,7 @@ impl Drop for Counter {
     }
 }
 
+/// Measures calls: the nanoseconds of each for one caller, or the millions in a second for 64 callers.
 pub(crate) async fn service<S: Service>(work: Work, time: Duration) -> Figures {
     let host = S::host().await;
     let call = Calls(S::spawn(&host).await);
@@ -58,6 +60,7 @@ pub(crate) async fn service<S: Service>(work: Work, time: Duration) -> Figures {
     }
 }
 
+/// Measures one-way messages, spawning and stopping, or memory. The first two begin with a shorter run to warm up.
 pub(crate) async fn actor<A: Actor>(work: Work, time: Duration) -> Figures {
     let host = A::host().await;
     match work {
@@ -87,7 +90,7 @@ impl<S: Service> Call for Calls<S> {
     }
 }
 
-/// Millions in a second. The call at the end comes after all that was sent.
+/// Returns the millions of one-way messages in a second. The call at the end waits until all of them have run.
 async fn sends<A: Actor>(actor: &A, time: Duration) -> f64 {
     let began = Instant::now();
     let mut count = 0;
@@ -101,7 +104,7 @@ async fn sends<A: Actor>(actor: &A, time: Duration) -> f64 {
     count as f64 / began.elapsed().as_secs_f64() / 1e6
 }
 
-/// Microseconds for each, until the last one has gone.
+/// Returns the microseconds to spawn and stop an actor, including the wait until its state is dropped.
 async fn lives<A: Actor>(host: &A::Host, time: Duration) -> f64 {
     let began = Instant::now();
     let mut count = 0;
@@ -118,7 +121,7 @@ async fn lives<A: Actor>(host: &A::Host, time: Duration) -> f64 {
     began.elapsed().as_secs_f64() / count as f64 * 1e6
 }
 
-/// Bytes for each of many actors that have been called once, with one reference to each.
+/// Returns the resident bytes of an idle actor that has been called once, with one reference to it.
 async fn memory<A: Actor>(host: &A::Host) -> f64 {
     A::spawn(host).await.call(1).await;
     let mut actors = Vec::with_capacity(IDLE);

@@ -112,7 +112,7 @@ pub(crate) async fn router(meter: &mut Meter, size: usize) -> Outcome {
     for number in 0..CHOICES {
         black_box(router.by_key(number.to_le_bytes()).ok_or("no worker")?);
     }
-    // It hashes each worker, as members of all releases have to choose the same one.
+    // `by_key` hashes each worker, so that all releases choose the same one. So this counts hashes, not choices.
     meter.end("by-key", CHOICES * size)
 }
 

@@ -64,6 +64,7 @@ pub(crate) enum Refusal {
 }
 
 impl Refusal {
+    /// Describes the error of a post for its sender. It `is_passing` if it usually ends by itself.
     pub(crate) fn of(error: &SystemError) -> Self {
         let is_passing = error.may_have_moved()
             || matches!(

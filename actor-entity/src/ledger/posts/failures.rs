@@ -71,7 +71,8 @@ impl Failures {
         imported.max(self.lock().get(way).map(|failure| failure.again_at))
     }
 
-    /// Has all imported posts wait for the next import. `sender` is set if this one has brought posts.
+    /// Notes an import. All imported posts then wait for another `IMPORT_PAUSE`, because their receivers may be
+    /// imported next. `sender` is the imported entity, if it has brought posts.
     pub(crate) fn note_import(&self, sender: Option<&EntityId>) {
         let mut imported = self.imported();
         let mut senders = imported.take().map(|(senders, _)| senders).unwrap_or_default();

@@ -44,6 +44,7 @@ impl Drop for Compactor {
     }
 }
 
+/// Runs a pass of erasure in each period, until the store is dropped. The table is unlocked between its steps.
 fn run(table: &Mutex<RowTable>, orders: &Receiver<Option<Duration>>) {
     let mut period = PERIOD;
     let mut pause = FIRST_PAUSE;

@@ -61,7 +61,7 @@ pub(super) enum Action {
 pub(super) enum RecordKind {
     Nothing,
     State,
-    /// A deleted entity of which something has to be kept.
+    /// A deleted entity of which something has to be kept, such as its posts or results.
     Rest,
     /// A deleted entity of which nothing has to be kept.
     Deleted,
@@ -159,6 +159,7 @@ impl<'a> LogEntry<'a> {
     }
 
     /// Encodes an entry of the same `length` that has none of this one's data. A removal keeps its epoch.
+    /// `erasure.rs` puts it in place of deleted data, so that the other entries keep their positions.
     pub(super) fn blank(self, length: usize) -> Vec<u8> {
         if self.action == Action::Remove {
             let state = vec![0; length - HEAD_LENGTH - size_of::<Holder>()];

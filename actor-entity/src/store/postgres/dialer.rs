@@ -75,7 +75,7 @@ impl Dialer {
         Ok(connection)
     }
 
-    /// Returns `false` if a connection's timeline is not the latest one.
+    /// Returns `false` if a connection leads to a former primary. Each promotion of a standby raises the *timeline*.
     pub(super) fn is_current(&self, connection: &Connection) -> bool {
         connection.timeline.is_none() || connection.timeline == self.latest().timeline
     }
@@ -107,7 +107,7 @@ impl Dialer {
         if is_read_only.as_deref() == Some("on") {
             return Err(StoreError::new("it is a standby, or read-only"));
         }
-        // Other databases that speak this protocol have neither.
+        // Other databases that speak this protocol refuse the next two queries. That counts as no answer.
         let ask = async |query: &str| match connection.ask(query).await {
             Err(error) if error.as_db_error().is_none() => Err(failed(&error)),
             answer => Ok(answer.ok().flatten()),

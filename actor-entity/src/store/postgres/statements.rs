@@ -145,7 +145,8 @@ pub(super) const SAVE_WITH: &str = concat!(
     numbers_of!("saved")
 );
 
-/// Returns no row if the epoch is another, and one without an entry at the end.
+/// Reads a page of an entity's entries from the key `$4` on: at most `$5` entries, and about `$6` bytes.
+/// Returns no row if the entity has another epoch, and one row without an entry if none is left.
 pub(super) const READ: &str = "
     SELECT n.entry, n.value FROM distributed_actor_entities e LEFT JOIN (
         SELECT entry, value, sum(octet_length(value)) OVER (ORDER BY entry ROWS UNBOUNDED PRECEDING) AS length
@@ -160,7 +161,7 @@ macro_rules! is_vacant {
     };
 }
 
-/// Returns the released rows that are vacant.
+/// Removes the owner of each row that still has the given epoch. Returns those of them that are vacant.
 pub(super) const RELEASE: &str = concat!(
     "
     WITH released AS (
@@ -176,7 +177,8 @@ pub(super) const RELEASE: &str = concat!(
     numbers_of!("released WHERE is_vacant")
 );
 
-/// Raises the floor of the epochs first, which waits for running claims.
+/// Deletes vacant rows and their entries. It first raises the *floor*, above which the epochs of new rows begin, and so
+/// waits for running claims.
 pub(super) const REMOVE: &str = concat!(
     "
     WITH raised AS (
@@ -213,6 +215,7 @@ pub(super) const VACANT: &str = concat!(
     ) page WHERE is_vacant OR is_last"
 );
 
+/// Lists the keys of one kind in a range, without deleted entities.
 /// Uses an index only if that has the keys in the order of their bytes, as the primary key of a new table has.
 pub(super) const KEYS: &str = r#"
     SELECT kind, key FROM distributed_actor_entities
@@ -220,7 +223,7 @@ pub(super) const KEYS: &str = r#"
         AND state IS NOT NULL AND (version <> 0 OR substring(state FOR length($6)) <> $6)
     ORDER BY key COLLATE "C" LIMIT $5"#;
 
-/// Jumps from each kind to the next one in the primary key, and looks for its first state.
+/// Lists the kinds that have a state. Jumps from each kind to the next one in the primary key.
 pub(super) const KINDS: &str = "
     WITH RECURSIVE kinds (kind) AS (
         SELECT min(kind) FROM distributed_actor_entities

@@ -1,4 +1,6 @@
 //! Goes through all variants and fields of a type, in a draft that is valid everywhere else.
+//!
+//! The *place* is the cursor of that draft (`draft.rs`): the part of the value that is being explored.
 
 use actor_core::{DecodeContext, Schema, Shape};
 use serde_json::Value;

@@ -31,6 +31,7 @@ impl ClusterState {
     }
 
     /// Returns a function that asks the discoveries for their domain names.
+    /// A dialed node's certificate may have one of them in place of its IP address.
     pub(crate) fn service_names(&self) -> Box<dyn Fn() -> Vec<String> + Send + Sync> {
         let discoveries = self.discoveries.clone();
         Box::new(move || discoveries.iter().filter_map(|discovery| discovery.service_name()).map(Into::into).collect())

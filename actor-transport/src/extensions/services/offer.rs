@@ -66,7 +66,8 @@ fn leave(link: &Arc<PeerLink>, number: u64, reply: Responder<()>) {
     });
 }
 
-/// Returns `true` for a request that is served although the node is shutting down.
+/// Returns `true` for a request that is served although the node is shutting down: `LEAVE_SERVICE`, or a request to a
+/// service while the promise that `look_up` has made to the client lasts.
 pub(super) fn is_promised(instance: u64, request: &NodeReply) -> bool {
     if instance == NODE_INSTANCE {
         return *request.method().name == *LEAVE_SERVICE.name();

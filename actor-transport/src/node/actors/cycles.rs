@@ -22,6 +22,7 @@ const RETRY_PAUSES: Pauses = Pauses::new(Duration::from_secs(1), Duration::from_
 const ATTEMPTS_MAX: usize = 50;
 
 /// Collects the actors that become suspect within `GATHER_TIME`, and starts a task for each of their nodes.
+/// An actor is *suspect* if a reference to it may have gone round.
 pub(super) async fn break_cycles(inner: Arc<Inner>) {
     sleep(GATHER_TIME).await;
     let mut suspects = inner.held.take_suspects();

@@ -123,7 +123,7 @@ impl Watches {
 
     /// Begins to watch an actor of this node for the peer.
     ///
-    /// Returns how the actor ended, if it has. Otherwise, `waker` is woken when it ends. It has to call
+    /// Returns how the actor ended, if it has. Otherwise, `waker` is woken when it ends, and then has to call
     /// [`wake`](Self::wake).
     pub(crate) fn serve(
         &self,

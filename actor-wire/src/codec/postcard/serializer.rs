@@ -25,7 +25,8 @@ impl ser::Error for CompactError {
     }
 }
 
-/// Returns `true` if the latest value of `out` is `written` as its `plan` expects. It may still lose a scope.
+/// Returns `true` if the latest value of `out` is `written` as its `plan` expects. An IPv6 socket address in it may
+/// still have lost its scope, which serde leaves out.
 pub(super) fn is_as_planned(written: &WrittenKind, plan: &Plan, out: &EncodeBuffer) -> bool {
     matches!(written, Ok(kind) if *kind == plan.kind) && (out.doubted_at == 0 || out.doubts_only_scopes)
 }
@@ -40,7 +41,8 @@ fn doubt(out: &mut EncodeBuffer) {
     }
 }
 
-/// Notes an unexpected value that has parts. Every level of a value that is deeper than its plan is one.
+/// Notes an unexpected value that has parts, and fails if the stack is used up. Each level that is deeper than the plan
+/// comes here, so this limits the recursion.
 #[cold]
 #[inline(never)]
 fn doubt_parts(out: &mut EncodeBuffer) -> Result<(), CompactError> {
@@ -58,7 +60,8 @@ fn check_variant(out: &mut EncodeBuffer, variant: &'static Plan, name: &'static 
     if variant.is_named(name) { Ok(()) } else { doubt_parts(out) }
 }
 
-/// Checks fields whose signature is not the remembered one. Those of a socket address are doubted only for their scope.
+/// Checks fields whose signature is not the remembered one. Those of an IPv6 socket address are doubted even if they
+/// fit, because serde leaves out its scope.
 #[cold]
 #[inline(never)]
 fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) {
@@ -356,6 +359,7 @@ pub(in crate::codec) struct FieldWriter<'a> {
 }
 
 impl FieldWriter<'_> {
+    /// Adds the name and the kind of a field to the signature, which `end` compares with that of the plan.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn end_field(&mut self, written: WrittenKind, name: u64) -> Result<(), CompactError> {
         self.signature = sign(self.signature, name, written?);
@@ -407,6 +411,7 @@ pub(in crate::codec) struct ElementWriter<'a> {
 }
 
 impl ElementWriter<'_> {
+    /// Ends a list or a map, and doubts it if its length or the kind of an element was not the expected one.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn finish(self, kind: Kind) -> WrittenKind {
         let [keys, values] = self.kinds;

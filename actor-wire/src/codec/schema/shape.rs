@@ -297,7 +297,8 @@ impl Schema {
         Some(Self::of(nodes))
     }
 
-    /// Encodes the nodes and the findings of one of the parts.
+    /// Encodes the schema of the part at `root`, with its findings. `Follows` keeps it, to read the items of a stream
+    /// that another version writes.
     pub(in crate::codec) fn encode_part(&self, root: u32) -> Vec<u8> {
         let mut nodes = self.nodes.clone();
         let mut findings = self.findings.clone();
@@ -319,6 +320,7 @@ impl Schema {
     }
 
     /// Returns `true` if all values are written as nothing.
+    /// A reader must not look for the mark of the encoding with names then: it would belong to the next value.
     pub(crate) fn takes_no_bytes(&self) -> bool {
         let mut seen = HashSet::new();
         let mut open = vec![0];
