@@ -30,9 +30,10 @@ fn runtime() -> Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
 }
 
-/// The other process: serves both until its input ends.
+/// The environment variable that makes this program the server process.
 const SERVER: &str = "BENCH_SERVER";
 
+/// Serves the actor and the multiplexer, prints their addresses, and returns when the standard input ends.
 fn serve() {
     let runtime = runtime();
     let _node = runtime.block_on(async {
@@ -91,7 +92,7 @@ fn echo(criterion: &mut Criterion) {
     }
 }
 
-/// What is measured: each caller has one of its own.
+/// A client whose calls are measured. Each calling task has its own clone.
 trait Caller: Clone + Send + 'static {
     fn call(&self, body: Bytes) -> impl Future<Output = Bytes> + Send;
 }

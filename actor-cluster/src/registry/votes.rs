@@ -86,6 +86,7 @@ impl Elections {
         self.voter.returned(now, name, self.own, at, is_vacant);
         self.outgoing.push(Outgoing::ToAll(Packet::Return { name: name.into(), at, is_vacant }));
         if candidate.is_holder(now) {
+            // These members have just started. The holder's report lets them vote before `PROMISE` has passed.
             for node in &candidate.abstained {
                 self.outgoing.push(Outgoing::To(*node, Packet::Return { name: name.into(), at, is_vacant: true }));
             }

@@ -94,6 +94,7 @@ impl<S: ActorSystem> Child<S> {
         let stage = self.stage();
         let shared = self.listeners.as_child();
         let is_abandoned = stage == ChildStage::Abandoned;
+        // `Context::is_stopping` reads this flag. The child's pending methods are polled again, so that they see it.
         let was_abandoned = shared.is_abandoned.swap(is_abandoned, Relaxed);
         if is_abandoned
             && !was_abandoned

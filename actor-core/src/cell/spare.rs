@@ -1,7 +1,7 @@
 //! Memory of ended actors and methods, for the next ones of the same type.
 //!
 //! Many actors are started by one thread and end on another. If that thread freed their memory, both would wait for each
-//! other in the allocator, which took a third of the time of such actors. So memory is kept, and passed on in batches.
+//! other in the allocator. So memory is kept, and passed on in batches.
 
 use std::{
     any::{Any, TypeId},

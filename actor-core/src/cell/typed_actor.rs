@@ -78,6 +78,7 @@ impl<A: DistributedActor> TypedActor<A> {
     fn on_stop<'a>(actor: &'a mut dyn AnyActor<A::System>, reason: &'a ExitReason) -> BoxFuture<'a, ()> {
         let (actor, context) = Self::open(actor);
         Box::pin(async move {
+            // An entity whose start hook was put off has never started, so its stop hook does not run either.
             if !context.is_unstarted {
                 actor.__on_stop(context, reason).await;
             }

@@ -44,7 +44,8 @@ impl LinkKind {
         }
     }
 
-    /// Returns what is left of a link that is taken back together with `dependency`.
+    /// Returns what is left after an `unlink`. That clears `linked`, and the role that is set in `dependency`. A
+    /// dependency that the other actor has requested stays.
     pub(crate) fn unlinked(self, dependency: Self) -> Self {
         Self { linked: false, client: self.client && !dependency.client, server: self.server && !dependency.server }
     }

@@ -57,7 +57,7 @@ impl Entries<'_> {
         Ok((key, value))
     }
 
-    /// Returns the stored runs of a log.
+    /// Returns the start and the mark of each stored run of a log. `lineage.rs` explains runs.
     pub(super) fn runs(&self) -> VecDeque<(u64, u32)> {
         let runs = self.scope.runs.range(self.slots(0..u64::MAX));
         runs.map(|((_, start), mark)| (*start, *mark)).collect()
@@ -116,6 +116,7 @@ impl Entries<'_> {
         }
     }
 
+    /// Writes a line of a log. It keeps the unknown fields that its slot had, or else those of `former`.
     pub(super) fn put_line<T: Serialize + DeserializeOwned>(
         &mut self,
         slot: u64,
@@ -128,6 +129,7 @@ impl Entries<'_> {
         Ok(())
     }
 
+    /// Writes an entry of a table. It keeps the unknown fields that its slot had, or else those of `former`.
     pub(super) fn put_pair<K, V>(
         &mut self,
         slot: u64,
@@ -141,6 +143,8 @@ impl Entries<'_> {
     {
         let before = self.scope.known.unread.get(&(self.number, slot)).cloned().or(former);
         let (key_before, value_before) = before.as_deref().and_then(entry::split_pair).unzip();
+        // The value may have moved here from another key, and lost its unknown fields. `Scope::check_moves` notices
+        // that by its print, which is a hash of the value.
         if before.is_none()
             && self.scope.known.record.is_some()
             && let Some(print) = print(value)
@@ -252,6 +256,7 @@ struct Encoded {
     has_unknown: bool,
 }
 
+/// Decodes a key, a value or a line. Also returns `true` if it may have unknown fields.
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), Box<str>> {
     record::decode_entry(bytes, &context()).map_err(|why| format!("an entry cannot be read: {why}").into())
 }

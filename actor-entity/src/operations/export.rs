@@ -58,6 +58,7 @@ fn fields_of(
 ) -> Result<Vec<(String, Json)>, Box<str>> {
     let entries = tables.inside.unwrap_or_else(|| entries.iter().cloned().collect());
     let collections = Exported::new(&entries);
+    // A collection is stored as a marker. Bytes that look like one count only if the ledger lists their number.
     let show = |bytes: &[u8]| {
         let marker = Marker::parse(bytes).filter(|marker| tables.numbers.contains(&marker.number));
         Ok(marker.map(|marker| collections.show(marker)))
@@ -77,6 +78,8 @@ fn fields_of(
     Ok(fields)
 }
 
+/// Parses an export. The edits replace all entries of the row. If the store has no entries, they are kept inside the
+/// row instead.
 pub(super) fn from_json(json: &str, has_entry_store: bool) -> Result<Import, Box<str>> {
     let json: Json = serde_json::from_str(json).map_err(|error| format!("it is not JSON: {error}"))?;
     let Json::Object(fields) = &json else { return Err("it has to be an object, as an export is".into()) };

@@ -45,7 +45,8 @@ async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
                 let shortened = shorten(&*open()?, id).await;
                 let shortened =
                     shortened.inspect_err(|error| tracing::debug!(error = %OneLine(error), "cannot shorten a ledger"));
-                // The owner of a row shortens it, unless that is the former member, which gives it up at once.
+                // A running owner shortens its row itself. But a member of version 0.1.1 gives the row up at once
+                // instead, so a row that had an owner in the first pass is tried once more.
                 if !shortened.is_ok_and(|was_free| was_free || pass > 0) {
                     is_complete = false;
                 }

@@ -235,6 +235,8 @@ impl StateStore for FormerKinds {
             for former in &self.formers {
                 let mut entities = Vec::new();
                 for (Claim { id, .. }, claimed) in claims.iter().zip(&mut results) {
+                    // A former row without copies matters only if the entity has no state yet, or has a due time.
+                    // `import` then clears the due time that the former row may still have.
                     if let Claimed::Won { epoch, record } = claimed
                         && id.kind() == self.kind
                         && (former.gets_copies || record.as_ref().is_none_or(|record| record.remind_at.is_some()))

@@ -267,7 +267,8 @@ impl Content {
         let before = row.remind_at();
         let stored = version(row.record.as_ref());
         let new = version(Some(&record));
-        // A change may be sent again after its answer was lost.
+        // A change that builds on another version of the row is fenced, unless the row has its content already: a
+        // change may be sent again after its answer was lost.
         if versions.base(&id).is_some_and(|base| stored != base && stored != new) {
             return Saved::Fenced;
         }

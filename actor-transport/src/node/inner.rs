@@ -263,6 +263,7 @@ impl Inner {
     /// Returns the error for a reference that is not of its actor's type.
     pub(crate) fn wrong_type(&self, id: &ActorId, expected: &str) -> SystemError {
         let description = self.extensions.route(id).and_then(|route| route.description(id));
+        // An entity is described as its kind, a zero byte and its key. The error shows `kind/key`.
         let actor = description.map_or_else(|| id.to_string(), |texts| texts.replacen('\0', "/", 1));
         SystemError::WrongType { actor: actor.into(), expected: expected.into() }
     }

@@ -19,8 +19,8 @@ pub(crate) struct Done {
     pub(crate) seconds: f64,
 }
 
-/// `callers` tasks of the runtime, each calling one after the other. A first quarter of the time warms up, and does not
-/// count. The clock is read once in `batch` calls.
+/// Counts the calls that `callers` tasks make in `time`, after a warm-up of a quarter of that time. Each task makes one
+/// call at a time, and reads the clock once in `batch` calls.
 pub(crate) async fn run<C: Call>(callers: usize, batch: u64, time: Duration, call: &C) -> Done {
     for_a_time(callers, batch, time / 4, call).await;
     for_a_time(callers, batch, time, call).await

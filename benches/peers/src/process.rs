@@ -46,8 +46,8 @@ pub(crate) fn open_many_files() {
     setrlimit(Resource::RLIMIT_NOFILE, most, most).unwrap();
 }
 
-/// This program, where one of fifty packets is lost: in a network of its own, whose packets are as long as those of a real
-/// one. It takes root, and `ip` and `nft`; `None` without them.
+/// Returns a command that starts this program in a network namespace that loses one packet in fifty, with the MTU of a
+/// real network. Returns `None` without root, `ip` or `nft`.
 pub(crate) fn again_with_losses() -> Option<Command> {
     const SET_UP: &str = "ip link set lo up mtu 1500 gso_max_segs 1 && nft add table inet loss && \
         nft add chain inet loss input '{ type filter hook input priority 0; }' && \
@@ -75,7 +75,7 @@ fn resident_of(process: &str) -> u64 {
     line.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1024
 }
 
-/// Tells the child over which transport it serves, by its scheme; without it, as the contender does.
+/// The environment variable with the scheme of the child's transport. If it is not set, the contender chooses.
 pub(crate) const OVER: &str = "PEERS_OVER";
 
 /// In place of a scheme: serves streams of items.
@@ -98,7 +98,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// The server of the contender that this process measures.
+    /// Starts the server of the contender that this process measures, and reads its address. `over` is its `OVER`.
     pub(crate) fn start(over: Option<&str>) -> Self {
         let contender = std::env::args().nth(3).unwrap();
         let mut command = again();

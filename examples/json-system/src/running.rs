@@ -17,19 +17,19 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// A call is about to begin. It may have been answered, by another thread, before its token is known.
+    /// Lists a call before it begins, because another thread may answer it before its token is known.
     pub(crate) fn begin(&self, asker: &Asker) {
         self.lock().insert(asker.clone(), None);
     }
 
-    /// It has begun, and this cancels it.
+    /// Stores the token that cancels a call, unless the call was answered already.
     pub(crate) fn begun(&self, asker: &Asker, token: Option<CancelToken>) {
         if let Some(running) = self.lock().get_mut(asker) {
             *running = token;
         }
     }
 
-    /// Its asker has given up.
+    /// Cancels a call whose caller has given up.
     pub(crate) fn cancel(&self, asker: &Asker) {
         let token = self.lock().get(asker).cloned().flatten();
         if let Some(token) = token {
@@ -37,7 +37,7 @@ impl Running {
         }
     }
 
-    /// It was answered.
+    /// Forgets a call that was answered.
     pub(crate) fn end(&self, asker: &Asker) {
         self.lock().remove(asker);
     }

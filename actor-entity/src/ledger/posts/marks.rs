@@ -100,7 +100,7 @@ pub(crate) enum Verdict {
 }
 
 impl Marks {
-    /// Called when the marks were read from the store.
+    /// Restores the fields that are not stored. The marks that were confirmed before the load count as forgotten.
     pub(crate) fn loaded(&mut self) {
         self.recent.forgotten = self.confirmed;
         self.result_count = self.values().count();
@@ -109,6 +109,7 @@ impl Marks {
         }
     }
 
+    /// Returns `true` if nothing has to be stored: neither a mark nor the count of confirmations.
     pub(crate) fn is_empty(&self) -> bool {
         self.open.is_empty() && (self.confirmed == PostNumber::default() || self.has_ended)
     }
@@ -217,6 +218,7 @@ impl Marks {
         self.open.len() + self.result_count
     }
 
+    /// Writes all marks and results to the journal, as when a ledger has become too long for its row.
     pub(crate) fn put_entries(&mut self) {
         for (Sender(sender), mark) in &self.open {
             self.journal.put(Part::Mark, &key(*sender), &mark.last);
@@ -226,6 +228,7 @@ impl Marks {
         }
     }
 
+    /// Adds a stored mark, or a result of a mark that was read before. Returns `None` if the entry is damaged.
     pub(crate) fn read_entry(&mut self, entry: &LedgerEntry<'_>) -> Option<()> {
         let ([high, low], rest) = entry.numbers.split_first_chunk()?;
         let sender = Sender(u128::from(*high) << 64 | u128::from(*low));

@@ -275,6 +275,7 @@ impl EntryStore for FileStore {
         let versions = Versions::current();
         self.run(move |files| {
             check_edits(&changes).map_err(io::Error::other)?;
+            // Fences a change to a row that was read from another folder, which may have had other data.
             let builds_on = |id: &EntityId| {
                 let is_own = versions.base(id).is_none_or(|base| base == files.version);
                 versions.written(id, files.version);

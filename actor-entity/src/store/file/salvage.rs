@@ -108,6 +108,7 @@ pub(super) fn salvage(from: &Path, to: &Path) -> io::Result<Salvaged> {
 }
 
 impl Survey {
+    /// Adds a frame to the index, or notes a gap and the entities that it names.
     fn add(&mut self, piece: Piece<'_>) {
         match piece {
             Piece::Frame(position, frame) | Piece::Mended(position, frame) => {
@@ -121,6 +122,8 @@ impl Survey {
             }
             Piece::Gap(gap, mut bytes) => {
                 self.last_gap = self.last_gap.max(Some(gap.start));
+                // Follow the frames' lengths through the gap, although they may be wrong, to learn which entities it
+                // has changed.
                 while let Some((frame_head, rest)) = bytes.split_first_chunk::<FRAME_HEAD_LENGTH>() {
                     let length = Fields(frame_head).u32().map_or(0, |length| length as usize);
                     let length = if length == 0 { rest.len() } else { length.min(rest.len()) };

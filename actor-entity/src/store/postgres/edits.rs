@@ -19,6 +19,8 @@ pub(super) struct EditColumns<'a> {
 type Columns<'a, Key> = (Vec<i64>, Vec<Key>, Vec<&'a [u8]>);
 
 impl<'a> EditColumns<'a> {
+    /// Adds the net effect of one change's edits: the last value of each key that remains, and the removed ranges
+    /// without these keys.
     pub(super) fn add(&mut self, number: i64, edits: &'a [Edit]) {
         let mut put = BTreeMap::<&[u8], &[u8]>::new();
         let mut ranges = Vec::new();

@@ -33,6 +33,7 @@ fn reminder_reader(inner: &Inner, kind: &str) -> Option<NodeId> {
 /// Returns `true` if this node reads the reminders of a kind for all members.
 pub(crate) fn reads_reminders(inner: &Inner, kind: &str) -> bool {
     let view = board(inner).view();
+    // A node that has yet to join its cluster sees only itself, and would take itself for the reader.
     let is_joining = view.others().next().is_none() && ClusterState::of(inner).has_contacts();
     !is_joining && reminder_reader(inner, kind).is_none_or(|reader| reader == inner.id)
 }
@@ -42,6 +43,7 @@ pub(crate) fn pass_reminders(inner: &Arc<Inner>, kind: &str, ids: &[EntityId]) -
     let view = board(inner).view();
     let label = label(kind);
     let hosts = view.others().filter(|member| member.labels().contains_key(&label));
+    // A member without due entities gets a request, too. One from the reader keeps it from asking the store itself.
     let mut keys: BTreeMap<_, _> = hosts.map(|member| (member.id(), Vec::new())).collect();
     if keys.is_empty() {
         return Vec::new();

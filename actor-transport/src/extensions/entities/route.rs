@@ -64,6 +64,7 @@ impl Route for Entities {
                 let what = format!("the call has waited too long until {id} was found").into();
                 failed(SystemError::Overloaded { what })
             } else if !request.target.is_entity() {
+                // The entity was found on another node, and the target is its id there.
                 return node.send(request, Waker::noop());
             } else if request.is_one_way {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
@@ -94,6 +95,7 @@ impl Route for Entities {
         self.id_of(id.node()).is_some_and(|entity| self.is_open(entity.kind()))
     }
 
+    /// Mixes the user into the caller's id, so that no other user can reach the stored result by choosing the same id.
     fn tie_to_user(&self, once: &mut OnceId, user: Option<&str>) {
         let has_key = [u8::from(once.has_key())];
         let caller = once.caller.to_be_bytes();

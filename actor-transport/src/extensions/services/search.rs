@@ -84,6 +84,7 @@ impl Locator for Role {
             (None, _) if inner.kept.id(&self.name) != Some(to.actor) => return None,
             (None, _) => Duration::MAX,
             (Some(link), _) if link.is_closed() => return None,
+            // A call can be repeated if the server refuses it. Other requests cannot, so they need `NameAndTime`.
             (_, Promise::Name | Promise::NameAndTime) if kind == RequestKind::Call => Duration::MAX,
             (_, Promise::Name) => return None,
             _ => TRUST_TIME.saturating_sub(now().saturating_duration_since(*asked_at)),

@@ -45,6 +45,7 @@ pub(super) struct ConnectionSlot {
 }
 
 impl Entrance {
+    /// Creates the limits for a listener. Without one, they are for the guests that the program accepts.
     pub(super) fn new(inner: &Inner, listener: Option<&Address>) -> Self {
         let limit = inner.limits.connections_per_address_max;
         // All clients on this machine share an address, so the limit applies to them only if the user has lowered it.

@@ -176,6 +176,7 @@ impl OwnLogin {
     fn end(&self, dialed_at: Instant) -> Instant {
         match self.setback {
             None => dialed_at,
+            // The dial repeats an earlier one, so the calls from before it may have waited through the outage.
             Some(Setback::Outage(at)) if dialed_at <= later(at, REPEAT_TIME) => dialed_at,
             // A coarse clock shows the same time for a call and for the failure that it runs into.
             Some(Setback::Lost(at) | Setback::Outage(at)) => later(at, Duration::from_nanos(1)).min(dialed_at),

@@ -279,6 +279,7 @@ impl<'de> NamedReader<'de> {
         self.written.map_or(&Shape::Unit, |written| written.shape(at))
     }
 
+    /// Returns how the part at a node of the writer's schema differs from this program's type.
     fn finding(&self, at: u32) -> Finding {
         self.written.map_or(Finding::Nothing, |written| written.finding(at))
     }
@@ -383,6 +384,7 @@ impl<'de> NamedReader<'de> {
         Ok(kind)
     }
 
+    /// Begins an enum. It is a map from the variant's name to its content, or the name alone.
     fn open_enum(&mut self, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         if let Some(byte) = self.byte.take() {
             return Err(unexpected(Ok(Token::U8(byte)), &"a variant"));

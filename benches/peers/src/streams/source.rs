@@ -11,7 +11,7 @@ pub(super) const MANY: usize = 10_000;
 
 /// A connection to another process that sends streams.
 pub(super) trait Streams: Sized + Send + Sync + 'static {
-    /// Serves at an address until what comes with it is dropped.
+    /// Starts a server. Returns its address, and a value that keeps it running.
     fn serve() -> impl Future<Output = (String, Kept)> + Send;
     fn connect(address: String) -> impl Future<Output = Self> + Send;
     /// Reads numbers until then, and returns how many there were.

@@ -183,12 +183,15 @@ impl<'de> Source<'de> for Tracer {
         Ok(())
     }
 
+    /// Records which variant the type has made of a name or a position. Names with the same hash are aliases of one
+    /// variant.
     fn identified(&mut self, ty: &'static str, hash: &dyn Fn(&mut dyn Hasher)) -> Result<(), Fault> {
         let number = || {
             let mut hasher = DefaultHasher::new();
             hash(&mut hasher);
             hasher.finish()
         };
+        // This name was given only to see which variant it stands for, so the error ends the run.
         if let Some(node) = self.probed.take() {
             self.at(node).aliases.tried(number());
             self.learned += 1;
@@ -281,6 +284,7 @@ impl Tracer {
         let node = if is_variant { at } else { self.type_at(at, parts.ty.name, name, members.len()) };
         let shape = self.shape(node, |tracer| Shape::Struct(name.into(), tracer.members(members)));
         let own = self.at(node);
+        // The visitors in `de::impls` are serde's own, for types of the standard library.
         own.is_by_hand = !parts.is_derived() && !parts.visitor.contains("::de::impls::");
         if own.members.is_empty() {
             own.members = members;

@@ -53,6 +53,7 @@ pub(in crate::codec) fn trace_for_writing(ty: UserType) -> Schema {
     trace_with(ty, WITHOUT_DEFAULTS, with_aliases)
 }
 
+/// Traces a type, and adds its quirks and notes. `with_aliases` also finds out which names of variants belong together.
 fn trace_with(ty: UserType, with_defaults: bool, with_aliases: bool) -> Schema {
     let _quiet = panic_hook::quiet(ty.name());
     let mut tracer = Tracer::new(with_defaults, ty);
