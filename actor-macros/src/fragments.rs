@@ -94,6 +94,7 @@ fn has_inner_attributes(body: &Group) -> bool {
     matches!(&start[..], [first, second] if is_sign(first, '#') && is_sign(second, '!'))
 }
 
+/// Returns `true` if the tokens end with a function's signature, so that the braces after them are its body.
 fn ends_with_signature(tokens: &[TokenTree]) -> bool {
     let is_start = |pair: &[TokenTree]| matches!(pair, [TokenTree::Ident(word), TokenTree::Ident(_)] if word == "fn");
     let start = tokens.windows(2).rposition(is_start);

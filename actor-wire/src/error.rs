@@ -336,7 +336,8 @@ pub enum SystemError {
     /// The connection to the node was lost while the call was in flight. The method may have run.
     #[error("{0}")]
     Network(NetworkError),
-    /// The method panicked. Its actor has ended, unless each call has a clone of it. Executed.
+    /// The method panicked. Its actor has ended, unless it resumes after panics or each call has a clone of it.
+    /// Executed.
     #[error("`{method}` panicked{}", .message.as_deref().map(|text| format!(": {text}")).unwrap_or_default())]
     Panicked {
         /// The method's mangled name.

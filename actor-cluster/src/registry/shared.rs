@@ -172,6 +172,8 @@ impl Shared {
         std::mem::take(&mut self.lock().to_watch)
     }
 
+    /// Returns the packet by which a member checks that its directory agrees with this one. It also has this node's
+    /// load and age, which is updated first.
     pub(crate) fn summary(&self, load: u64) -> Packet {
         let mut state = self.lock();
         state.grow(now());

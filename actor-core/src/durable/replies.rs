@@ -130,6 +130,7 @@ impl<A: DistributedActor> fmt::Debug for ReplyEntry<A> {
 #[doc(hidden)]
 pub type AnyReplyEntry = &'static (dyn Any + Send + Sync);
 
+/// Decodes the stored arguments and the result for `M`, and returns a closure that runs `M` with them.
 fn decode<A: DistributedActor, M: ReplyMethod<A>>(
     Encoded { arguments, written, is_value, mut result, result_context }: Encoded,
     context: &DecodeContext,

@@ -146,6 +146,7 @@ pub(crate) async fn stop<S: ActorSystem>(
     // A hook under `#[on_stop(always)]` gets its first poll even if the actor was killed.
     let mut has_to_begin = actor_type.stops_always;
     if has_to_begin {
+        // Mark the hook as run. Otherwise `finish` would run it again, through `stop_anyway`.
         state.shared().stop_hook.get_or_init(|| ());
     }
     let Some(on_stop) = actor_type.on_stop else { return };

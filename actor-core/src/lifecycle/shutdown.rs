@@ -277,7 +277,8 @@ impl<S: ActorSystem> Shutdown<S> {
     }
 }
 
-/// Returns the pool of a node. Another system may share its settings, so its shutdown must not mark their pool.
+/// Returns the pool of ready actors if the system is a node. Another system may share its settings with others, so its
+/// shutdown must not mark their pool.
 fn own_pool(system: &impl ActorSystem) -> Option<&ReadyPool> {
     if system.internals().is_some() { system.settings().pool.as_deref() } else { None }
 }

@@ -247,6 +247,8 @@ impl<K> Changes<K> {
 
 impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Serialize for Table<K, V> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        // In a stored state, the changed entries go to the store one by one, and the table itself is written as a
+        // marker. Anywhere else there is no number, and the table is written as a map.
         let number = {
             let Changes { binding, changed, removed } = &mut *lock(&self.changes);
             scope::write(binding, |entries, is_new| {
@@ -257,6 +259,8 @@ impl<K: Ord + Serialize + DeserializeOwned, V: Serialize + DeserializeOwned> Ser
                         entries.remove_pair(slot);
                     }
                 }
+                // Former entries may have fields that this version does not know. Stale ones have removed fields, and
+                // are written again although they are unchanged.
                 let mut former = entries.take_former_pairs::<K>();
                 let stale = entries.take_stale();
                 let mut put =

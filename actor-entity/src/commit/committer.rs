@@ -361,8 +361,8 @@ impl<S: ActorSystem> Committer<S> {
         drop(store);
     }
 
-    /// Waits for running probes and looks for kinds or reminders, and allows no more. They would keep a store of this
-    /// process open beyond the node's shutdown.
+    /// Waits for the background requests that are running, and allows no more. They would keep a store of this process
+    /// open beyond the node's shutdown.
     pub(crate) async fn end_checks(&self) {
         if lock(&self.store).as_ref().is_some_and(|store| !store.is_shared()) {
             *self.is_ending.write().await = true;

@@ -117,7 +117,7 @@ impl<S: ActorSystem> Activation<S> {
         !unsaved.is_released
     }
 
-    /// Returns the epoch in which the row has to be given up.
+    /// Notes that the row is being given up, so that `renew` fails from now on. Returns the epoch to release.
     pub(crate) fn release(&self) -> Epoch {
         let mut unsaved = self.lock();
         unsaved.is_released = true;

@@ -40,7 +40,8 @@ pub(crate) enum Part {
     CallResult = 8,
 }
 
-/// The entries that have to be written or removed. It notes nothing while the ledger lies in its row.
+/// The entries that have to be written or removed. It is off, and records nothing, while the ledger is short enough to
+/// be stored in its entity's row.
 #[derive(Debug, Default)]
 pub(crate) struct Journal(Option<BTreeMap<Bytes, Option<Bytes>>>);
 

@@ -130,6 +130,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Wakes a group of entities, each on the member that runs it. Waits for their first calls, for at most one period.
     async fn call_group(self: &Arc<Self>, ids: &[EntityId]) -> Option<()> {
+        // Nothing is sent on this channel. `recv` returns when each call has dropped its clone of the sender.
         let (awaited, mut ended) = mpsc::channel(1);
         self.begin(ids.to_vec(), Some(awaited.clone()));
         let host = self.open()?;
@@ -167,7 +168,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
         }
     }
 
-    /// Calls the reminders of an entity that are due.
+    /// Calls the due reminders of an entity one after the other, and repeats those that fail after growing pauses.
+    /// Drops `awaited` after the first call.
     async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
         let tried = Tried::default();
         let mut pauses = AGAIN;

@@ -150,7 +150,8 @@ impl User {
         self.0 == 0
     }
 
-    /// Returns `false` for the numbered calls of the program, of which each caller has only a few.
+    /// Returns `true` if a result counts for this user's limits. Those of the program's own calls without a key do not,
+    /// because each caller has only a few.
     fn is_limited_in(self, has_key: bool) -> bool {
         has_key || !self.is_program()
     }
@@ -166,7 +167,8 @@ impl KeptResults {
         self.by_id.values().map(|kept| OVERHEAD + kept.result.len())
     }
 
-    /// Returns the result of a call. It is empty for a late attempt of a call that is over.
+    /// Returns the result of a call, or `None` if the call has to run. The result is empty if its data was removed, and
+    /// for a late attempt of a call that is over. A key that another call has used yields `OnceId::reused_key`.
     pub(crate) fn get(&self, call: OnceId) -> Option<Bytes> {
         // A call with a key has the key as its caller, and a hash of its method and arguments as its number.
         let of_caller = || self.of_caller(call.caller).filter(|(_, kept)| !(call.has_key() && kept.ends_at() <= now()));
@@ -235,7 +237,8 @@ impl KeptResults {
         }
     }
 
-    /// Returns when results have to be removed, in milliseconds since 1970.
+    /// Returns when results have to be removed, in milliseconds since 1970: when the last one ends, but at most
+    /// `LINGERING_MAX` after the first one, and rounded up to `END_STEP`.
     pub(crate) fn ends_at(&self) -> Option<u64> {
         let ((first, _), _) = self.by_end.first_key_value()?;
         let ((last, _), _) = self.by_end.last_key_value()?;
@@ -275,6 +278,7 @@ impl KeptResults {
         }
     }
 
+    /// Records all results in the journal, as when a ledger becomes too long for its row.
     pub(crate) fn put_entries(&mut self) {
         for (id, kept) in &self.by_id {
             self.journal.put(Part::CallResult, &[id.0, id.1], kept);

@@ -41,6 +41,8 @@ impl Watched {
     pub(crate) fn get_or_add(&self, key: &str) -> Arc<Watchers> {
         let mut watched = lock(&self.0);
         watched.get(key).and_then(Weak::upgrade).unwrap_or_else(|| {
+            // Remove the entries without watches only when the map is full. Then make room for as many as are left, so
+            // that the next sweep is far off.
             if watched.len() == watched.capacity() {
                 watched.retain(|_, watchers| watchers.strong_count() > 0);
                 let count = watched.len();
@@ -71,6 +73,7 @@ impl Watched {
         });
     }
 
+    /// Makes an entity's subscribers read again, because its state may have changed without a commit on this node.
     pub(crate) fn doubt(&self, key: &str) {
         if let Some(watchers) = self.get(key) {
             watchers.doubt();
@@ -125,11 +128,14 @@ impl Watchers {
         self.count(|progress| progress.doubts += 1);
     }
 
+    /// Notes that the state was loaded from `row`. `loads` rises to the next odd number.
     pub(crate) fn loaded(&self, row: RowMark) {
         self.compare(row, None);
         self.count(|progress| progress.loads = (progress.loads + 1) | 1);
     }
 
+    /// Notes that the state was unloaded, and remembers `row` for the next claim. `loads` rises to the next even
+    /// number. `is_lost` means that a change could not be saved, so the subscribers have to read again.
     pub(crate) fn unloaded(&self, row: RowMark, is_lost: bool) {
         *lock(&self.left_at) = Some(row);
         self.count(|progress| {
@@ -165,8 +171,9 @@ impl Watchers {
         lock(&self.users).keys().map(|user| (**user).into()).collect()
     }
 
-    /// Has the subscribers look again if another node may have had the entity. A store may remove a row without a state,
-    /// and then skips epochs.
+    /// Makes the subscribers read again if another node may have had the entity, which a skipped epoch shows. That does
+    /// not count if there was no state before or after: a store may remove such a row, and then skips epochs. `next` is
+    /// what the following claim is compared with.
     fn compare(&self, row: RowMark, next: Option<RowMark>) {
         let left = std::mem::replace(&mut *lock(&self.left_at), next);
         if left.is_some_and(|left| left.epoch.saturating_add(1) != row.epoch && (left.has_state || row.has_state)) {

@@ -44,6 +44,7 @@ pub(super) enum IgnoredKind {
     Variant,
 }
 
+/// Reads a `T` from a stored value. Also returns what the type has skipped, such as fields that it does not have.
 pub(super) fn read<T: DeserializeOwned>(value: Value<'_>, dialect: Dialect) -> Result<(T, Unread), Fault> {
     let rest = value.bytes;
     let length = value.bytes.len();
@@ -83,6 +84,7 @@ impl<'de> Reader<'de> {
         self.rest.first() == Some(&byte) && self.rest.split_off_first().is_some()
     }
 
+    /// Runs `visit` one level deeper. Fails beyond the limit of nesting, and grows the stack if necessary.
     #[inline]
     fn nested<T>(&mut self, visit: impl FnOnce(&mut Self) -> Result<T, Fault>) -> Result<T, Fault> {
         self.level += 1;
@@ -150,7 +152,8 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// Returns the bits of an integer of 128.
+    /// Reads a 128-bit integer, which is stored as an ordinary integer or as 16 bytes. A `u128` is cast from the
+    /// result.
     fn wide(&mut self) -> Result<i128, Fault> {
         match Head::take(&mut self.rest)? {
             Head::Unsigned(value) => Ok(value.into()),
@@ -240,6 +243,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
             return visitor.visit_none();
         }
         if self.dialect != Dialect::Original {
+            // Skip the mark that the writer puts before a `Some` whose content would look like `None`.
             self.takes(UNUSED);
         }
         self.nested(|reader| visitor.visit_some(reader))
@@ -349,6 +353,7 @@ impl<'de> MapAccess<'de> for Parts<'_, 'de> {
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Fault> {
         let at = self.reader.offset();
         let value = seed.deserialize(&mut *self.reader).map_err(|fault| self.in_field(fault))?;
+        // The type has ignored this whole value, so it does not know the field.
         if self.reader.skipped == Some(at) {
             self.reader.ignore(at, text_of(self.key), self.owner.fields, IgnoredKind::Field);
         }

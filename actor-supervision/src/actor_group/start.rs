@@ -49,6 +49,7 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         self.launch(Above::Node, system).await
     }
 
+    /// Starts the group on a supervisor's engine, after tying it to what is `above` it, which stops it later.
     pub(super) async fn launch(self, above: Above<'_, S>, system: &S) -> Result<ActorGroup<S>, StartError> {
         let is_below = !matches!(above, Above::Node);
         let mut engine =
@@ -130,6 +131,7 @@ impl<S: SpawnSystem> Plan<S> for AllOrNothing<S> {
 }
 
 impl<S: SpawnSystem> AllOrNothing<S> {
+    /// Makes the resources and all members, and only then starts the members, one after the other.
     async fn start_members(&mut self, engine: &mut Engine<S>) -> Result<(), StartError> {
         let ActorGroupBuilder { name, members, resources, dispatcher, shutdown, .. } = &self.builder;
         self.members.resources = catch_panic(|| resources.iter().map(|make| make()).collect()).map_err(|_| {

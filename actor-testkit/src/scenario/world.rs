@@ -58,6 +58,7 @@ impl World {
         &self.ledger
     }
 
+    /// Returns the network's hash and number of deliveries, by which two runs of one seed can be compared.
     pub(super) fn trace(&self) -> (u64, u64) {
         (self.network.trace_hash(), self.network.deliveries())
     }
@@ -75,7 +76,7 @@ impl World {
         limits.mailbox_length_max = [2, 16, 1024][random.below(3) as usize];
         limits.message_length_max = 100_000;
         limits.inbound_bytes_max = [200_000, 1_000_000][random.below(2) as usize];
-        // A ping would make up for a lost wake.
+        // Every second seed runs without pings and stall limits, because a ping would hide a lost wake.
         if self.network.seed() % 2 == 1 {
             limits.ping_interval = NEVER;
             limits.silence_max = NEVER * 2;

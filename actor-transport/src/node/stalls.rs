@@ -39,7 +39,8 @@ impl Stalls {
         self.blocked_readers.load(Relaxed) != 0
     }
 
-    /// Completes after the deadline if the node's runtime is stalled, and never otherwise.
+    /// A timer that the watchdog fires, for when the runtime's own timers do not run. Completes after the deadline if
+    /// the node's runtime is stalled, and never otherwise.
     pub(crate) async fn backstop(&self, deadline: Instant) {
         let key = (deadline, self.next_number.fetch_add(1, Relaxed));
         let mut is_listed = false;

@@ -85,7 +85,7 @@ impl Standalone {
     fn of(inner: &Arc<Inner>, follows_another: bool) -> Self {
         let stay = if follows_another { Some((inner.clone(), after(STAY_TIME))) } else { None };
         let node = Arc::downgrade(inner);
-        // The node closes as if the runtime had held its last handle.
+        // Dropping a guarded handle closes the node, as if the runtime had held its last handle.
         let closes = OnDrop(move || drop(node.upgrade().map(Node::guarded)));
         let sentinel = inner.runtimes.run(Box::pin(async move {
             let _closes = closes;

@@ -16,6 +16,7 @@ const SMALL: usize = 32;
 const LARGE: usize = 1 << 20;
 const HUGE: usize = 16 << 20;
 
+/// Starts a server process, and measures one kind of work against it. The runs of `time / 4` only warm up.
 pub(crate) async fn measure<R: Remote>(work: Work, time: Duration) -> Figures {
     let over = match work {
         Work::Over(scheme) | Work::BesideOver(scheme) | Work::Lossy(scheme) => Some(scheme),

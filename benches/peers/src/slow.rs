@@ -11,8 +11,8 @@ use tokio::{
 const CONNECTIONS: u16 = 1000;
 const ADDRESSES: u16 = 20;
 
-/// Connects a thousand times, from twenty addresses of this machine, and again whenever one of them is closed, until what
-/// is returned is dropped. Each says how a handshake of TLS begins, and no more.
+/// Opens 1,000 connections from 20 loopback addresses. Each sends only the first bytes of a TLS handshake, and
+/// reconnects when it is closed. Dropping the result ends them.
 pub(crate) async fn connect(server: SocketAddr) -> JoinSet<()> {
     let mut slow = JoinSet::new();
     for number in 0..CONNECTIONS {

@@ -10,7 +10,7 @@ use crate::row::Figures;
 
 /// State in this process with one short method, which adds to a number.
 pub(crate) trait Service: Clone + Send + Sync + 'static {
-    /// What it takes to make one.
+    /// What `spawn` needs, such as a node.
     type Host: Send + Sync + 'static;
 
     fn host() -> impl Future<Output = Self::Host> + Send;
@@ -28,7 +28,7 @@ pub(crate) trait Service: Clone + Send + Sync + 'static {
     }
 }
 
-/// Such a state that is an actor.
+/// A `Service` that is an actor, and so takes one-way messages.
 pub(crate) trait Actor: Service {
     /// Ends when the message is handed over.
     fn send(&self, n: u64) -> impl Future<Output = ()> + Send;
@@ -36,15 +36,15 @@ pub(crate) trait Actor: Service {
     fn stop(self);
 }
 
-/// One method of something in another process, which answers with the bytes that it is given.
+/// A client of a server in another process, whose method returns the bytes that it is given.
 pub(crate) trait Remote: Clone + Send + Sync + 'static {
-    /// Serves at an address until what comes with it is dropped.
+    /// Starts a server. Returns its address, and a value that keeps it running.
     fn serve() -> impl Future<Output = (String, Kept)> + Send;
     /// Two callees (actors, where there are any) behind one connection.
     fn connect(address: String) -> impl Future<Output = [Self; 2]> + Send;
     fn echo(&self, body: Bytes) -> impl Future<Output = Bytes> + Send;
 
-    /// Hands bytes that do not come back to the callee of that number, where there are as many.
+    /// Sends bytes to the callee with this number, without getting them back. The default echoes them instead.
     fn transfer(&self, callee: usize, body: Bytes) -> impl Future<Output = ()> + Send {
         let _ = callee;
         async { drop(self.echo(body).await) }

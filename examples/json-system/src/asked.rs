@@ -46,10 +46,10 @@ impl Asked {
 }
 
 impl JsonSystem {
-    /// Asks an actor's node, and waits for the answer. Dropped, for example at the call's deadline, it takes the
-    /// question back.
+    /// Asks an actor's node, and waits for the answer. Dropping the future, for example at the call's deadline, cancels
+    /// the request.
     pub(crate) async fn ask(&self, actor: &SampleId, question: Question) -> Result<Answer, SampleError> {
-        /// Takes the question back where its answer has not come.
+        /// Cancels the request when it is dropped, unless the answer has arrived.
         struct TakeBack<'a>(&'a JsonSystem, u64);
         impl Drop for TakeBack<'_> {
             fn drop(&mut self) {

@@ -290,7 +290,7 @@ impl Tls {
             }),
             Err(error) => Err(unusable(error)),
         };
-        // The subscriber of the log may print this configuration.
+        // Unlock before logging. A subscriber may print this configuration, which takes the lock again.
         drop(files);
         match renewed {
             Ok(()) => tracing::info!("renewed certificates are in use"),

@@ -32,6 +32,7 @@ impl Security {
         }
     }
 
+    /// Fails if TLS is used and this node has no certificate to present to clients.
     pub(crate) fn can_listen(&self) -> Result<(), TransportError> {
         match self {
             Self::None => Ok(()),
@@ -91,6 +92,8 @@ pub(crate) fn config() -> WebSocketConfig {
         .max_frame_size(Some(MESSAGE_LENGTH_MAX))
 }
 
+/// Converts an error of tungstenite. The statuses 401 and 403 become `PermissionDenied`, by which the node recognizes a
+/// refused login.
 pub(crate) fn transport_error(error: tungstenite::Error) -> TransportError {
     match error {
         #[cfg(feature = "tls")]

@@ -20,6 +20,7 @@ pub(crate) struct Lane {
     pub(super) posts: VecDeque<(PostNumber, Unsent)>,
     /// The posts that have run, with the arguments of their reply methods and their results.
     pub(super) replies: VecDeque<(PostNumber, Values, Values)>,
+    /// The receiver's count of confirmations, as the sender knows it. It fences out former owners: see `mod.rs`.
     pub(super) stamp: PostNumber,
     /// The last post that was removed, until the receiver has taken the confirmation.
     pub(super) done: Option<PostNumber>,
@@ -98,6 +99,8 @@ impl Lane {
         starts
     }
 
+    /// Returns what the lane's task does next. Without posts, the lane first rests, so that its confirmation can travel
+    /// with a new post. Only a lane that `has_rested` sends the confirmation alone.
     pub(super) fn next_step(&mut self, has_rested: bool) -> Step {
         let has_posts = !self.posts.is_empty();
         let owes_confirmation = self.done.is_some();

@@ -81,7 +81,8 @@ pub(crate) enum PostLocation<'a> {
 pub(crate) type Open<'a> = (&'a PostAddress, PostLocation<'a>, Option<&'a Values>, Option<&'a Values>);
 
 impl Outbox {
-    /// Called when the posts were read from the store.
+    /// Rebuilds what is not stored, after the posts were read: the counts, the slots, and the numbers in use. Every
+    /// lane then counts as one that may need a task.
     pub(crate) fn loaded(&mut self) {
         let mut used = Room::default();
         for (.., call, reply) in self.all() {
@@ -174,6 +175,7 @@ impl Outbox {
         Err(SystemError::Overloaded { what: what.into() })
     }
 
+    /// Keeps a post until the time `at`. It gets its number only when `release_due` moves it into its lane.
     pub(crate) fn delay(&mut self, at: u64, to: PostAddress, post: Unsent) {
         self.slot += 1;
         self.count_in(post.length());
@@ -181,6 +183,8 @@ impl Outbox {
         self.delayed.insert((at, self.slot), (to, post));
     }
 
+    /// Numbers a post, and appends it to its receiver's lane. The lane is not sent before `numbering.revision` is
+    /// saved.
     pub(crate) fn add(&mut self, to: PostAddress, post: Unsent, numbering: &Numbering<'_>) {
         self.open_lane(&to, numbering.stamp_of);
         self.count_in(post.length());
@@ -305,7 +309,8 @@ impl Outbox {
         Some((to, post))
     }
 
-    /// Removes all that would call a deleted entity again. Returns the last of its posts to itself.
+    /// Removes all that would call a deleted entity again: its posts to itself, and the reply methods of its other
+    /// posts. Returns the number of the last post that was in its lane to itself.
     pub(crate) fn forget_self(&mut self, own: &PostAddress, revision: u64) -> Option<PostNumber> {
         let changed = self.delayed.iter().filter(|(_, (to, post))| to == own || post.reply.is_some());
         for key in changed.map(|(key, _)| *key).collect::<Vec<_>>() {
@@ -371,6 +376,7 @@ impl Outbox {
         self.lanes.len() + self.used.count
     }
 
+    /// Records all lanes and posts in the journal, as when a ledger becomes too long for its row.
     pub(crate) fn put_entries(&mut self) {
         for (to, lane) in &self.lanes {
             lane.put_entries(to, &mut self.journal);
@@ -380,7 +386,8 @@ impl Outbox {
         }
     }
 
-    /// Adds an entry. `receivers` has those of the lanes that were read before, by their slots.
+    /// Adds an entry that was read from the store. `receivers` maps the slots of the lanes read so far to their
+    /// receivers. Returns `None` if the entry is damaged, or its lane is missing.
     pub(crate) fn read_entry(
         &mut self,
         entry: &LedgerEntry<'_>,

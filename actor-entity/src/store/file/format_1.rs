@@ -76,6 +76,7 @@ impl Rows {
         let mut lowest = 0;
         let mut expected = unflushed;
         for path in &journals {
+            // Earlier journals may repeat batches that are in segments already. The last one has only new batches.
             if Some(path) == journals.last() {
                 lowest = expected;
             }
@@ -181,7 +182,8 @@ fn list_journals(folder: &Path, needs_all: bool) -> io::Result<Vec<PathBuf>> {
     }
 }
 
-/// A segment has blocks of rows, then indexes and a summary, and last a trailer that says where these start.
+/// Passes each row of a segment to `visit`. A segment has blocks of rows, then indexes and a summary, and last a
+/// trailer that says where these start.
 fn read_segment(path: &Path, mut visit: impl FnMut(FjallItem<'_>) -> io::Result<()>) -> io::Result<()> {
     let segment = fs::read(path).map_err(required(path))?;
     let (blocks, mut missing) = split_segment(&segment, path).ok_or_else(|| damaged(path, "has no valid trailer"))?;

@@ -175,7 +175,8 @@ impl FrameLog {
         starts().zip(starts().skip(1).chain([self.last.end])).map(|(start, end)| start..end)
     }
 
-    /// Passes the content of each frame of a segment to `edit`. If that has changed any, replaces the file in one step.
+    /// Passes the content of each frame of a segment to `edit`, which returns whether it has changed it, or `None` if
+    /// it cannot read it. If any has changed, replaces the file in one step.
     pub(super) fn rewrite(
         &mut self,
         positions: Range<u64>,
@@ -426,7 +427,8 @@ fn segment_path(folder: &Path, start: u64) -> PathBuf {
     folder.join(format!("{start:020}{SUFFIX}"))
 }
 
-/// The checksum covers the position, so a frame counts only where it was written.
+/// Returns the length and the checksum of a frame. The checksum covers the position, so a frame counts only where it
+/// was written.
 pub(super) fn encode_frame_head(position: u64, content: &[u8]) -> [u8; FRAME_HEAD_LENGTH] {
     let mut checksum = crc32fast::Hasher::new();
     checksum.update(&position.to_be_bytes());

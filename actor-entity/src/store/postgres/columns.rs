@@ -21,7 +21,7 @@ pub(super) fn columns<'a>(ids: impl Iterator<Item = &'a EntityId>) -> (Vec<&'a s
     ids.map(|id| (id.kind(), id.key())).unzip()
 }
 
-/// Epochs count claims, so they stay far below the maximum.
+/// Converts an epoch to a `bigint`. Epochs count claims, so they stay far below its maximum.
 pub(super) fn number_of(epoch: Epoch) -> i64 {
     i64::try_from(epoch.get()).unwrap_or(i64::MAX)
 }
@@ -56,18 +56,21 @@ pub(super) fn version(record: Option<&Record>) -> RowVersion {
     version_in(&Sha256::digest(record.map_or(&[][..], |record| &record.bytes)))
 }
 
+/// Returns the version that the first 8 bytes of a state's hash stand for.
 pub(super) fn version_in(hash: &[u8]) -> RowVersion {
     version_of(hash.first_chunk().copied().map_or(0, u64::from_be_bytes))
 }
 
-/// Reads the result of a statement that locks rows.
+/// Reads the result of a statement that locks rows: one text of numbers, taken in pairs. For a claim, a pair is a row's
+/// number and its epoch. For other statements, the pairs are a bit set that `chosen` reads.
 pub(super) fn pairs_of(row: &Row) -> Result<Vec<(i64, i64)>, StoreError> {
     let words = column::<Option<&str>>(row, 0)?.unwrap_or_default().split_whitespace();
     let numbers = words.map(|word| word.parse().map_err(|_| damaged())).collect::<Result<Vec<i64>, _>>()?;
     Ok(numbers.chunks_exact(2).map(|pair| (pair[0], pair[1])).collect())
 }
 
-/// Returns the rows whose numbers are set in pairs of a word and its bits.
+/// Returns the rows that a statement has reported in a bit set. In a pair `(word, bits)`, bit `n` stands for the row
+/// with the number `64 * word + n`.
 pub(super) fn chosen<'a, T>(rows: &'a [T], words: &[(i64, i64)]) -> Result<Vec<&'a T>, StoreError> {
     let numbers =
         |&(word, bits): &(i64, i64)| (0..64).filter(move |bit| bits >> bit & 1 == 1).map(move |bit| word << 6 | bit);

@@ -332,7 +332,7 @@ impl<'a> Census<'a> {
         }
     }
 
-    /// Adds the latest actors to the number for their type.
+    /// Adds the latest run of actors of one type to `running`. Counting in runs saves a lookup for each actor.
     fn add_latest(&mut self) {
         if self.latest.1 > 0 {
             *self.running.entry(self.latest.0).or_default() += self.latest.1;

@@ -69,7 +69,7 @@ impl Role {
         Ok(role)
     }
 
-    /// Returns the role for a reference that was received, if the description is that of its id.
+    /// Returns the role for a reference that was received. Returns `None` unless `description` hashes to `id`.
     pub(super) fn described(inner: &Arc<Inner>, id: &ActorId, description: &str) -> Option<Arc<Self>> {
         let (addresses, name) = description.split_once("\0\0")?;
         let addresses: Vec<Address> =

@@ -41,7 +41,8 @@ impl Extension for SharedActors {
         own.into_iter().chain(references::operations()).collect()
     }
 
-    /// A refused release would be a dead letter, although no user has sent it.
+    /// Accepts releases of references during a shutdown. A refused one would be a dead letter, although no user has
+    /// sent it.
     fn serves_while_leaving(&self, _: &Inner, instance: u64, request: &NodeReply, _: &[u8]) -> bool {
         instance == NODE_INSTANCE && *request.method().name == *references::RELEASE.name()
     }

@@ -89,6 +89,7 @@ impl Node {
         }
     }
 
+    /// Hands a request to the link of its actor's node. If that fails, the returned future has the error.
     fn send_to_peer(&self, request: &mut Request, waker: &Waker) -> Sending {
         let method = request.method;
         self.inner.statistics.flow(method, Some(request.target.node()));
@@ -176,6 +177,7 @@ impl SentCall {
         self.failed(&link.inner, error)
     }
 
+    /// Counts a failed call, unless a forwarder may send it again. Returns the error with the method's name.
     #[cold]
     fn failed(&self, inner: &Inner, error: SystemError) -> SystemError {
         if !self.is_attempt {
@@ -270,6 +272,7 @@ impl AwaitedResult<Node> for TypedReply<'_> {
     }
 }
 
+/// Decodes a result that was encoded on this node. The actors that it refers to stay alive until it is decoded.
 #[inline(never)]
 fn decode_own(
     inner: &Arc<Inner>,

@@ -61,8 +61,8 @@ const BALANCED_ATTEMPTS_MAX: usize = 64;
 /// Maximum number of reads that are dropped before a hello. The next attempt drops more.
 const LEFTOVER_READS_MAX: usize = 128;
 
-/// Dials the peer of a link without a connection, after the pause that follows a failure. If the last dial was refused
-/// slowly, calls wait only for `RETURN_WAIT`.
+/// Dials the peer of a link without a connection, after the pause that follows a failure. If the last dial took long to
+/// be refused, as on Windows, calls wait only for `RETURN_WAIT`, and then fail with that dial's error.
 async fn dial(link: &Arc<PeerLink>) {
     let inner = &link.inner;
     let node = link.peer();
@@ -71,6 +71,7 @@ async fn dial(link: &Arc<PeerLink>) {
         if timeout_at(retry_at.into(), link.settled()).await.is_ok() {
             return;
         } else if pauses {
+            // The user may have changed while calls waited: see `own_users.rs`.
             inner.connector.own_users.note_pause(node);
         }
     }
@@ -99,6 +100,7 @@ async fn try_addresses(link: &Arc<PeerLink>) {
     let mut addresses = inner.peers.addresses(node);
     // Addresses that do not leave the machine come first.
     sort_by_key(&mut addresses, |address| !inner.is_local(address));
+    // An address such as `0.0.0.0` that this node has, too, would lead to itself. Skip it if there is a specific one.
     if addresses.iter().any(|address| !address.is_unspecified()) {
         addresses.retain(|address| !(address.is_unspecified() && inner.addresses.contains(address)));
     }

@@ -31,7 +31,7 @@ pub(crate) struct Over {
 }
 
 fn builder(tls: Tls) -> NodeBuilder {
-    // As they are by default, but for the length of messages, and what goes with it.
+    // The default limits, except for the length of a message and the limits on bytes that depend on it.
     let mut limits = Limits::default();
     limits.message_length_max = 17 << 20;
     limits.inbound_bytes_max = 512 << 20;
@@ -78,7 +78,7 @@ impl Remote for Over {
         for number in 0..CALLEES {
             callees.push(node.lookup(address, &number.to_string()).await.unwrap());
         }
-        // All is connected, and the other process will be killed.
+        // Remove the certificates here: they are no longer needed, and the server process will be killed.
         fs::remove_dir_all(directory).unwrap();
         let callees: Arc<[_]> = callees.into();
         [0, 1].map(|number| Self {

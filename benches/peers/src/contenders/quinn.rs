@@ -76,7 +76,8 @@ impl Remote for Multiplexer {
     }
 }
 
-/// With certificates on both sides, as ours.
+/// Starts a server that runs `each` for each connection, and requires client certificates, as our transport does.
+/// Returns its address and, after a space, the folder with the certificates.
 fn serve<F: Future<Output = ()> + Send + 'static>(each: impl Fn(Connection) -> F + Send + 'static) -> (String, Kept) {
     let directory = std::env::temp_dir().join(format!("peers-{}", std::process::id()));
     fs::create_dir_all(&directory).unwrap();

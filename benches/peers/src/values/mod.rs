@@ -27,6 +27,7 @@ pub(crate) const ROWS: &[Row] = &[
 
 const IN_FLIGHT: usize = 64;
 
+/// Echoes the row's value with `IN_FLIGHT` calls at once. Returns thousands of calls per second.
 pub(crate) async fn measure<C: Carrier>(work: Work, time: Duration) -> Figures {
     let (id, sample) = match work {
         Work::Values(id @ "values-records") => (id, Sample::Records(samples::records(100))),

@@ -40,7 +40,8 @@ impl Aliases {
         if self.are_suspected(Some(shape)) { self.names.get(self.by_name.len()).copied() } else { None }
     }
 
-    /// Returns the variant of each name, if all are known. A variant's own name is the one that `Serialize` has written.
+    /// Returns the variant of each name, and marks the names that `Serialize` has written in `samples`: those are the
+    /// variants' own names, and not aliases. Returns nothing unless the variant of every name is known.
     pub(super) fn quirks(&self, samples: &[Vec<u8>]) -> Vec<Quirk> {
         let variants = self.names.iter().zip(&self.by_name).map(|(name, variant)| {
             let (position, _) = self.by_position.iter().find(|(_, known)| *known == variant)?;
