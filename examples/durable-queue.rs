@@ -10,7 +10,7 @@ use std::{
     collections::BTreeSet,
     error::Error,
     fs::{File, OpenOptions},
-    io::{self, BufRead, BufReader, Write},
+    io::{self, Read, Write},
     path::Path,
     process::Stdio,
     time::Duration,
@@ -31,13 +31,18 @@ struct Queue {
 impl Queue {
     /// Reads the log again, from the beginning. Jobs that are not done wait once more.
     fn open(path: &Path) -> io::Result<Self> {
-        let log = OpenOptions::new().create(true).read(true).append(true).open(path)?;
+        let mut log = OpenOptions::new().create(true).read(true).append(true).open(path)?;
+        let mut text = String::new();
+        log.read_to_string(&mut text)?;
+        // A kill can cut the last line off. It was never confirmed, and the next line must not be joined to it.
+        let whole_length = text.rfind('\n').map_or(0, |end| end + 1);
+        OpenOptions::new().write(true).open(path)?.set_len(whole_length as u64)?;
         let mut waiting = BTreeSet::new();
-        for line in BufReader::new(&log).lines() {
-            match line?.split_once(' ') {
+        for line in text[..whole_length].lines() {
+            match line.split_once(' ') {
                 Some(("add", job)) => drop(job.parse().map(|job| waiting.insert(job))),
                 Some(("done", job)) => drop(job.parse().map(|job: u64| waiting.remove(&job))),
-                _ => {} // the last line may be cut off
+                _ => return Err(io::Error::other(format!("the log has an unknown line: {line}"))),
             }
         }
         Ok(Self { log, waiting })
