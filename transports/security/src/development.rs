@@ -85,7 +85,7 @@ impl DevelopmentCa {
 
     /// Writes the authority's certificate to `ca.pem` and its private key to `ca.key` in a directory, for
     /// [`load`](Self::load). Where files have permissions, only the current user can read the key: anyone who has it
-    /// can issue certificates that your nodes trust.
+    /// can issue certificates that your nodes trust. A file that exists already keeps its permissions.
     ///
     /// # Errors
     /// If a file cannot be written.
@@ -175,7 +175,7 @@ impl IssuedCertificate {
     }
 
     /// Writes `<name>.pem` and `<name>.key` to a directory. Where files have permissions, only the current user can
-    /// read the key.
+    /// read the key. A file that exists already keeps its permissions.
     ///
     /// # Errors
     /// If a file cannot be written.
