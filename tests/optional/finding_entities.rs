@@ -173,6 +173,6 @@ async fn a_message_waits_only_a_minute_for_a_host_that_is_stuck() {
         sleep(MOMENT).await;
         host.shutdown().await;
     };
-    let (called, (), ()) = tokio::join!(async { call.await }, shutdown, checks);
+    let (called, (), ()) = tokio::join!(call, shutdown, checks);
     called.unwrap();
 }
