@@ -30,7 +30,7 @@ def measure(table: Table, rounds: int | None = None) -> Data:
     figures: dict[str, dict[str, list[float]]] = {row.id: {} for row in table.rows}
     for number in range(rounds or table.rounds):
         began = time.monotonic()
-        for line in shell(table.run, ROUND=str(number), ROWS=" ".join(figures)).splitlines():
+        for line in run_round(table, number).splitlines():
             row, column, figure = parse(table, line)
             if row in figures:
                 figures[row].setdefault(column, []).append(figure)
@@ -40,6 +40,17 @@ def measure(table: Table, rounds: int | None = None) -> Data:
     if len({len(values) for columns in figures.values() for values in columns.values()}) > 1:
         raise Failure(f"{table.name}: some figures were measured more often than others")
     return Data(commit, machine(), tools + versions({column for columns in figures.values() for column in columns}), figures)
+
+
+def run_round(table: Table, number: int) -> str:
+    """Returns what the table's program prints. The output of a failed attempt is dropped whole."""
+    variables = {"ROUND": str(number), "ROWS": " ".join(row.id for row in table.rows)}
+    for _ in range(table.attempts - 1):
+        try:
+            return shell(table.run, **variables)
+        except Failure as failure:
+            print(f"{table.name}: round {number + 1} is repeated, because it has {failure}", file=sys.stderr)
+    return shell(table.run, **variables)
 
 
 def parse(table: Table, line: str) -> tuple[str, str, float]:

@@ -47,6 +47,7 @@ class Table:
     rounds: int
     rows: list[Row]
     build: str = ""
+    attempts: int = 1
     tools: list[str] = field(default_factory=list)
     shapes: list[str] = field(default_factory=list)
     works: list[str] = field(default_factory=list)

@@ -102,6 +102,14 @@ class Figures(unittest.TestCase):
             self.assertFalse((self.root / "benches/data/new.json").exists())
             previous = run
 
+    def test_a_failed_round_is_repeated_only_if_its_table_says_so(self):
+        self.add_table(r"printf 'new-a\tdistributed-actor\t5\n'; [[ -e tried$ROUND ]] || { touch tried$ROUND; exit 1; }")
+        self.figures("measure", "new", fails_with="failed")
+        self.replace("benches/tables.toml", "[tables.new]", "[tables.new]\nattempts = 2")
+        self.figures("measure", "new")
+        figures = json.loads((self.root / "benches/data/new.json").read_text())["figures"]
+        self.assertEqual(figures["new-a"]["distributed-actor"], [5, 5, 5])
+
     def readme_with_rate(self, table, row, column, factor):
         """Returns the README's text, if a contender has this multiple of our rate in one row."""
         file = self.root / f"benches/data/{table}.json"
