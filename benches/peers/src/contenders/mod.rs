@@ -112,11 +112,12 @@ fn frameworks() -> [Contender; 4] {
     let actix =
         Contender::new(Kind::Peer, "actix").backend::<backend::Actix>().savina(savina::measure_peer::<peers::Actix>);
     #[cfg(feature = "peers")]
-    let (xtra, ractor, kameo, actix) = (
-        xtra.actor::<xtra::Near>(),
-        ractor.actor::<ractor::Near>(),
-        kameo.actor::<kameo::Near>().remote::<kameo::Far>().in_flight_max(kameo::IN_FLIGHT_MAX),
-        actix.actor::<actix::Near>(),
-    );
+    let xtra = xtra.actor::<xtra::Near>();
+    #[cfg(feature = "peers")]
+    let ractor = ractor.actor::<ractor::Near>();
+    #[cfg(feature = "peers")]
+    let kameo = kameo.actor::<kameo::Near>().remote::<kameo::Far>().in_flight_max(kameo::IN_FLIGHT_MAX);
+    #[cfg(feature = "peers")]
+    let actix = actix.actor::<actix::Near>();
     [xtra, ractor, kameo, actix]
 }
