@@ -54,6 +54,7 @@ pub(crate) fn actor(item: &mut ItemImpl, options: ActorOptions, errors: &mut Err
                     if method.options.spawn {
                         constructors.push(method);
                     } else {
+                        // A `fn` that returns `impl Future` counts as async, and may wait without an await in its body.
                         method.may_await = function.sig.asyncness.is_none() || may_await(function, outer);
                         methods.push(method);
                     }
@@ -213,7 +214,8 @@ pub(crate) fn implementation(
     })
 }
 
-/// Returns `true` if the protocol has a generic parameter that the actor's type does not determine.
+/// Returns `true` if the protocol has a generic parameter that the actor's type does not determine, as in
+/// `impl<E> Sink<E> for Log`. One type of actor then implements many instances of the protocol.
 fn is_open(generics: &Generics, protocol: &Path, actor: &Type) -> bool {
     /// Collects the types in bounds such as `Item = T`.
     struct Determined(Vec<Type>);

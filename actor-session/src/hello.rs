@@ -114,7 +114,8 @@ pub mod feature {
     /// Concerns one connection: its dialer must not use the login of another one.
     #[doc(hidden)]
     pub const LOGIN: u64 = 1 << 12;
-    /// Concerns one connection: its acceptor has no sign that it is a line, which the next connection would use again.
+    /// Concerns one connection: its acceptor does not take it for a serial line, which all connections would share.
+    /// So the dialer may make its next connection while this one is open.
     #[doc(hidden)]
     pub const SEPARATE: u64 = 1 << 13;
     /// The features that a node with the default limits announces.

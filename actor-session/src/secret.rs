@@ -31,7 +31,8 @@ mod proving {
             &self.nonce
         }
 
-        /// Returns the proof that `side` sends.
+        /// Returns the proof that `side` sends. On both sides, `hello` is the dialer's, and `nonce` is the acceptor's.
+        /// The hello contains the dialer's nonce, so neither node accepts a proof from an earlier connection.
         pub(crate) fn prove(&self, side: Role, hello: &[u8], nonce: &[u8; 32]) -> [u8; PROOF_LENGTH] {
             self.mac(side, hello, nonce).finalize().into_bytes().into()
         }

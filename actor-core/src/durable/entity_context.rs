@@ -86,6 +86,8 @@ impl<A: DistributedActor> Context<A> {
         A::System: EntitySystem,
     {
         let actor = self.system.service_ref::<P>(name);
+        // Only a remote target has a `Hold`, in which `address_of` finds the name for a post. So the target is remote
+        // even for a local actor, and `home` lets its calls stay local.
         let is_here = true;
         let home = actor.target().as_local().map(|local| (local.clone(), Arc::new(Presence::new(is_here))));
         let id = actor.id().clone();

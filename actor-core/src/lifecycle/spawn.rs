@@ -71,6 +71,7 @@ impl<S: ActorSystem> AssignedId<S> {
     fn into_core(mut self, system: &S, id: &S::ActorId, shared: &OnceLock<Arc<SharedContext<S>>>) -> CellCore<S> {
         let (system, id) = self.0.take().unwrap_or_else(|| (system.clone(), id.clone()));
         let core = CellCore::new(id, system);
+        // `init` may have spawned children before there was a cell. A shutdown finds them through the cell.
         if let Some(shared) = shared.get().filter(|shared| shared.has_children()) {
             core.show_children(shared);
         }
@@ -89,6 +90,7 @@ impl<S: ActorSystem> Drop for AssignedId<S> {
 impl<A: DistributedActor> UnstartedActor<A> {
     pub(crate) fn new(system: &A::System) -> Self {
         let id = system.assign_id::<A>();
+        // An actor must not keep its own system running, so it gets a handle that does not.
         let system = system.unguarded();
         let context = Context::new(system.clone(), id.clone(), WeakLocal(Weak::new(), None));
         Self { context, assigned: AssignedId(Some((system, id))) }
@@ -144,6 +146,7 @@ impl<A: ?Sized + Callable> Context<A> {
     #[doc = include_str!("../examples/child.md")]
     pub fn spawn<B: DistributedActor<System = A::System>>(&self, child: B) -> ActorRef<B> {
         let child = spawn(&self.system, child);
+        // `keep_child` returns `true` for an only child. The cell then gets the list, so that a shutdown finds it.
         if let Some(local) = ActorRef::local(&child)
             && self.shared().keep_child(local.erase())
             && let Some(me) = self.me.upgrade()

@@ -137,7 +137,8 @@ impl Estimate {
 }
 
 impl Estimates {
-    /// Returns what is known of the method at `place`.
+    /// Returns what is known of the method at `place`, which is its `MethodInfo::place`. It is short if it takes at
+    /// most `limit`. Each result `Inline` counts as one run towards the next measurement.
     #[inline(always)]
     pub(crate) fn estimate(&self, place: usize, limit: Duration) -> Estimate {
         let Some(known) = self.get(place) else { return Estimate::UNKNOWN };
@@ -153,7 +154,7 @@ impl Estimates {
         Estimate { mode, nanos, is_of_others: false }
     }
 
-    /// Returns how the method at `place` should run.
+    /// Returns how the method at `place` should run, and counts that run as `estimate` does.
     #[inline(always)]
     pub(crate) fn judge(&self, place: usize, limit: Duration) -> RunMode {
         self.estimate(place, limit).mode
@@ -166,7 +167,7 @@ impl Estimates {
     }
 
     /// Records a measurement. After one slow run, the next runs are scheduled; several fast runs are needed to run
-    /// inline again.
+    /// inline again. `methods` is the number of the actor's own methods, for which room is made when it is needed.
     pub(crate) fn record(&self, place: usize, methods: usize, elapsed: Duration) {
         let others = || self.others.get_or_init(|| Others::of(methods));
         let Some(RunTime { nanos, unmeasured_runs }) = self.few.get(place).or_else(|| others().get(place)) else {

@@ -78,7 +78,7 @@ impl<F: FnOnce() + Send> Ready for RunOnce<F> {
     }
 }
 
-/// Ready work, the oldest first.
+/// Ready work, the oldest first. `join` does not keep that order between its two queues.
 pub(crate) type Queue = VecDeque<Box<dyn Ready>>;
 
 /// What the watchdog finds when it looks at the threads that run a system's actors.

@@ -39,6 +39,7 @@ impl Lineage {
     /// Begins a run behind `end` lines. Returns `false` if the line belongs to none, because its state is being loaded.
     pub(super) fn begin_run(&mut self, end: u64) -> bool {
         if self.id == 0 {
+            // While a state is loaded, the id follows from its stored bytes, so that each load gives the same one.
             self.id = plain::next_id().unwrap_or_else(random_id);
         }
         if plain::is_reading() {

@@ -54,6 +54,7 @@ struct ReminderCalls<S: ActorSystem> {
 
 impl<S: ActorSystem> ReminderCalls<S> {
     /// Wakes the entities that the alarm reports: those that this node has saved, and those that another member passes.
+    /// The *alarm* has the due entities that this node knows of without asking the store.
     async fn follow_alarm(self: Arc<Self>) {
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let (ids, awaited) = alarm.rings().await;
@@ -72,6 +73,8 @@ impl<S: ActorSystem> ReminderCalls<S> {
         let has_on_reminder = self.open().is_some_and(|host| host.ty.has_on_reminder());
         while let Some(alarm) = self.open().map(|host| host.alarm().clone()) {
             let next = Instant::now() + PERIOD;
+            // `is_used`: an entity of the type is known to have had a due time. `take_doubt`: the placement has
+            // changed, so such entities may have moved here.
             if !has_on_reminder && !alarm.is_used() && (alarm.take_doubt() || Instant::now() >= probe_at) {
                 let asked_at = Instant::now();
                 let has_answered = self.probe().await.is_some();
@@ -85,6 +88,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
     }
 
     /// Finds out whether any entity of the type will ever be due. Most types have none, and need no regular looks.
+    /// If it finds one, it marks the alarm as used. Returns `None` if the store fails, or the host is closed.
     async fn probe(&self) -> Option<()> {
         let mut after = None;
         let mut limit = 1;
@@ -104,6 +108,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
 
     /// Reads each due entity once, and has its reminders called, unless another member does that.
     async fn look(self: &Arc<Self>) -> Option<()> {
+        // `is_served`: another member has lately read for this one. The appointed reader reads in any case.
         let reads = |host: Arc<HostCore<S>>| !host.alarm().is_served() || host.placement().reads_reminders(host.kind());
         if !self.open().is_some_and(reads) {
             return None;
@@ -171,6 +176,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
     /// Calls the due reminders of an entity one after the other, and repeats those that fail after growing pauses.
     /// Drops `awaited` after the first call.
     async fn call(self: Arc<Self>, id: EntityId, mut awaited: Option<Awaited>) {
+        // `call_reminder` adds the name of each reminder that it calls, and skips those that are in here.
         let tried = Tried::default();
         let mut pauses = AGAIN;
         // When the reminders that have failed are called again. Other reminders of the entity do not wait for that.
@@ -188,7 +194,7 @@ impl<S: ActorSystem> ReminderCalls<S> {
                 continue;
             }
             let Some(again) = again_at else { break };
-            // An error means that the entity cannot be loaded.
+            // No further reminder was tried, so an error here means that the entity cannot be loaded.
             sleep_until(if result.is_err() { again } else { again.min(Instant::now() + PERIOD) }).await;
             if Instant::now() >= again {
                 lock(&tried).clear();

@@ -30,14 +30,15 @@ pub fn kind_of<A: DistributedActor>() -> &'static str {
 }
 
 /// Returns the kind that version 0.1.0 gives `A`, if that is another one: for generic types, and for types without
-/// methods of their own.
+/// methods of their own. Nodes of that version ask for the type by this kind, so a host answers to it, too.
 #[doc(hidden)]
 #[must_use]
 pub fn former_kind_of<A: DistributedActor>() -> Option<&'static str> {
     Some(name_in_methods::<A>().unwrap_or_else(type_name::<A>)).filter(|former| *former != kind_of::<A>())
 }
 
-/// Returns the name of the actor in the names of its own methods.
+/// Returns the name of the actor in the names of its own methods, or `None` if it has none. A method is named
+/// `module::Actor::method`, which gives `Actor`. Any other prefix was chosen by the user, and is returned whole.
 fn name_in_methods<A: DistributedActor>() -> Option<&'static str> {
     let infos = || A::METHODS.iter().map(|entry| entry.info());
     let given = infos().find_map(|info| {

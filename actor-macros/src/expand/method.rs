@@ -27,7 +27,8 @@ pub(crate) fn description(common: &Common<'_>, index: usize, method: &Method) ->
     quote!(#marker #info #checks)
 }
 
-/// Generates the code that runs the method on `common.ty`.
+/// Generates the code that runs the method on `common.ty`. A protocol's method has one `description`, but needs this
+/// twice: for actors of a known type, and for the trait object (`common.is_object`).
 pub(crate) fn implementation(common: &Common<'_>, method: &Method) -> TokenStream {
     let Common { support, ty, bounded, .. } = common;
     let condition = &method.condition;
@@ -248,7 +249,8 @@ pub(crate) fn run(common: &Common<'_>, method: &Method, split: &TokenStream) -> 
     let wait = wait(method);
     let lent = lent(common, method);
     let result = converted(common, method, split, &quote!(#call #wait));
-    // The method's constant cannot check a generic state, so the check stands here.
+    // `assertions.rs` checks in a constant that the state can be shared between threads. A constant cannot name a
+    // generic state, so a generic impl, the only kind with a `codec`, has that check in its thunk.
     let shared_state = if common.codec.is_some() && !common.actor.is_protocol {
         assertions::shared_state(common, method)
     } else {

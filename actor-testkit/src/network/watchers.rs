@@ -56,6 +56,7 @@ impl Watchers {
         Some((hold.number, hold.waker.take()))
     }
 
+    /// Returns `true` until the test drops the `Held` with this number, whether or not it has found its message.
     pub(super) fn is_holding(&self, number: u64) -> bool {
         self.holds.iter().any(|hold| hold.number == number)
     }

@@ -37,6 +37,7 @@ impl Listening {
         lock(&self.tasks).push((task.abort_handle(), weak));
     }
 
+    /// Keeps a listener's `address_release` for `free_addresses`. Dropping such a listener does not free its address.
     pub(super) fn add_release(&self, release: Box<dyn FnOnce() + Send>) {
         lock(&self.releases).push(release);
     }

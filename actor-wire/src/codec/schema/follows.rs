@@ -35,7 +35,8 @@ impl<T> Follows<T> {
     }
 
     /// Returns the structure in which the values are written, for
-    /// [`DecodeContext::with_written`](crate::DecodeContext::with_written). `None` stands for the same as here.
+    /// [`DecodeContext::with_written`](crate::DecodeContext::with_written). `None` if the values need none: both nodes
+    /// have the same types, or the values are written with names.
     #[must_use]
     pub fn written(&self) -> Option<Arc<Schema>> {
         self.written.clone()
