@@ -22,7 +22,8 @@ pub(crate) async fn either<T, U>(first: impl Future<Output = T>, second: impl Fu
     .await
 }
 
-/// Returns the time for hooks, if the program has chosen one. It then counts instead of a child's default time.
+/// Returns `hook_time_max` if the program has changed it. If it is longer than a child's default limit for stopping, a
+/// child that is still in its hook at that limit gets this time in addition.
 pub(crate) fn chosen_hook_time(system: &impl ActorSystem) -> Option<Duration> {
     let time = system.settings().hook_time_max;
     (time != Settings::default_ref().hook_time_max).then_some(time)

@@ -285,6 +285,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Lets other work run before the next job.
     #[inline(never)]
     fn pause(&self, state: Box<CellState<S>>, turn: TurnProgress<'_>) -> TurnEnd<S> {
+        // The state stays taken during the pause, so callers should not wait for it.
         let is_short = false;
         self.mailbox.begins(is_short);
         // The actor's own task yields by itself, and keeps the jobs. Otherwise the actor is scheduled again.
@@ -332,7 +333,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Runs a job that may take long, has to be measured, or has options.
+    /// Runs a job that may take long, has to be measured, or has options. This keeps their code out of `run_job`.
     #[inline(never)]
     fn run_apart(
         self: &Arc<Self>,

@@ -119,8 +119,8 @@ impl<A: DistributedActor> Stored<A> {
         (cell.owner()? as &dyn Any).downcast_ref()
     }
 
-    /// Returns `true` if the store has to be asked before this job runs. Jobs that may change the state are confirmed
-    /// after they have run, with their change.
+    /// Returns `true` if the store has to confirm before this job that the state is still this system's. An exclusive
+    /// method needs that only if there is doubt: otherwise, saving its change confirms it.
     fn needs_confirmation(&self, job: &Envelope<A::System>) -> bool {
         // `confirm` has just asked for this job.
         if self.is_confirmed.swap(false, Ordering::Relaxed) {
@@ -392,7 +392,8 @@ struct Saving<A: DistributedActor> {
 }
 
 impl<A: DistributedActor> Saving<A> {
-    /// Takes the job, unless it has taken effect before. Then the former result is sent.
+    /// Holds the reply back, and returns the job. Returns `None` and answers the call itself if it must not run: a post
+    /// that the storage does not admit, or an `exactly_once` call that has run before or finds no room for its key.
     fn take(&mut self) -> Option<Box<Job<A::System>>> {
         self.answer.hold();
         let Some(stored) = Stored::<A>::of(&self.cell) else { return self.job.take() };

@@ -362,7 +362,7 @@ where
         Ok(started.map_err(start_failed)?)
     }
 
-    /// Waits until the current state has started, or has ended instead.
+    /// Waits until the current state has started, or has ended instead. Kills it if the time limit passes first.
     async fn has_started(&self) -> Result<(), ExitReason> {
         let Some(gate) = &self.gate else { return Ok(()) };
         let started = poll_fn(|cx| {
@@ -402,7 +402,7 @@ fn of_function<A: DistributedActor, E: Send + 'static>(
     Ok(Construction::with(name, make, CallOptions::default().open(system)?))
 }
 
-/// Makes a state, on the dispatcher if there is one. The dispatcher may have no turn for that before the deadline.
+/// Runs the constructor, on the dispatcher if there is one. The time limit includes the wait for a busy dispatcher.
 async fn construct<A: DistributedActor, E: Send + 'static>(
     system: &A::System,
     construction: Construction<A, E>,

@@ -183,12 +183,12 @@ pub trait ShutdownSteps<S: ActorSystem>: Sync {
     /// Waits until the deadline.
     fn sleep_until(&self, deadline: Instant) -> BoxFuture<'static, ()>;
 
-    /// Returns work that ends beside the first hooks.
+    /// Returns further work that runs together with the first round of stop hooks. A node stops its extensions here.
     fn beside_first_hooks(&self) -> Vec<BoxFuture<'static, ()>> {
         Vec::new()
     }
 
-    /// Called when actors with hooks were asked to stop.
+    /// Called in each round, once the actors with hooks were asked to stop. A node cancels its overdue calls here.
     fn hooks_are_due(&self) {}
 
     /// Runs after the messages that hooks have sent.
@@ -299,7 +299,8 @@ async fn running_actors<S: ActorSystem>(steps: &dyn ShutdownSteps<S>) -> (Vec<An
     (steps.actors(), has_waited)
 }
 
-/// Stops those of `actors` that have hooks, and waits for them and for `ends`. Returns `false` if there are none.
+/// Stops the unsupervised `actors` that have stop hooks, parents first, and waits for them and for `ends`. Returns
+/// `false` if there is no such actor.
 async fn stop_with_hooks<S: ActorSystem>(
     steps: &dyn ShutdownSteps<S>,
     actors: Vec<AnyLocal<S>>,

@@ -41,7 +41,7 @@ async fn list_kinds<S: ActorSystem>(committer: &Committer<S>, kind: &str) -> Res
     if let Some(kinds) = listed.await? {
         return Ok(kinds);
     }
-    // Without an inventory, only one mistake is found: a moved type that has its former path as its name.
+    // Without an inventory, only one other kind can be guessed: the last segment of `kind`, without its modules.
     let Some((_, name)) = kind.rsplit_once("::") else { return Ok(Vec::new()) };
     // Such a store may have no listings either.
     let first = committer.request(|store| store.keys(KeyRange::new(name, ""), 1)).await.unwrap_or_default();

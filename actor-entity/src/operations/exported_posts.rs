@@ -76,6 +76,7 @@ pub(super) fn to_json(key: &str, ledger: &Ledger) -> Option<Json> {
 pub(super) fn knows_received(posts: Option<&Posts>, marks: &Marks) -> bool {
     let Some(posts) = posts else { return marks.is_empty() };
     let exported: HashSet<_> = posts.marks.iter().map(|(sender, last, _)| (*sender, last.0, last.1)).collect();
+    // A confirmed mark is no longer listed, so only the count of confirmations shows its post.
     [PostNumber::default(), posts.received].contains(&marks.confirmed)
         && marks.all().all(|(sender, mark)| exported.contains(&(sender, mark.last.0, mark.last.1)))
 }
@@ -101,7 +102,8 @@ impl Posts {
     /// Adds the marks to the ledger of an entity that exists.
     ///
     /// # Errors
-    /// If it lacks one of the posts. It may have sent that since, or may never have had it.
+    /// Fails if the ledger lacks an open post of the export. The entity may have sent that post since, or may never
+    /// have had it.
     pub(super) fn merge_into(mut self, ledger: &mut Ledger) -> Result<(), Box<str>> {
         let own = ledger.outbox.all().map(|(to, location, ..)| match location {
             PostLocation::Lane(number) | PostLocation::Replies(number, _) => (to, Some((number.0, number.1)), None),
@@ -124,7 +126,8 @@ impl Posts {
         Ok(())
     }
 
-    /// Adds all to a ledger without open posts. The posts keep their numbers, and so their ids.
+    /// Adds the open posts to a ledger that has none, and the marks of the senders for which it has no mark. The posts
+    /// keep their numbers, and so their ids.
     pub(super) fn add_to(self, Ledger { outbox, marks, signatures, .. }: &mut Ledger) {
         for (to, post) in self.open {
             let mut unsent = |call, reply: Option<_>| Unsent {

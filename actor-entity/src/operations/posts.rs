@@ -69,6 +69,7 @@ impl<S: ActorSystem> HostCore<S> {
         row.replace(ledger, state, Vec::new()).await?;
         for (post, receiver) in &dropped {
             tracing::warn!(id = post, "an operator has dropped a post of {} to {}", OneLine(&id), OneLine(receiver));
+            // This forgets the failed attempts to reach that receiver.
             self.courier.failures.succeeded(&Way::of_posts(&id, receiver));
             self.courier.failures.succeeded(&Way::of_replies(&id, receiver));
         }

@@ -37,6 +37,7 @@ pub(crate) fn document(listed: &[Listed], settings: &Settings) -> Value {
         let method = endpoint.info.method();
         let last_word = actor.rsplit(['/', '.', ':']).find(|word| !word.is_empty()).unwrap_or_default();
         let id = unused(&(pascal(last_word) + pascal(method).as_str()), |id| ids.contains(id));
+        // This key is the header `Idempotency-Key`. That of `is_keyed` is a segment of the path.
         let takes_key = *is_entity && endpoint.info.is_exclusive() && endpoint.item_out.is_none();
         let has_statuses = !settings.statuses.is_empty();
         let mut operation = operation(endpoint, has_statuses, takes_key, &mut components);
@@ -86,7 +87,8 @@ pub(crate) fn path(actor: &str) -> String {
     format!("/{}", actor.split('/').map(escape).collect::<Vec<_>>().join(slash))
 }
 
-/// Returns the `GET` for an operation, with the arguments in the query. A value is also offered as a live one.
+/// Derives the `GET` of a method from its `POST`, with the arguments in the query. A JSON result is also offered as
+/// a stream of events.
 fn read(post: &Value, endpoint: &Endpoint, id: &str) -> Value {
     let request = &post["requestBody"]["content"]["application/json"]["schema"];
     let parameters = endpoint.parameters.iter().zip(endpoint.schema.parameters()).map(|(parameter, (name, ty))| {

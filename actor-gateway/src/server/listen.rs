@@ -111,7 +111,8 @@ pub(crate) async fn serve(listener: TcpListener, tls: Tls, shared: Arc<Shared>, 
     shared.sockets_closed().await;
 }
 
-/// Adds a connection that is turned away. The oldest one makes room, so that silent clients cannot keep probes out.
+/// Adds the task of a connection that is turned away for lack of open files. Such a connection still answers probes.
+/// Beyond `REFUSALS_MAX`, the oldest one is closed, so that silent clients cannot keep probes out.
 async fn limit_refusals(refusals: &mut VecDeque<JoinHandle<()>>, newest: JoinHandle<()>) {
     refusals.retain(|task| !task.is_finished());
     refusals.push_back(newest);
@@ -160,7 +161,8 @@ async fn http_connection(
     }
 }
 
-/// Serves a connection until it ends or is idle, or returns it with the lasting body of its last response.
+/// Serves a connection until it ends or is idle. If hyper hands it over (`handover.rs`), returns it with the body that
+/// is still to be sent.
 ///
 /// A connection is idle if no request has arrived between two `checks`. hyper's own limit for headers is not used. It
 /// would set a timer for each request, and begins only when the first bytes have shown which version of HTTP the client

@@ -38,7 +38,8 @@ impl OwnRuntime {
         }
     }
 
-    /// Starts a runtime that only keeps time. Returns `None` if that fails.
+    /// Starts a runtime that only keeps time, for standalone actors on a runtime without timers. Returns `None` if that
+    /// fails.
     pub(crate) fn for_timers() -> Option<Self> {
         let runtime = Builder::new_multi_thread().worker_threads(1).thread_name("node timers").enable_time().build();
         match runtime {

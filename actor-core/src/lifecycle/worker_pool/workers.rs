@@ -189,7 +189,7 @@ impl<S: ActorSystem> Workers<S> {
     /// Ends the pool, because a worker cannot start.
     fn fail(&self, cause: &ExitReason) {
         let Some(front) = self.front.upgrade() else { return };
-        // The front of a pool that stops may soon have other workers.
+        // Workers that are stopping must not stop the front, which a restart may soon give new workers.
         if self.state().stop != Stop::No {
             return;
         }
@@ -248,14 +248,15 @@ impl<S: ActorSystem> Workers<S> {
         Poll::Pending
     }
 
-    /// Changes the roster, and does all that has become possible.
+    /// Changes the roster, and then hands out the jobs that workers can take now.
     pub(super) fn change(self: &Arc<Self>, change: impl FnOnce(&mut Roster<S>)) {
         let mut state = self.state();
         change(&mut state.roster);
         self.hand_out(state);
     }
 
-    /// Assigns queued jobs to free workers. Then releases the lock, and delivers the jobs and the marks that have passed.
+    /// Assigns queued jobs to free workers, and delivers them once the lock is released. Also ends each *mark* whose
+    /// earlier jobs have all ended. A mark is a job that does nothing but hold a place in the queue.
     fn hand_out(self: &Arc<Self>, mut state: MutexGuard<'_, PoolState<S>>) {
         // Dropped after the lock, because it may be the last reference.
         let Some(AnyLocal(front)) = &self.front.upgrade() else { return };
@@ -294,7 +295,8 @@ impl<S: ActorSystem> Workers<S> {
     fn hand_over(self: &Arc<Self>, front: &ActorCell<S>, assignment: Assignment, job: Option<Box<Job<S>>>) {
         let cell = &*self.cells[assignment.worker];
         let turn = WorkerTurn::new(self, Some(assignment));
-        // A worker checks the conditions after each job. The turn ends with a mark behind that, and so includes what is ready.
+        // A worker with conditions checks them after each job. Its turn ends with a mark behind the job, so that the
+        // turn includes the waiting calls that the check finds ready.
         match job {
             Some(job) if !cell.actor_type.has_conditions => return queue(cell, turn.around(job)),
             Some(job) if !cell.has_condition(job.head.method) => queue(cell, WorkerTurn::new(self, None).around(job)),

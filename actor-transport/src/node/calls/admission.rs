@@ -114,7 +114,8 @@ fn attach_values(link: &PeerLink, method: &MethodInfo, call: &mut Header) -> Res
     Ok(())
 }
 
-/// Checks a call whose actor, method or constructor was not found. A refusal reads as if it had been found.
+/// Asks the hooks about a call whose actor, method or constructor was not found. A refusal has the usual text, so it
+/// does not show the peer what exists.
 #[cold]
 pub(super) fn admit_unknown(
     link: &PeerLink,

@@ -167,7 +167,8 @@ impl PeerLink {
         self.session.update(SentBy::Writer, run)
     }
 
-    /// Returns how long a reply may be, in bytes. Returns 0 if too much data already waits for the peer.
+    /// Returns how long a reply may be, in bytes. Returns 0 if the data that already waits for the peer leaves no room
+    /// for `length` more bytes.
     #[inline]
     pub(crate) fn room_for_reply(&self, session: &Session, length: usize) -> u64 {
         let limit = session.agreed().message_length_max;

@@ -13,7 +13,7 @@ const NOTES_MAX: usize = 1024;
 /// A fact about one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Note {
-    /// The type always asks what comes next.
+    /// The type always asks the decoder what kind of value comes next, so all its values are written with names.
     Named,
     /// The struct is an adjacently tagged enum. This field is its content, whose node shows one variant only.
     Tagged(Box<str>),
@@ -100,7 +100,8 @@ impl Schema {
         self.notes_of(0).find_map(|note| if let Note::Outline(hash) = note { Some(*hash) } else { None })
     }
 
-    /// Returns the schema in which the contents of adjacently tagged enums are unknown.
+    /// Returns the schema in which the contents of adjacently tagged enums are unknown. The node of such a content
+    /// shows one variant only, and may not fit the others.
     pub(in crate::codec) fn without_tagged_contents(&self) -> Self {
         let mut schema = self.clone();
         let unknown = self.nodes.len() as u32;
