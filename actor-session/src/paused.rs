@@ -94,7 +94,7 @@ impl PausedActors {
         }
     }
 
-    /// Returns the first request of the next actor after `instance` that has one.
+    /// Returns the first request of the next actor after `instance` that has one. `None` begins with the first actor.
     pub(crate) fn first_after(&self, instance: Option<u64>) -> Option<FirstRequest> {
         let start = instance.map_or(Bound::Unbounded, Bound::Excluded);
         let mut queues = self.queues.range((start, Bound::Unbounded));

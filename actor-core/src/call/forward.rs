@@ -43,7 +43,7 @@ pub struct Forward<A: ?Sized + Callable> {
     info: &'static MethodInfo,
     instance: Option<Instance>,
     types: MethodTypes,
-    /// `None` for a method under `#[local]`.
+    /// The functions that pass a call on, and that decode the method's own error. `None` for a method under `#[local]`.
     codec: Option<(Pass<A>, DecodeError)>,
 }
 

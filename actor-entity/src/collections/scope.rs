@@ -110,6 +110,7 @@ pub(crate) fn loading<A>(
     let (read, scope) = plain::reading(record.clone(), Bytes::new(), || scope.run(read));
     let (state, mut notes) = read?;
     if let Some(Scope { mut known, has_plain, .. }) = scope {
+        // A new collection may replace values that have unknown fields. `find_heirs` needs the record to keep those.
         let may_lose = !known.unread.is_empty() || (has_plain && notes.unknown_field().is_some());
         known.record = if may_lose { Some(record.clone()) } else { None };
         let is_needed = may_lose || !known.numbers.is_empty();
@@ -163,7 +164,8 @@ pub(super) fn is_open() -> bool {
     CURRENT.try_with(|current| current.borrow().is_some()).unwrap_or(false)
 }
 
-/// Notes that a collection is read from a map or a list.
+/// Notes that a collection is read from a map or a list, and not from entries. If the state has unknown fields,
+/// `loading` then keeps the record, so that `find_heirs` can pass them on to the collection's new entries.
 pub(super) fn found_plain() {
     with_scope(|scope| scope.has_plain = true);
 }
@@ -304,6 +306,7 @@ impl Drop for Restore {
     }
 }
 
+/// Returns a number that is new in this process. It is never 0, which as a `home` means that there is none yet.
 fn unique() -> u64 {
     static NEXT: AtomicU64 = AtomicU64::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed)

@@ -95,7 +95,8 @@ impl<'a> Exported<'a> {
         Json::tagged(if log.is_some() { "$log" } else { "$table" }, values)
     }
 
-    /// Says what the collections of the state lack.
+    /// Returns a text for each collection that `show` has found with too few or too many entries. `state` is the
+    /// finished JSON, which supplies their paths.
     pub(super) fn losses(&self, state: &Json) -> Vec<String> {
         let losses = places_in(state).into_iter().zip(self.losses.take());
         losses.filter_map(|((_, path), loss)| Some(format!("`{path}` {}", loss?))).collect()

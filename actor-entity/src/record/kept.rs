@@ -52,7 +52,8 @@ pub(super) struct Reading<'a> {
 pub(super) type Experiment<'a> = &'a dyn Fn(Value<'_>) -> Option<Print>;
 
 impl UnknownFields {
-    /// Returns what is stored and not in `known`, the state as this program writes it.
+    /// Returns what is stored and not in `known`, the state as this program writes it, or `None` if that is nothing.
+    /// If an ignored field cannot be kept, the result holds an error, which `put_back` returns.
     pub(super) fn find(
         loaded: &Reading<'_>,
         known: Result<(Written, Survey), Fault>,
@@ -184,7 +185,8 @@ impl Search<'_> {
         key.text().is_some_and(|name| self.omitted.contains(&(known.mark.kind, name)))
     }
 
-    /// Returns `true` if the program has ignored this value. Notes the doubt if that is not known.
+    /// Returns `true` if the reader or an experiment has shown that the program ignores this value. Otherwise, adds the
+    /// value to `doubts` under `group`, for `settle_doubts` to test.
     fn is_unknown(&mut self, value: &Item<'_>, group: Print) -> bool {
         let is_unknown = self.ignored.contains_key(&value.at) || self.unknown_groups.contains(&group);
         if !is_unknown {
@@ -200,7 +202,8 @@ impl Search<'_> {
         }
     }
 
-    /// Finds the groups of doubts that are unknown. Returns `true` if there are some.
+    /// Reads the state again with nonsense in place of doubtful values. If the result still has `print`, the program
+    /// ignores them, and their groups are added to `unknown_groups`. Returns `true` if there are such groups.
     fn settle_doubts(&mut self, stored: Value<'_>, print: Print, experiment: Experiment<'_>) -> bool {
         let groups: Vec<_> = std::mem::take(&mut self.doubts).into_iter().collect();
         // All at once first, then each half of what has made a difference.

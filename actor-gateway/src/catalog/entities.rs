@@ -17,7 +17,7 @@ type ByKey = dyn Fn(&str) -> AnyRef<Node> + Send + Sync;
 #[derive(Clone)]
 pub(crate) struct Entities {
     pub(crate) by_key: Arc<ByKey>,
-    /// Returns the entity as it runs on one node.
+    /// Makes a reference from the id that an entity has on the node that runs it. Live values are read through it.
     #[cfg_attr(not(feature = "entities"), allow(dead_code, reason = "only live values need it"))]
     pub(crate) by_id: fn(&Node, ActorId) -> AnyRef<Node>,
 }

@@ -6,7 +6,7 @@ use actor_entity::{EntityId, KeyRange, Record, Saved, StateStore};
 
 use super::requests::{A, B, claim, create, record, release, save, won};
 
-/// Returns `false` if the store keeps the default of `keys`.
+/// Returns `false` if the store does not implement the optional `keys`. The cases for listing are then skipped.
 async fn lists_keys(store: &dyn StateStore) -> bool {
     let listed = store.keys(KeyRange::new("none", ""), 1).await;
     !listed.is_err_and(|error| error.to_string().contains("it lacks `StateStore::keys`"))
@@ -120,10 +120,12 @@ pub async fn vacant_rows_are_found_until_they_are_released(store: Arc<dyn StateS
         rows.push((id.clone(), create(&*store, &id, record).await, Some(A)));
     }
     create(&*store, &EntityId::new("rooms", "0"), None).await;
+    // A release with a wrong epoch must not remove a row.
     for (id, epoch, _) in &rows {
         release(&*store, id, epoch.saturating_add(1)).await;
     }
     let found = find().await;
+    // Only the first two rows are vacant. A store that removes no rows may report none.
     assert!(found.is_empty() || found == rows[..2], "{found:?}");
     store.release(rows.iter().map(|(id, epoch, _)| (id.clone(), *epoch)).collect()).await.unwrap();
     let left = find().await;

@@ -72,7 +72,8 @@ pub(crate) trait Extension: Any + Send + Sync {
     /// Called when a link has closed, with or without a connection, unless the peer is a guest.
     fn peer_lost(&self, link: &PeerLink, why: &CloseReason) {}
 
-    /// Takes an introduction that is not about a node. Returns `false` for any other.
+    /// Handles an *introduction*, by which a peer normally reports the addresses of a node. Returns `true` if it names
+    /// something of this extension instead, such as an entity. The node then does not read it as addresses.
     fn takes_introduction(&self, link: &PeerLink, id: NodeId, addresses: &[String]) -> bool {
         false
     }
@@ -90,7 +91,8 @@ pub(crate) trait Extension: Any + Send + Sync {
         false
     }
 
-    /// Returns the actors to which the extension's forwarders send at present.
+    /// Returns the actors to which the extension's forwarders send at present. The receipt for a peer that shuts down
+    /// waits for the messages that are queued for them, so that it does not overtake those.
     fn destinations(&self) -> Vec<ActorId> {
         Vec::new()
     }
@@ -126,7 +128,8 @@ pub(crate) trait Route: Send + Sync {
         None
     }
 
-    /// Removes the references from a message that the route sends in a way of its own. `names` follow the message.
+    /// Takes the route's own references out of those of an outgoing message, before the node lends the rest. The route
+    /// may describe them in `names`, which is appended to the message.
     ///
     /// # Errors
     /// Fails with the reason if the message cannot be sent to this peer.

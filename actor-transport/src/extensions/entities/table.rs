@@ -91,7 +91,8 @@ impl Entities {
         known.ok_or(SystemError::UnknownNode { node })
     }
 
-    /// Returns the entity whose references have this id, if this node knows it.
+    /// Returns the kind and key of the entity whose references have `node` in their id, if this node knows them. In the
+    /// id of an entity, that part identifies the entity, and not a node.
     pub(crate) fn id_of(&self, node: NodeId) -> Option<EntityId> {
         let hosted = self.hosts().iter().find_map(|hosted| hosted.host.id_of(node));
         hosted.or_else(|| self.routes.get(&node).map(|route| route.id.clone())).or_else(|| in_name_table(node))
@@ -156,15 +157,16 @@ fn in_name_table(node: NodeId) -> Option<EntityId> {
 #[derive(Default)]
 pub(crate) struct Introduced {
     routes: Mutex<VecDeque<Arc<Whereabouts>>>,
-    /// How many entities this node had for the peer before there was a connection.
+    /// The number of entities that this node has counted in its messages to the peer before there was a connection.
     early: AtomicUsize,
 }
 
-/// As many as a peer introduces before it starts again.
+/// The number of introductions that a peer's session remembers. Beyond it, the peer forgets them, and sends them anew.
 const INTRODUCED_MAX: usize = 4096;
 
 impl Introduced {
-    /// Counts entities that a session without a connection is to introduce. Returns `false` if they are too many.
+    /// Counts the entities of a message that is sent before there is a connection. Returns `false` once the total is
+    /// more than the session can introduce. The caller then appends their names to the message instead.
     pub(crate) fn has_early_room(&self, count: usize) -> bool {
         self.early.fetch_add(count, std::sync::atomic::Ordering::Relaxed).saturating_add(count) <= INTRODUCED_MAX
     }

@@ -43,6 +43,7 @@ impl Node {
 }
 
 impl Extension for ForeignActors {
+    /// Serves a peer's call of a foreign actor by making it again through a reference, which leads to `send` below.
     fn method(&self, inner: &Arc<Inner>, instance: u64, method: &RemoteMethod) -> Option<FoundMethod> {
         let foreign = self.0.get(&ActorId::new(inner.id, instance))?;
         let actor = (foreign.any)(&Node::without_guard(inner.clone()), foreign.id);
@@ -77,7 +78,8 @@ impl Route for ForeignActors {
         Some(self.0.get(id)?)
     }
 
-    /// A message that fails is a dead letter.
+    /// Passes a request to the foreign service. A one-way message runs on a task of its own, and becomes a dead letter
+    /// if it fails.
     fn send(&self, _: &Arc<Inner>, request: Request) -> Replying {
         let actor = self.find(&request.target);
         let method = request.method;

@@ -135,7 +135,8 @@ fn record(histogram: &Histogram, latencies: &[u64; LATENCY_BUCKETS], published: 
     }
 }
 
-/// Returns a time within a bucket, in seconds.
+/// Returns the middle of a bucket, in seconds. It stands for all latencies in the bucket, because the node keeps only
+/// their count. The last bucket has no upper bound, so it is taken to end at twice its lower one.
 fn middle(bucket: usize) -> f64 {
     let lower = bucket.checked_sub(1).and_then(|below| LATENCY_BOUNDS.get(below)).copied().unwrap_or(0);
     let upper = LATENCY_BOUNDS.get(bucket).copied().unwrap_or(2 * lower);

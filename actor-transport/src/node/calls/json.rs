@@ -65,7 +65,7 @@ pub(super) fn send(mut reply: NodeReply, result: EncodedResult) {
     match result {
         Ok(Encoded { body, streams, .. }) => reply.answer(is_thrown, |out| {
             out.put_bytes(body);
-            // The value has the positions of its streams already.
+            // `depart` adds each stream to the reply. Its result is not needed: `body` has the positions already.
             for items in streams {
                 drop(Departing::depart(Box::new(JsonItems(items))));
             }

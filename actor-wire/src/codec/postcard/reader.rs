@@ -2,7 +2,7 @@
 
 use super::fault::Fault;
 
-/// Reads from the front of a byte slice. Invalid input is not consumed.
+/// Reads from the front of a byte slice. A read that fails may have consumed a length, or an invalid string.
 #[derive(Clone, Copy)]
 pub(in crate::codec) struct Reader<'de> {
     rest: &'de [u8],
@@ -53,10 +53,10 @@ macro_rules! varint {
     };
 }
 
-/// Reads a varint of two to four bytes. Returns its value and its length, or a length of 0 if it has another one, or if
-/// fewer than four bytes are left.
+/// Reads a varint of two to four bytes, and returns its value and its length. The caller has ruled out one of a single
+/// byte. The length is 0 if the varint is longer, or if fewer than four bytes are left.
 ///
-/// The processor guesses the length, and goes on with the next value before it knows this one.
+/// Each length has a branch, so the processor can predict it, and begin the next value before it has this one.
 fn few_bytes(bytes: &[u8]) -> (u32, usize) {
     let Some(bytes) = bytes.first_chunk() else { return (0, 0) };
     let bytes = u32::from_le_bytes(*bytes);
