@@ -84,6 +84,8 @@ struct Decision {
 }
 
 impl Decision {
+    /// Rewrites the item for this value of the predicate: removes the hooks that do not exist then, and resolves each
+    /// `#[cfg_attr(..)]` with the predicate, on functions and on their inputs.
     fn apply_to_item(&self, item: &mut Item) {
         if let Item::Impl(item) = item {
             item.items.retain_mut(|item| match item {
@@ -107,7 +109,8 @@ impl Decision {
         }
     }
 
-    /// Returns `false` for a hook that does not exist, and removes the condition of one that does.
+    /// Returns `false` for a hook whose `#[cfg]` is this predicate, if that is not met. If it is met, removes the
+    /// `#[cfg]`, so that the next expansion does not split the item for it again.
     fn keeps(&self, attributes: &mut Vec<Attribute>) -> bool {
         if condition_of_hook(attributes).is_none_or(|predicate| predicate.to_string() != self.predicate) {
             return true;

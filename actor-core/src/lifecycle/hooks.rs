@@ -122,12 +122,15 @@ pub(super) async fn run_start<A: DistributedActor>(actor: &mut A, context: &Cont
     false
 }
 
+/// Records whether the start hook is running. A restarted actor's joins during that hook take over those of its earlier
+/// states: see `StartJoins`.
 fn set_starting<A: Callable>(context: &Context<A>, is_starting: bool) {
     if let Some(me) = context.me.upgrade() {
         me.0.set_starting(is_starting);
     }
 }
 
+/// Keeps the reason in the cell, so that callers learn why the actor could not start, unless it may be restarted.
 fn note_start_failure<A: Callable>(context: &Context<A>, reason: &ExitReason) {
     if let Some(me) = context.me.upgrade() {
         me.0.note_start_failure(reason);
@@ -154,7 +157,8 @@ pub(crate) async fn stop<S: ActorSystem>(
         return;
     }
     let mut hook = on_stop(&mut *state.actor, &reason);
-    // Lets a parent that waits for this actor see what blocks the hook. The clone has to share the listeners.
+    // The hook's scope lets a parent that waits for this actor see what blocks the hook. The listeners are created
+    // first, so that the clone in that scope shares them.
     actor.listeners();
     let mut frame = MethodFrame::from(Some(CallScope::of_stop_hook(Arc::new(actor.clone()))));
     let guarded = poll_fn(|cx| {

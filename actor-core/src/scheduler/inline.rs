@@ -132,6 +132,7 @@ impl InlineThread {
         if settings.pool.is_some() && !is_on_worker {
             return false;
         }
+        // `begin_to_run` has not set a floor on this thread, so the first caller's depth sets it.
         if self.floor.get() == 0 {
             self.floor.set(caller.depth.saturating_sub(STACK_USE_MAX));
         }
@@ -199,6 +200,7 @@ pub(super) fn is_worker() -> bool {
     is_put_off == Ok(true)
 }
 
+/// Returns the address of a local variable, which shows how deep the stack is here.
 #[inline(always)]
 fn stack_address() -> usize {
     let local = 0_u8;

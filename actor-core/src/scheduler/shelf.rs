@@ -8,12 +8,12 @@ use super::pool::{Queue, Ready};
 
 /// Where a thread keeps its ready work while it runs a method. Any method may block, however short it has been.
 ///
-/// Without a destructor, a plain store puts the queue there.
+/// `AtomicCell::store` exchanges a value that has a destructor. `ManuallyDrop` lets it use a plain store instead.
 #[derive(Default)]
 #[repr(align(64))]
 pub(crate) struct Shelf(AtomicCell<ManuallyDrop<Option<Box<Shelved>>>>);
 
-/// Boxed, so that one instruction exchanges it.
+/// The queue on a shelf. It is boxed there, so that one instruction exchanges it.
 #[derive(Default)]
 pub(crate) struct Shelved(pub(crate) Queue);
 

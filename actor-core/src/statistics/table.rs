@@ -105,7 +105,7 @@ impl CounterTable {
         &self.entries[key as usize % ENTRIES]
     }
 
-    /// Returns the entry of a method that has one in this table.
+    /// Returns the entry of a method if it is in this table. Unlike `entry`, this does not search the next tables.
     #[inline]
     pub(super) fn known(&self, method: &MethodInfo, side: CallSide) -> Option<&MethodCounters> {
         let key = key(method, side);
@@ -186,6 +186,8 @@ impl MethodCounters {
         add(&self.waiting, if is_waiting { 1 } else { 1_u64.wrapping_neg() }, is_own);
     }
 
+    /// Records the latency of a call. Samples are kept apart, because they also stand for the calls that were not
+    /// measured: see `Sum::complete`.
     #[inline]
     pub(super) fn took(&self, nanos: u64, measured: Measured, is_own: bool) {
         let latencies = self.latencies.get_or_init(Box::default);
@@ -226,7 +228,8 @@ impl Sum {
 
     /// Leaves out the calls that have not ended.
     pub(super) fn ended(self) -> Self {
-        // The end of a call may have been read, and not its beginning.
+        // The threads' counters are read one after the other. If a call's end was read and its beginning was not,
+        // `waiting` may have wrapped below zero.
         Self { calls: self.calls.checked_sub(self.waiting).unwrap_or(self.calls), ..self }
     }
 

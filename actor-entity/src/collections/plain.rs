@@ -2,6 +2,8 @@
 //!
 //! The lineages of the logs within an entry are stored in a note, in the order in which the logs end. A log without one
 //! gets its id from the bytes that it is loaded from, so it has the same id after each load, until it is saved.
+//!
+//! A *lineage* is what a log makes its cursors from: its id, and the marks of its lines. A *note* follows a record.
 
 use std::{cell::RefCell, collections::VecDeque, thread::LocalKey};
 
@@ -45,7 +47,7 @@ pub(super) fn is_reading() -> bool {
     with(&READING, |_| ()).is_some()
 }
 
-/// Returns the id for the next log that is loaded without one.
+/// Returns the id for the next log that is loaded without one, or `None` outside of `reading`.
 pub(super) fn next_id() -> Option<u64> {
     with(&READING, |Reading { source, hash, .. }| {
         let hash = hash.get_or_insert_with(|| Sha256::new_with_prefix(record::state_in(source).unwrap_or(source)));
@@ -80,6 +82,7 @@ pub(super) fn was_written(count: u64, lineage: &Lineage) {
     with(&WRITTEN, |logs| logs.push_back((count, lineage.clone())));
 }
 
+/// Calls `run` with the value of a thread-local. Returns `None` if no `reading` or `writing` has set it.
 fn with<T, R>(key: &'static LocalKey<RefCell<Option<T>>>, run: impl FnOnce(&mut T) -> R) -> Option<R> {
     key.try_with(|current| current.borrow_mut().as_mut().map(run)).ok()?
 }

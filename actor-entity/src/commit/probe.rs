@@ -23,7 +23,8 @@ const RECOVERY_PROBES: u32 = 2;
 /// How long the store may go without a successful request before it is checked.
 const IDLE_TIME: Duration = Duration::from_secs(3);
 
-/// Probes the store after an error, and checks it while it is idle. An error alone may be that of one entity.
+/// Probes the store after an error, and checks it while it is idle. A *probe* writes a row of the library itself,
+/// because an error may concern only one entity. A *check* asks only whether the store answers.
 pub(crate) struct StoreProbe<S: ActorSystem> {
     committer: Weak<Committer<S>>,
     placement: Arc<dyn Placement>,
@@ -77,7 +78,8 @@ impl<S: ActorSystem> StoreProbe<S> {
         }
     }
 
-    /// Probes the store until it works, or the host is gone.
+    /// Probes the store until it works, or the host is gone. If a probe fails, reports the outage, and lets other nodes
+    /// take this node's entities until the store works again.
     pub(crate) async fn probe(self: Arc<Self>) {
         sleep(FIRST_PAUSE).await;
         let silent =

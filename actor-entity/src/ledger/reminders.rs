@@ -79,12 +79,12 @@ impl Reminders {
 /// Converts a time to milliseconds since 1970.
 pub(crate) fn milliseconds(time: SystemTime) -> u64 {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
-    // Larger numbers have a meaning to stores.
+    // PostgreSQL stores the time as an `i64`, and other stores write `u64::MAX` for a row without a due time.
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX).min(i64::MAX as u64)
 }
 
-/// How often the store is asked for reminders that are due. One that is set for an earlier time is called in time all the
-/// same.
+/// The time between two regular *looks*, which ask the store for due entities. The `Alarm` reports the reminders that
+/// this node sets for a time before the next look.
 pub(crate) const PERIOD: Duration = Duration::from_secs(1);
 /// The shortest time between two looks.
 pub(crate) const PAUSE: Duration = Duration::from_millis(10);
@@ -157,6 +157,7 @@ impl Alarm {
         self.has_doubt.store(true, Ordering::Relaxed);
     }
 
+    /// Returns `true` if `doubt` was called since the last call of this method.
     pub(crate) fn take_doubt(&self) -> bool {
         self.has_doubt.swap(false, Ordering::Relaxed)
     }
@@ -195,7 +196,8 @@ impl Alarm {
         self.has_changed.notify_one();
     }
 
-    /// Takes due entities from the member that reads the reminders. The result waits for their calls, for a while.
+    /// Takes due entities that another node has found. The result waits for their first calls, at most for `PERIOD`.
+    /// If `is_served`, that node reads the store for all members, so this one need not for `SILENCE_MAX`.
     pub(crate) fn pass(&self, ids: Vec<EntityId>, is_served: bool) -> BoxFuture<'static, ()> {
         let (awaited, mut ended) = mpsc::channel(1);
         let mut state = self.lock();
@@ -214,7 +216,8 @@ impl Alarm {
         Instant::now() < self.lock().served_until
     }
 
-    /// Waits for entities that are due. Returns none if it has waited for a while.
+    /// Returns the entities that are due, with their `Awaited` if they came through `pass`. If there are none, waits
+    /// until that may have changed, at most for `PERIOD`, and returns an empty list. The caller then asks again.
     pub(crate) async fn rings(&self) -> (Vec<EntityId>, Option<Awaited>) {
         let pause = {
             let AlarmState { soon, times, again, passed, .. } = &mut *self.lock();

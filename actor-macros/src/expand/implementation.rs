@@ -126,6 +126,7 @@ fn generic(implementation: &Implementation) -> TokenStream {
     let ty = ty.to_token_stream();
     let (declared, _, bounds) = generics.split_for_impl();
     if implementation.is_open {
+        // The impl covers many instances of a generic protocol, as in `impl<E> Sink<E> for Log`.
         // No slot can name all instances, so each is added when a reference is converted. This slot is never read: it
         // only demands an impl of the actor's own.
         let entry = if tokens::has_arguments(&implementation.ty) {

@@ -53,12 +53,13 @@ pub(crate) fn list(sender: &EntityId, ledger: &Ledger, failures: &Failures) -> V
     let mut seen = HashSet::new();
     let mut add = |(id, to, method): (String, &PostAddress, String), stage, due_at: Option<u64>| {
         let way = || Way { sender: sender.clone(), receiver: to.clone(), is_reply: stage == PostStage::Replying };
+        // A failure is shown only at the first post to a receiver, and at its first reply. The others wait for these.
         let is_first = due_at.is_none() && seen.insert((to.clone(), stage == PostStage::Replying));
         let failure = if is_first { failures.latest(&way()) } else { None };
         let (attempts, error) = failure.unzip();
         let attempts = attempts.unwrap_or(0);
         let error = error.map(String::from);
-        // A confirmation that does not fail is over in a moment.
+        // Only a failing confirmation is listed, because any other one ends in a moment.
         if stage != PostStage::Confirming || error.is_some() {
             posts.push(OpenPost { id, receiver: to.to_string(), method, stage, due_at, attempts, error });
         }

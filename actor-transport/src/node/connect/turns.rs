@@ -56,7 +56,8 @@ impl HandshakeQueue {
         Arc::new(Self { at_once_max, state: Mutex::default() })
     }
 
-    /// Queues a connection from `remote`.
+    /// Queues a connection from `remote`. A *turn* is the right to perform a handshake: `HandshakeTurn::comes` waits
+    /// for it.
     pub(crate) fn queue(self: &Arc<Self>, remote: &str) -> HandshakeTurn {
         let mut state = lock(&self.state);
         let number = state.next;

@@ -198,7 +198,8 @@ impl<T> Items<T> {
         Poll::Ready(ready!(self.poll_more(cx)).map(|item| item.map_err(|error| *error)))
     }
 
-    /// Returns the next item, which has not arrived yet. Errors are boxed, because a short result is passed on faster.
+    /// Polls the source when no decoded item is left, and drops it at its end or its first error. Errors are boxed,
+    /// because a small result is passed on faster.
     fn poll_more(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Box<SystemError>>>> {
         let next = match self {
             Self::Plain(stream) => ready!(stream.as_mut().poll_next(cx)).map(Ok),
@@ -253,6 +254,7 @@ impl<T: Serialize + DeserializeOwned + Send + 'static> Serialize for Streaming<T
             Items::Sent(_) => return Err(S::Error::custom("the stream was sent already")),
             // A made-up stream shows how its items are written.
             Items::Listed(items) if Trial::is_running() => return items.as_slice().serialize(serializer),
+            // A received value is written again only to see which fields it has, so any position will do.
             _ if Trial::is_of_received_value() => return (0_usize, Follows::<T>::new()).serialize(serializer),
             _ if Trial::is_running() => return Err(only_sent()),
             _ => {}

@@ -127,7 +127,8 @@ pub(super) fn packed(input: &[u8]) -> Option<Reader<'_>> {
     input.strip_prefix(&MARK)?.strip_prefix(&[PACKED]).map(Reader::new)
 }
 
-/// Takes a packed value, and returns it from its mark on. Its memory is charged to `budget`.
+/// Reverses `pack` for the `input` that `packed` has returned. The result begins with the mark, and its memory is
+/// charged to `budget`.
 pub(super) fn unpack(input: &mut Reader<'_>, budget: &mut Budget<'_>) -> Result<Vec<u8>, Fault> {
     let dialect = input.byte()?;
     let length = input.count()?;
@@ -152,6 +153,7 @@ pub(super) fn unpack(input: &mut Reader<'_>, budget: &mut Budget<'_>) -> Result<
         while let Ok(tag) = phrase.byte() {
             out.push(if tag == NAME { tag::TEXT } else { tag });
             match tag {
+                // A name is in the phrase itself, as a length and bytes. That is the form of the data of `BYTES`.
                 NAME => copy(&mut phrase, tag::BYTES, &mut out)?,
                 tag::TEXT => unpack_text(input, start, &mut out)?,
                 _ => copy(input, tag, &mut out)?,

@@ -1,4 +1,7 @@
 //! One evaluation of a live method for all equal subscriptions of a node.
+//!
+//! A *feed* is this node's watch of one entity. A new subscriber asks it for a numbered *check*. A value that is read
+//! after that check is at least as new as all that the subscriber can have seen before.
 
 use std::{any::Any, fmt, pin::pin, sync::Arc, time::Duration};
 
@@ -57,7 +60,7 @@ impl fmt::Debug for LiveValue {
     }
 }
 
-/// Calls a live method at one place.
+/// Calls a live method where its entity runs, on this node or another one.
 pub(super) type Evaluate = Box<dyn FnMut(&Place<Node>) -> BoxFuture<'static, Result<LiveValue, SystemError>> + Send>;
 
 /// The queries of a node, by their feeds, methods and keys. A query's task ends with its last subscriber.
@@ -81,7 +84,7 @@ type LatestValue = Option<Result<Arc<LiveValue>, SystemError>>;
 
 #[derive(Default)]
 struct QueryStatus {
-    /// The value is as new as this check of the feed demands.
+    /// The number of the feed's latest check for which the value is up to date.
     checked: u64,
     /// Why the last evaluation has failed.
     error: Option<SystemError>,
@@ -187,7 +190,7 @@ impl Evaluating {
     async fn run(&self, mut evaluate: Evaluate) -> SystemError {
         let mut states = self.feed.state.clone();
         let mut shifts = self.feed.shifts.clone();
-        // The version of the entity at the last evaluation, and its count of changes of who is present.
+        // The version of the entity at the last evaluation. `visits` is how often its present users had changed then.
         let mut evaluated = None;
         let mut visits = 0;
         // The version at which an error of the method has made the users leave.
@@ -200,8 +203,11 @@ impl Evaluating {
                 let _ = states.changed().await;
                 continue;
             };
+            // `session` rises when a watch ends, and `doubts` when the state may have changed without a commit.
+            // `is_reader` returns `true` if the method's result may depend on which users are present.
             let version = Some((state.session, state.progress.commits, state.progress.doubts));
             if evaluated != version || (visits != state.progress.visits && state.is_reader(self.method)) {
+                // An evaluation is given up when the watch ends, because the entity may no longer be at `place`.
                 let mut moved = pin!(async { drop(shifts.wait_for(|now| now.session != state.session).await) });
                 match before(moved.as_mut(), evaluate(place)).await {
                     Some(Ok(value)) => {
