@@ -122,7 +122,8 @@ impl Lanes {
         !self.lanes.is_empty() && self.lanes.contains_key(&key)
     }
 
-    /// Returns `true` if a [delivery](Pending::is_delivery) waits, or if replies or items wait or are in flight on a stream for large messages.
+    /// Returns `true` if a [delivery](Pending::is_delivery) is queued, or if replies or items are queued or in flight.
+    /// A frame that is written now could overtake them.
     pub(crate) fn has_deliveries(&self) -> bool {
         let is_delivery = |message: &Message| match &message.what {
             MessageKind::Call { request, .. } | MessageKind::Cast { request, .. } => request.is_delivery(),
@@ -172,8 +173,8 @@ impl Lanes {
         lane.messages.push_back(message);
     }
 
-    /// Returns the next lane whose stream takes data, with that stream and the lane's messages. Return the remaining
-    /// messages with [`give_back`](Self::give_back).
+    /// Returns the next lane whose stream takes data, with that stream and the lane's messages. The caller must put the
+    /// unsent messages back with [`give_back`](Self::give_back), which also queues the lane for its next turn.
     pub(crate) fn next(&mut self, takes: impl Fn(usize) -> bool) -> Option<(LaneKey, usize, VecDeque<Message>)> {
         for _ in 0..self.turns.len() {
             let key = self.turns.pop_front()?;

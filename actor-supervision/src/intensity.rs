@@ -9,7 +9,7 @@ use actor_wire::Instant;
 pub(crate) struct Intensity {
     restarts_max: u32,
     within: Duration,
-    /// The latest restarts, at most one more than allowed.
+    /// The times of the latest restarts, the oldest first. At most `restarts_max` are kept.
     restarts: VecDeque<Instant>,
 }
 

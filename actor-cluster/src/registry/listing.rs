@@ -62,6 +62,7 @@ impl<A: Callable<System = Node> + ?Sized + 'static> Listing<A> {
 
     fn poll_actors(&mut self, cx: &mut Context<'_>) -> Poll<Option<Vec<ActorRef<A>>>> {
         loop {
+            // Marks all changes so far as seen before the list is read, so that `poll_changed` reports each later one.
             self.changes.latest();
             if self.registry.shared().with(|state| state.has_ended) {
                 return Poll::Ready(None);

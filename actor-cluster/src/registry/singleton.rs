@@ -137,6 +137,7 @@ enum SingletonStage<A: DistributedActor<System = Node>> {
 }
 
 impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A, M> {
+    /// Advances the stage periodically, until the node ends, or until the offer is withdrawn and the actor has stopped.
     async fn run(mut self) {
         let mut vacancy = Vacancy::new(self.registry.shared().clone(), self.name.clone());
         while !self.registry.shared().with(|state| state.has_ended) {
@@ -281,8 +282,8 @@ impl<A: DistributedActor<System = Node>, M: Fn() -> A + Send> ElectedSingleton<A
         SingletonStage::Idle(now() + pause)
     }
 
-    /// Returns a part of `most` that differs between members and from call to call, so that they do not all ask at
-    /// once.
+    /// Returns a pseudo-random pause shorter than `most`. It differs between members and from call to call, so that the
+    /// members do not all ask for votes at once.
     fn any_pause(&mut self, most: Duration) -> Duration {
         self.pauses += 1;
         let any = digest::of_node(self.registry.node().id(), self.pauses) % 1024;

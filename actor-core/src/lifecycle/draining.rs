@@ -245,8 +245,8 @@ impl<S: ActorSystem> Family<S> {
     }
 }
 
-/// Stops the descendants of `parent` when it has ended. A parent without a hook does not end, but may have to pass on
-/// what the hook of an ancestor has sent.
+/// Stops the descendants of `parent` when it has ended. A parent without a stop hook is not stopped. If an ancestor has
+/// a hook (`follows_hook`), such a parent first runs its queue, because it may pass on what that hook has sent.
 fn stop_children_later<S: ActorSystem>(families: &Families<S>, parent: &S::ActorId, follows_hook: bool) {
     let Some(Family { system, parent, ended, children }) = lock(families).remove(parent) else { return };
     let families = families.clone();

@@ -115,7 +115,8 @@ pub trait Method<A: ?Sized + Callable>: 'static {
     }
 }
 
-/// Creates the proof for a state that is `Sync`.
+/// Returns the function that moves an actor's state into an `Arc`, so that interleaving methods can share it.
+/// It exists only for a state that is `Sync`, and so serves as the proof of that.
 #[must_use]
 pub fn lend<A: ReentrantState + Callable<Context = Context<A>> + 'static>() -> LendOf<A> {
     Lend(|actor| {
@@ -166,6 +167,7 @@ pub type Returned<M, A> = Result<ValueOf<M, A>, ThrownOf<M, A>>;
 /// The result of a call through a reference.
 pub type CallResult<M, A> = Result<ValueOf<M, A>, CallError<ThrownOf<M, A>, FailureOf<A>>>;
 
+/// Returns the description of the types of `M`'s arguments and reply. A method under `#[local]` has none.
 pub(crate) const fn types_of<A: ?Sized + Callable, M: Method<A>>() -> MethodTypes {
     // In a constant, the branch that is not taken adds no code to the program.
     const {

@@ -5,7 +5,7 @@ use crate::{EntityId, StateStore, StoreError};
 /// How many rows are read from a store without an inventory, which has no pages across kinds.
 const DUE_MAX: usize = 1 << 24;
 
-/// A place among the rows of a store. In one without an inventory, only the rows that will ever be due are found.
+/// A cursor for listing a store's rows page by page. Without an inventory, only rows that have a due time are found.
 #[derive(Default)]
 pub(super) struct Rows {
     after: Option<EntityId>,

@@ -56,14 +56,15 @@ pub(super) fn would_lose(name: &str, why: &str) -> Fault {
 }
 
 impl Patch {
-    /// Returns `state` with what it has lost. `counts` says how often each print occurred in it when the patch was made.
+    /// Encodes `state` with its unknown fields and variants put back. `counts` says how often each print, which is the
+    /// hash of a value, occurred in the state when the patch was made.
     ///
     /// # Errors
     /// If it is not clear where an unknown field belongs.
     pub(super) fn apply(&self, state: &Item<'_>, counts: &HashMap<Print, usize>) -> Result<Vec<u8>, Fault> {
         let mut patching = Patching { out: Vec::with_capacity(state.bytes.len()), applied: HashSet::new() };
         patching.value(Some(self), state)?;
-        // Unknown fields end with the struct that has them, but not if that has only moved.
+        // Unknown fields may be dropped if their struct was removed. If it has only moved, dropping them is an error.
         let mut dropped = HashMap::new();
         self.visit(&mut |map| {
             if !map.unknown.is_empty() && !patching.applied.contains(&std::ptr::from_ref(map)) {
@@ -169,8 +170,8 @@ impl Patching {
     }
 }
 
-/// Returns, for each element of `list`, the one of `before` that it is: an equal one, or else one at the same position
-/// with the same first field.
+/// Returns, for each element of `list`, the element of `before` that it comes from: an equal one, or else one at the
+/// same position with the same first field. Fails if it is unclear which element a patch belongs to.
 fn origins<'e>(before: &'e [Element], list: &Item<'_>) -> Result<Vec<Option<&'e Element>>, Fault> {
     if list.mark.is_tuple && list.parts.len() == before.len() {
         return Ok(before.iter().map(Some).collect());

@@ -59,7 +59,7 @@ fn compare<'a>(old: &Item<'a>, new: &Item<'a>, found: &mut dyn FnMut(&Item<'a>, 
             }
         }
         (Head::List(_), Head::List(_)) | (Head::Some, Head::Some) => {
-            // An element is known by its first field, or else by its position, unless some have gone.
+            // Elements are matched by their first field. Failing that, the position counts, unless the list has shrunk.
             let anchors: HashMap<_, _> = old.parts.iter().filter_map(|old| Some((old.anchor()?, old))).collect();
             for (position, part) in new.parts.iter().enumerate() {
                 let anchor = part.anchor();

@@ -47,7 +47,7 @@ impl Session {
         }
     }
 
-    /// Returns the credit that was given back for casts which still wait.
+    /// Returns how much credit the peer has got back in advance, for casts that have not been processed yet.
     #[inline]
     pub(super) fn advanced(&self) -> Load {
         self.backlogs.as_ref().map(Backlogs::advanced).unwrap_or_default()

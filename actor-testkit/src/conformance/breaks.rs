@@ -116,7 +116,8 @@ async fn together<F: Future<Output = ()>>(futures: impl IntoIterator<Item = F>) 
     .await;
 }
 
-/// Applies a fault at each stage and in each direction to the connections of one of two nodes.
+/// Applies a fault at each stage and in each direction, each time to a new pair of nodes, of which `side` picks one.
+/// `meanwhile` runs while the fault is set. Afterwards, calls must succeed again.
 async fn at_every_stage(
     ground: &Ground,
     side: impl Fn(&Office) -> &Faults,
@@ -170,7 +171,7 @@ pub async fn a_half_open_connection_is_given_up_at_any_stage(ground: &Ground) {
 
 pub async fn a_connection_that_stalls_at_any_stage_goes_on_or_is_given_up(ground: &Ground) {
     let going_on = async |office: &Office, stage: u64| {
-        // One is too short to end the connection, the other is long enough.
+        // The short stall leaves the connection open, and the long one ends it.
         let time = Duration::from_millis(if stage.is_multiple_of(2) { 100 } else { 1500 });
         let heal = async {
             sleep(time).await;

@@ -23,7 +23,7 @@ pub(super) trait Source<'de> {
     fn compact(&mut self) -> Option<&mut Deserializer<'de>> {
         None
     }
-    /// Returns this source if it has names. No other one has parts for a type that asks what comes next.
+    /// Returns this source if it is the encoding with names. Only that one can give `deserialize_any` a list or a map.
     fn as_named(&mut self) -> Option<&mut NamedReader<'de>> {
         None
     }
@@ -47,11 +47,12 @@ pub(super) trait Source<'de> {
     }
     /// Passes over the content of a variant that has none in this program.
     fn no_content(&mut self, parts: &mut Parts<'de>) -> Result<(), Fault>;
-    /// Notes what the type has made of a variant's name. If `ty` is an enum, `hash` tells its variants apart.
+    /// Reports which variant the type has chosen for a name. If `ty` is an enum, `hash` tells its variants apart.
+    /// The source of made-up values uses this to find the names that are aliases of one variant.
     fn identified(&mut self, _ty: &'static str, _hash: &dyn Fn(&mut dyn std::hash::Hasher)) -> Result<(), Fault> {
         Ok(())
     }
-    /// Returns what is known of values that follow the message.
+    /// Reads the marker for values that follow the message, such as a stream's items. Returns what is known of them.
     fn follows(&mut self, at: u32, ty: Type) -> Result<Following, Fault>;
     /// Returns `true` if types are to use their human-readable forms.
     fn is_readable(&self) -> bool;

@@ -60,6 +60,7 @@ impl<'de> SourceDeserializer<'_, 'de> {
         ended!(source, close(parts), value)
     }
 
+    /// Reads a struct or a struct variant, whose fields the source may give by name or by position.
     fn fields<V: Visitor<'de>>(
         self,
         want: Want,
@@ -140,6 +141,8 @@ impl<'de> Deserializer<'de> for SourceDeserializer<'_, 'de> {
         }
     }
 
+    /// A unit struct named `FOLLOWS` is the marker for values that follow the message. Its visitor gets their encoded
+    /// schema, or a made-up value, or a unit if nothing is known of them.
     fn deserialize_unit_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Fault> {
         if name != FOLLOWS {
             return self.deserialize_unit(visitor);

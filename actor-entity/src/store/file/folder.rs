@@ -118,7 +118,8 @@ impl Folder {
         Ok(())
     }
 
-    /// Finds a backup that was copied over the files of a store. Their later changes would be read as its continuation.
+    /// Detects a backup that was copied over the files of a store, whose later changes would be read as its
+    /// continuation. Fails if that is certain, and records it as damage if it is only possible.
     fn check_restore(&self, table: &mut RowTable) -> io::Result<()> {
         const ADVICE: &str = "restore a backup into an empty folder";
         let path = self.data().join(BACKUP_MARK);
@@ -148,7 +149,8 @@ impl Folder {
 
     /// Makes a store of a folder that is missing or empty. `write` gets the empty folder of its log.
     ///
-    /// The folder of the log comes first and the version last. No release opens what has only the former.
+    /// The folder of the log is created first and the version last. No release opens a folder that has a log but no
+    /// version, so an unfinished copy is never taken for a store.
     pub(super) fn fill(path: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
         let path = &std::path::absolute(path)?;
         let is_empty = optional(fs::read_dir(path), path)?.map(|mut files| files.next().is_none());

@@ -35,13 +35,16 @@ const TABLE: &str = "
 const ADDITIONS: &str = include_str!("../../postgres_store/additions.sql");
 const BLOCK_END: &str = "END $block$;";
 
-/// A table counts only in the schema of the entities, because another one on the search path is another cluster's.
+/// Asks whether the role can use the table of entries. A table counts only in the schema of the entities, because
+/// another one on the search path is another cluster's.
 const HAS_ENTRIES: &str = "
     SELECT bool_and(has_table_privilege(n.oid, privilege))
     FROM pg_class n, pg_class e, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) privilege
     WHERE n.oid = to_regclass('distributed_actor_entries') AND e.oid = to_regclass('distributed_actor_entities')
         AND n.relnamespace = e.relnamespace";
 
+/// Asks whether the role can remove rows of entities safely. That needs the record of the highest removed epoch, and
+/// the trigger that starts new rows above it, so that a former owner cannot write to a new row.
 const REMOVES: &str = "
     SELECT has_table_privilege(r.oid, 'SELECT') AND has_table_privilege(r.oid, 'UPDATE') AND has_table_privilege(e.oid, 'DELETE')
     FROM pg_class r, pg_class e, pg_trigger t
@@ -80,7 +83,8 @@ impl Schema {
         self.removes_rows.load(Ordering::Acquire)
     }
 
-    /// Looks for the additions again, if there were no entries. A state that was just loaded may have some.
+    /// Looks for the additions again if the table of entries was not usable so far. It may have been added since, and
+    /// an entity that was just claimed may have entries in it.
     pub(super) async fn refresh(&self, pool: &ConnectionPool) {
         if !self.has_entries() && is_met(pool, HAS_ENTRIES).await {
             self.removes_rows.fetch_or(is_met(pool, REMOVES).await, Ordering::AcqRel);
@@ -116,7 +120,8 @@ async fn create_table(connection: &Connection) -> Result<(), StoreError> {
     connection.ask(CHECK).await.map(drop).map_err(|_| cannot("create", error))
 }
 
-/// Runs a block of the additions unless `check` finds its result. Returns `true` if that can be used.
+/// Runs a block of the additions, unless the query `check` finds that its table is usable already. Returns `true` if
+/// the table is usable afterwards. Otherwise it logs a warning, in which `without` names the consequence.
 async fn add(connection: &Connection, check: &str, block: Option<&str>, without: &str) -> Result<bool, StoreError> {
     let is_usable = async || match connection.ask(check).await {
         Ok(answer) => Ok(answer.as_deref() == Some("t")),

@@ -82,6 +82,7 @@ impl<'a> AddressSearch<'a> {
         let mut is_tried = false;
         let dials_end = later(now(), self.role.inner.limits.dial_time_max);
         loop {
+            // While the former server shuts down, this extends the wait of messages that have no deadline.
             if self.role.awaits_successor() {
                 self.role.forwarder.queue().reached_at = Some(now());
             }
@@ -115,7 +116,8 @@ impl<'a> AddressSearch<'a> {
         }
     }
 
-    /// Asks the server that answers at an address. If that lacks the name, asks the other servers of its host.
+    /// Asks the server that answers at an address. If that lacks the name, reports its error to `missed` at once, and
+    /// then asks the other servers of its host.
     async fn try_servers(
         &self,
         position: usize,

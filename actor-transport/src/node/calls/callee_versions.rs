@@ -21,6 +21,7 @@ pub(crate) struct CalleeVersions {
 }
 
 impl CalleeVersions {
+    /// Records how to read the callee's results of the method whose structure on this node is `structure`.
     pub(crate) fn insert(&self, structure: u64, results: Results) {
         lock(&self.results).insert(structure, results);
         self.any.store(true, Ordering::Release);

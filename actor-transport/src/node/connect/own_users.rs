@@ -115,7 +115,8 @@ impl OwnUsers {
         self.has_changed.load(Ordering::Acquire)
     }
 
-    /// Checks that a server would run a call as the user who has made it.
+    /// Fails if the call was made before the latest change of the user at `server`, and so would run as another user.
+    /// `made_at` is the result of the method of that name.
     #[cold]
     pub(crate) fn check(&self, server: NodeId, made_at: Option<Instant>) -> Result<(), SystemError> {
         let Some(made_at) = made_at else { return Ok(()) };
@@ -172,7 +173,7 @@ impl OwnUsers {
 }
 
 impl OwnLogin {
-    /// Returns the time before which calls count as this user's, given that a dial has logged in another one.
+    /// Returns the time before which calls count as this user's. The dial at `dialed_at` has logged in another user.
     fn end(&self, dialed_at: Instant) -> Instant {
         match self.setback {
             None => dialed_at,

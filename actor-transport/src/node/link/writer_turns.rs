@@ -13,7 +13,7 @@ pub(crate) struct WriterTurns {
 }
 
 impl WriterTurns {
-    /// Returns the number of a new writer.
+    /// Returns the number for a new writer task. Earlier writers then get `false` from `begin_turn`, and end.
     pub(crate) fn replace_writer(&self) -> u32 {
         self.reminders.store(0, Relaxed);
         self.writer.fetch_add(1, Relaxed).wrapping_add(1)
@@ -25,7 +25,8 @@ impl WriterTurns {
         self.writer.load(Relaxed) == writer
     }
 
-    /// Counts a reminder, and returns the number of earlier ones.
+    /// Counts a wake-up by the watchdog, and returns the number of earlier ones since the writer last ran.
+    /// After too many, the caller replaces the writer, which may be queued on a blocked thread.
     pub(crate) fn remind(&self) -> u32 {
         self.reminders.fetch_add(1, Relaxed)
     }
