@@ -41,8 +41,8 @@ pub(crate) enum Verdict {
 }
 
 impl WatchesAndIntroductions {
-    /// Returns `true` if the node must be introduced to the peer. Before there is a connection nothing is forgotten:
-    /// when the limit is reached, further nodes are not introduced.
+    /// Returns `true` if the peer must be sent the addresses of `node`, and notes that as done. At the limit, a session
+    /// that `is_attached` to a connection forgets all nodes. One without a connection introduces no further nodes.
     pub(crate) fn introduce(&mut self, node: NodeId, is_attached: bool) -> bool {
         if self.introduced.contains(&node) {
             return false;
@@ -98,7 +98,8 @@ impl WatchesAndIntroductions {
         Verdict::Tell
     }
 
-    /// Judges the end of the peer's watch. That of an unknown watch may have crossed the report of the actor's end.
+    /// Judges the peer's request to end a watch. If the watch is unknown, the request may have crossed this node's
+    /// report that the actor has terminated.
     pub(crate) fn receive_unwatch(&mut self, instance: u64) -> Verdict {
         if self.watched.remove(&instance) {
             return Verdict::Tell;
@@ -110,7 +111,8 @@ impl WatchesAndIntroductions {
         verdict
     }
 
-    /// Judges the report of an actor's end. That of an actor which is not watched may have crossed the end of the watch.
+    /// Judges the peer's report that an actor has terminated. If the actor is not watched, the report may have crossed
+    /// this node's request to end the watch.
     pub(crate) fn receive_terminated(&mut self, instance: u64) -> Verdict {
         if self.watching.remove(&instance) { Verdict::Tell } else { allowed(&mut self.unwatched) }
     }

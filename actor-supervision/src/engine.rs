@@ -155,7 +155,7 @@ impl<S: SpawnSystem> Engine<S> {
         Ok(())
     }
 
-    /// Returns `true` if the node shuts down, and will stop this supervisor once its actors have finished their work.
+    /// Returns `true` if the node is shutting down. Always `false` below another engine, which stops this one itself.
     pub(crate) fn is_too_late_to_start(&self) -> bool {
         !self.is_below && self.system.is_shutting_down()
     }
@@ -264,8 +264,8 @@ impl<S: SpawnSystem> Engine<S> {
         }
     }
 
-    /// Returns `true` if the restart of this child may wait for an earlier sibling that is down. The supervisor starts one child
-    /// at a time, so it could not restart that sibling meanwhile.
+    /// Returns `true` if this child's restart has to be put off, because its start needs an earlier sibling that is
+    /// down. The supervisor starts one child at a time, so it could not restart that sibling while the start waits.
     fn is_held_up(&self, key: Key) -> bool {
         let Some(entry) = self.entries.get(&key).filter(|entry| entry.state == ChildState::Waiting) else {
             return false;
@@ -420,6 +420,7 @@ impl<S: SpawnSystem> Engine<S> {
         }
     }
 
+    /// Starts a child, and waits until it runs. Fails if its start does, or if the supervisor is killed meanwhile.
     pub(crate) async fn start_child(&mut self, key: Key) -> Result<(), ExitReason> {
         self.reserve(key);
         let Some(entry) = self.entries.get_mut(&key) else { return Ok(()) };
@@ -454,7 +455,8 @@ impl<S: SpawnSystem> Engine<S> {
         self.show(key);
     }
 
-    /// Asks children to stop at the same time, and kills those that exceed the time limit.
+    /// Asks children to stop at the same time, and kills those that exceed the time limit. Without `shutdown`, the
+    /// limit is the default of the first running child.
     async fn stop_children(&mut self, keys: RangeInclusive<Key>, shutdown: Option<Shutdown>) {
         let system = &self.system;
         let lifecycle = &self.shared.lifecycle;

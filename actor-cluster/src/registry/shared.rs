@@ -129,7 +129,8 @@ impl Shared {
         });
     }
 
-    /// Removes up to `most` entries of an actor of this node. Returns how many there were.
+    /// Removes up to `most` entries that an actor of this node has under `key`, and returns how many it has removed.
+    /// `kind` only chooses between names, of any kind, and places in a group.
     pub(crate) fn remove(&self, most: usize, kind: Kind, key: &str, actor: ActorId) -> usize {
         self.change(|state| {
             state.directory.remove_under(actor.instance(), key, most, |other| other.is_name() == kind.is_name())
@@ -187,7 +188,8 @@ impl Shared {
     }
 
     /// Ends the time in which this node's claims are provisional, if no member was found to catch up with, or if
-    /// catching up takes too long. `is_first` means that there is no other member.
+    /// catching up takes too long. `is_alone` means that no member is known yet. `is_first` means that this node has
+    /// no other contact and no discovery, so it does not wait at all.
     pub(crate) fn catch_up_in_time(&self, is_alone: bool, is_first: bool) {
         let time = if is_alone { CATCH_UP_TIME_ALONE } else { CATCH_UP_TIME };
         let is_over = |state: &State| is_first || now().saturating_duration_since(state.started) >= time;

@@ -166,6 +166,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Future for Call<'_, M, A> {
         let has_budget = has_budget(cx);
         let Self { target, args, options, reply, .. } = &mut *self;
         let target = *target;
+        // A call that follows an entity's log is replaced by one whose stream goes on after a failure.
         if const { M::FOLLOWS }
             && let Some(following) = M::follow(Unopened { target, args, open: &|| options.open(target.system()) })
         {
@@ -258,6 +259,7 @@ pub fn has_budget(cx: &mut TaskContext<'_>) -> bool {
     }
 }
 
+/// Uses up one unit of the tokio task's budget. Returns `true` if the task may continue without yielding.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn task_has_budget(cx: &mut TaskContext<'_>) -> bool {
     if !coop::has_budget_remaining() {
@@ -274,7 +276,7 @@ fn goes_on_without_budget(cx: &mut TaskContext<'_>) -> bool {
     may_exceed_budget() || coop::poll_proceed(cx).is_ready()
 }
 
-/// Records an invocation of `M`.
+/// Returns an encoder of the target's system, in which the arguments of a call of `M` are recorded.
 pub(crate) fn record<M: Method<A>, A: ?Sized + Callable>(
     target: &Target<A>,
     args: &M::Args,

@@ -108,10 +108,12 @@ impl Presence {
         self.unsaved.load(Ordering::Acquire) == 0
     }
 
+    /// Counts a reply that waits for a change to be saved.
     pub(crate) fn reply_held(&self) {
         self.unsaved.fetch_add(1, Ordering::AcqRel);
     }
 
+    /// Stops counting a held reply, whether its change was saved or not.
     pub(crate) fn reply_finished(&self) {
         self.unsaved.fetch_sub(1, Ordering::AcqRel);
     }

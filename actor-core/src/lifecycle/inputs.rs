@@ -175,6 +175,7 @@ impl<S: ActorSystem> Input<S> {
             if actor.is_leaving() {
                 ready!(actor.delegations().poll_any(cx.waker()));
             }
+            // Inputs pause while only their own calls refer to the actor, so that it can become idle and end.
             ready!(actor.input_calls().poll_resumed(cx.waker()));
             drop(actor);
             source(cx).map(Some)

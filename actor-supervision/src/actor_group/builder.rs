@@ -82,7 +82,7 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
         E: Display + 'static,
     {
         self.add(name.as_ref(), move |system, members, dispatcher| {
-            // The panic hook has reported it.
+            // The text of a panic is dropped here, because the panic hook has reported it.
             let made =
                 match catch_panic(|| make(members)) {
                     Ok(Ok(actor)) => Ok(Box::new(RestartableActor::build_of(system, actor, options(dispatcher)))
@@ -179,6 +179,7 @@ impl<S> fmt::Debug for ActorGroupBuilder<S> {
     }
 }
 
+/// Returns the options of a member. It is supervised, so a shutdown leaves it to the group to stop it in its turn.
 fn options<A: DistributedActor>(dispatcher: Option<&Dispatcher>) -> SpawnOptions<A> {
     dispatcher.into_iter().fold(SpawnOptions::new().supervised(), SpawnOptions::dispatcher)
 }

@@ -129,6 +129,7 @@ impl World {
         get(one).zip(get(other)).filter(|(one, other)| one.id() != other.id())
     }
 
+    /// Picks a clerk at random. Its node may be gone.
     pub(super) fn any_clerk(&self, random: &mut Random) -> Option<ActorId> {
         let state = self.lock();
         // Mostly one of the newest clerks.
@@ -138,6 +139,7 @@ impl World {
         state.clerks.get(usize::try_from(all - 1 - back).ok()?).copied()
     }
 
+    /// Picks the address of a node at random. That node may be down.
     pub(super) fn address(&self, random: &mut Random) -> String {
         format!("sim://node{}", random.below(self.lock().nodes.len() as u64))
     }
@@ -158,7 +160,7 @@ impl World {
         node.shutdown().await;
     }
 
-    /// Sends some small and large messages to each of these clerks.
+    /// Sends up to six messages to each of these clerks. The random `amount` decides their number and their lengths.
     fn post(&self, from: &Node, clerks: &[ActorId], amount: u64) {
         for clerk in clerks.iter().filter_map(|clerk| from.resolve::<Clerk>(clerk).ok()) {
             for number in 0..amount % 7 {
@@ -175,6 +177,7 @@ impl World {
         self.lock().clerks.iter().filter(is_there).copied().collect()
     }
 
+    /// Starts a node with new clerks in place of one that is down, and gives it the first free place.
     pub(super) async fn restart(&self, node: &Node) {
         let node = self.network.restart_with(node, |builder| self.set_up(builder)).await;
         self.open(&node);
@@ -245,6 +248,7 @@ impl World {
         violations
     }
 
+    /// Looks up a clerk at the address of `to`, and calls it. Fails if another node answers there.
     async fn reach(&self, from: &Node, to: &Node) -> Result<(), String> {
         let clerk: ActorRef<Clerk> =
             from.lookup(to.address(), "clerk").await.map_err(|error| format!("lookup: {error}"))?;

@@ -172,6 +172,7 @@ impl Inner {
 
     /// Runs what was accepted, saves, and runs the hooks. Returns the deadline for what has to be delivered then.
     async fn finish_work(self: &Arc<Self>, deadline: Instant, actors: &mut Shutdown<Node>) -> Instant {
+        // Peers that this node has told where an actor is may still send messages to it without asking again.
         let _ = runtime::timeout_at(deadline.into(), await_promises(self)).await;
         self.drain(deadline, actors, PeerLink::serves_calls).await;
         let time = self.limits.drain_time_max;
@@ -245,7 +246,7 @@ impl Inner {
         }
     }
 
-    /// Stops everything but the connections, and returns those.
+    /// Marks the node as closed, and stops its actors at once. Returns its links, on which the caller says goodbye.
     fn stop_all(self: &Arc<Self>) -> Vec<Arc<PeerLink>> {
         self.state.store(NodeStage::Closed as u8, Ordering::Release);
         self.closed.notify_waiters();

@@ -37,7 +37,8 @@ pub(super) fn position() -> usize {
     std::ptr::from_ref(black_box(&local)).addr()
 }
 
-/// Returns `true` if a value that may be `depth_max` deep has taken too much of the stack since `start`.
+/// Returns `true` if the stack has grown by more than `STACK_MAX` since `start`, which is an earlier `position`.
+/// Always `false` if `depth_max` is above the default, because the program then has to provide the stack.
 pub(super) fn is_used_up(start: usize, depth_max: u32) -> bool {
     depth_max <= DEPTH_DEFAULT && position().abs_diff(start) > STACK_MAX
 }

@@ -13,6 +13,7 @@ const ID_LENGTH_MAX: usize = 32 + 2 * 21;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Delivery {
     pub(crate) sender: u128,
+    /// The receiver's count of confirmations, as the sender has saved it: see `posts/mod.rs`.
     pub(crate) stamp: PostNumber,
     /// The sender has removed its posts up to this one, durably.
     pub(crate) done: Option<PostNumber>,

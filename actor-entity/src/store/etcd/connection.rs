@@ -63,7 +63,7 @@ impl EtcdConnection {
         }
         let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await;
         let (sender, connection) = handshake.map_err(|error| Failure::Unsent(with_causes(&error)))?;
-        // Ends with the sender.
+        // This task drives the connection. It ends when `sender` is dropped.
         tokio::spawn(connection);
         Ok(Self::Grpc(sender))
     }
@@ -101,6 +101,7 @@ impl EtcdConnection {
                 sender.try_send_request(request.body(body.into())?).await
             }
         };
+        // hyper gives the request back only if it has not begun to send it.
         let response = response.map_err(|mut error| match error.take_message() {
             Some(_) => unsent(error.into_error()),
             None => Failure::Ended(with_causes(&error.into_error())),

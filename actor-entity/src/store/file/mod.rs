@@ -200,7 +200,7 @@ impl FileStore {
         self
     }
 
-    /// Runs `run` on a thread that may block.
+    /// Runs `run` on a thread that may block. An error that shows damage is also kept for the node's health.
     fn run<T: Send + 'static>(
         &self,
         run: impl FnOnce(&Files) -> io::Result<T> + Send + 'static,
@@ -310,6 +310,7 @@ impl Files {
         compactor::lock(&self.table)
     }
 
+    /// Rewrites all segments that the log has now, the oldest first. Other work can take the lock between two of them.
     fn compact(&self) -> io::Result<()> {
         let end = self.lock()?.log().end();
         while self.lock()?.clean_before(end)? {

@@ -69,10 +69,12 @@ impl Hidden {
         self.forms.get(at).unwrap_or(&Form::Any)
     }
 
+    /// Returns `true` if any hidden part of the type is a byte string.
     pub(crate) fn has_bytes(&self) -> bool {
         self.forms.iter().any(|form| matches!(form, Form::Plain(Shape::Bytes)))
     }
 
+    /// Returns `true` if `field` was found to be required in the struct at this node of the schema.
     pub(crate) fn is_required(&self, node: u32, field: &str) -> bool {
         self.required.get(&node).is_some_and(|fields| fields.iter().any(|known| known == field))
     }

@@ -80,6 +80,7 @@ pub(crate) async fn watch(node: &Node, target: ActorId) -> Terminated {
     }
 
     let inner = &node.inner;
+    // The id is not that of a plain actor. If it stands for one, the forwarder finds that actor and watches it.
     if let Some(route) = inner.extensions.route(&target) {
         if let Some(locator) = route.signals_through(&target) {
             let begun = match locator {
@@ -140,7 +141,7 @@ fn not_reached(node: NodeId, error: &SystemError) -> Terminated {
     Terminated::NodeLost(NetworkError::new(node, error.to_string()))
 }
 
-/// The actors of this node that have linked to those of a peer that is not trusted. It may watch them, but not call them.
+/// The actors of this node that have linked to an untrusted peer's actors. The peer may watch them, but not call them.
 #[derive(Default)]
 pub(super) struct LinkingActors(Mutex<HashSet<u64>>);
 

@@ -58,7 +58,7 @@ pub(crate) struct Connector {
 }
 
 impl Connector {
-    /// Returns the node's shared secret for one connection.
+    /// Returns the node's shared secret, if it has one, with a new nonce and the channel binding of this connection.
     ///
     /// # Errors
     /// Fails if the operating system has no random bits.
