@@ -25,6 +25,7 @@ use crate::{
 pub(crate) trait Nestable<S>: Clone + Send + Sync + 'static {
     type Handle: Any + Clone + Send + Sync;
 
+    /// Starts it as a child. When the node shuts down, its parent stops it, and not the node.
     fn start_below(self, system: &S) -> impl Future<Output = Result<Self::Handle, ExitReason>> + Send;
     fn dispatcher_mut(&mut self) -> &mut Option<Dispatcher>;
     fn shared(handle: &Self::Handle) -> &Shared<S>;
@@ -126,6 +127,7 @@ impl<S: SupervisionSystem> Nestable<S> for SupervisorBuilder<S> {
 
 impl<S: SupervisionSystem> IntoChild<S> for SupervisorBuilder<S> {
     fn into_make(self) -> Maker<S> {
+        // All restarts share `lost`, so that each knows which added children ended with the previous supervisor.
         Nested::maker(Self { lost: Some(LostChildren::default()), ..self })
     }
 }

@@ -36,7 +36,7 @@ pub struct Heap {
     pub bytes: usize,
     /// Allocations that currently exist.
     pub pieces: usize,
-    /// Allocations since the process started, including reallocations that grow.
+    /// Allocations since the process started, including reallocations.
     pub allocations: usize,
 }
 

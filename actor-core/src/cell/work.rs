@@ -5,7 +5,8 @@ use std::any::Any;
 use super::{AnyActor, Job, JobHead, MethodTable, access::Access};
 use crate::{ActorSystem, BoxFuture, Callable};
 
-/// What a work holds of its call. One function returns all parts, because each method has a copy of it.
+/// Selects the part of a call that `AnyWork::part` returns. One function serves all parts, because each further
+/// function would be compiled once for each method.
 #[derive(Clone, Copy)]
 pub(crate) enum WorkPart {
     /// The arguments, as a tuple.
@@ -26,7 +27,8 @@ pub(crate) trait AnyWork<S: ActorSystem>: Send {
         nothing()
     }
 
-    /// Returns a part of the call, or `None` if it is out of reach.
+    /// Returns a part of the call, or `None` if this work does not offer it. For example, a method that interleaves
+    /// offers no `Arguments`.
     fn part(&mut self, _: WorkPart) -> Option<&mut dyn Any> {
         None
     }

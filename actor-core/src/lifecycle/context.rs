@@ -215,7 +215,8 @@ impl<A: ?Sized + Callable> fmt::Debug for Context<A> {
     }
 }
 
-/// Tokens end here and not with `SharedContext`, which the context of the actor's main work may keep alive.
+/// Cancels the actor's tasks when its state is dropped. The drop of `SharedContext` could be too late for that, because
+/// the context of the actor's main work may keep it alive.
 impl<A: ?Sized + Callable> Drop for Context<A> {
     fn drop(&mut self) {
         if self.is_own

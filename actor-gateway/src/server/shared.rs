@@ -33,6 +33,7 @@ pub(crate) struct Shared {
     pub(crate) user_calls: Arc<UserCalls>,
     /// What the console and the metrics show.
     pub(crate) counters: Arc<GatewayCounters>,
+    /// Limits the warnings about clients that are refused for lack of open files.
     pub(crate) refusal_lines: LogLimit,
     sockets: Arc<Semaphore>,
     requests: Arc<Semaphore>,
@@ -75,7 +76,7 @@ impl Shared {
         self.node.settings()
     }
 
-    /// Counts a request, or one that lasts as long as a stream does. It is over when the permit is dropped.
+    /// Counts a request until the permit is dropped. With `is_stream`, it counts against the limit of streams instead.
     pub(crate) fn permit(&self, is_stream: bool) -> Result<OwnedSemaphorePermit, Failure> {
         if is_stream {
             self.stream_permit()

@@ -278,6 +278,7 @@ impl Node {
         let found = lookup::lookup(&self.inner, &address.into_address()?, name, methods).await;
         // `held` keeps the actor alive until there is a reference to it.
         let (id, held) = found.map_err(|error| lookup::naming_type(error, std::any::type_name::<A>()))?;
+        // A guest is never found by its id alone, so a reference to its actor needs the handle of its link.
         let handle = held.as_ref().and_then(|(link, _)| link.own_handle());
         handle.as_ref().unwrap_or(self).resolve(&id)
     }

@@ -159,15 +159,16 @@ fn read_url(url: &str, settings: &mut Settings) -> Result<EtcdEndpoint, &'static
     Ok(EtcdEndpoint { authority: authority.into(), is_encrypted })
 }
 
+/// Returns `true` if `text` has the form `host:port`.
 fn is_authority(text: &str) -> bool {
-    // Only an IPv6 address has a colon. Otherwise it may be a user with a password.
+    // A host may have a colon only if it is an IPv6 address. Any other such text may be `user:password`.
     let is_ipv6 = |host: &str| host.starts_with('[') || host.parse::<std::net::Ipv6Addr>().is_ok();
     let is_host =
         |host: &str| !host.is_empty() && !host.contains(['/', ' ', '?', '#']) && (!host.contains(':') || is_ipv6(host));
     text.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && port.parse::<u16>().is_ok())
 }
 
-/// Returns a URL that is not valid, without the parts that may be meant as a password.
+/// Returns an invalid URL for an error message, with `***` in place of each part that may be a password.
 fn without_secrets(url: &str) -> String {
     let scheme = url.split_once("://").filter(|(scheme, _)| scheme.chars().all(|letter| letter.is_ascii_alphabetic()));
     let (scheme, rest) = url.split_at(scheme.map_or(0, |(scheme, _)| scheme.len() + 3));

@@ -36,7 +36,7 @@ struct KindIndex {
     entries: HashMap<Key, Entries>,
 }
 
-/// The entries of one row, by their keys.
+/// Where the log has the entries of one row, by their keys. These are the values of `Action::Put`, not log entries.
 pub(super) type Entries = BTreeMap<Box<[u8]>, Extent>;
 
 /// What the index knows of a row: where the log has its latest record, and which node holds it in which epoch.
@@ -158,7 +158,8 @@ impl Index {
             for (key, _) in kind.entries.get(&key).into_iter().flat_map(|all| all.range::<[u8], _>(range)) {
                 self.deletions.add_entry(entry.id, key, position);
             }
-            // Only `Edit::Clear` reaches behind all keys. It ends an entity, even if its row has a new state at once.
+            // Only the range of `Edit::Clear` has an end that is longer than any key. That edit deletes an entity, even
+            // if its row gets a new state at once.
             if to.len() > Edit::KEY_LENGTH_MAX {
                 self.deletions.add_row(entry.id, position);
             }
@@ -263,7 +264,8 @@ impl KindIndex {
                 let (index, old) = self.rows.insert_full(key, new);
                 self.move_reminder(entry.id, old.map_or(NEVER, |old| old.remind_at), remind_at);
                 let had_remains = old.is_some_and(|old| old.has_remains);
-                // A new entity under the same key takes the remains over. Until they end, its row has a time.
+                // A new entity under the same key inherits the posts and results of the deleted one. Its row has a due
+                // time while they last, so a row without one has none left.
                 self.rows[index].has_remains = content == RecordKind::Rest || (had_remains && remind_at != NEVER);
                 let had_state = old.is_some_and(|old| old.content == RecordKind::State);
                 let has_deleted_data = had_remains || (had_state && content != RecordKind::State);
@@ -301,6 +303,7 @@ impl KindIndex {
         }
     }
 
+    /// Moves a row within `due`, from its old due time to its new one. Either may be `NEVER`.
     fn move_reminder(&mut self, id: &[u8], from: u64, to: u64) {
         if from != to {
             self.due.remove(&(from, split(id).1));
@@ -324,7 +327,7 @@ fn split(id: &[u8]) -> (&[u8], Key) {
 /// An entity's key, in the order of its bytes. Its start is inline, so most searches follow no pointer.
 #[derive(PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Key {
-    /// The first bytes, padded with zeros, and then their number.
+    /// The first bytes, padded with zeros. The last byte holds their count.
     start: [u64; 3],
     rest: Box<[u8]>,
 }

@@ -48,7 +48,8 @@ impl Guesses {
     /// Asks the former host and other peers at the same time. Returns the first one that knows the entity.
     ///
     /// # Errors
-    /// The error of the former host, so that other peers change nothing about the wait for its return.
+    /// If the former host was asked, its error, so that other peers do not affect the wait for its return. Otherwise a
+    /// final error of any peer is preferred, then `ShuttingDown`, and then the error of the first peer.
     pub(super) async fn ask_around(
         &self,
         inner: &Arc<Inner>,
@@ -87,7 +88,8 @@ impl Guesses {
                 }
                 Err(error) if peer.id == first => failure = Some(error),
                 Err(error) if host != Some(first) && is_final(&error) => refusal = Some(error),
-                // A member records no former host, and a host leaves the cluster before it drains. This may be the one.
+                // This peer may be the entity's host, because a host leaves the cluster before it drains. A member
+                // records no former host, so it cannot tell.
                 Err(error @ SystemError::ShuttingDown) if host != Some(first) => leaving = Some(error),
                 Err(_) => {}
             }

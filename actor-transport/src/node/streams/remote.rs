@@ -198,6 +198,7 @@ impl Future for ItemSender {
             let has_items = !mem::take(&mut self.is_dry);
             // This update also sends the queued batches, from this task. Waking the writer for them would take longer.
             self.link.session.update(SentBy::ThisTask, |session| {
+                // A shutdown waits for an endless stream only until its source has no item ready.
                 if self.is_endless {
                     session.note_endless(self.number, has_items);
                 }
