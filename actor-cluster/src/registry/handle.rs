@@ -313,6 +313,7 @@ impl Registry {
                 return if holder == id { Ok(()) } else { Err(SystemError::NameTaken { name: key.into() }) };
             }
             if kind.is_name() && !state.directory.has_caught_up() {
+                // Another node may hold the name already, unknown to this one. Its claim then wins.
                 entry.kind = Kind::ProvisionalName;
             }
             // A restarted actor joins again in its `#[on_start]`. That takes the place of its earlier join.

@@ -250,13 +250,13 @@ impl<S: ActorSystem> ActorCell<S> {
         self.rare.as_ref()?.owner.as_deref()
     }
 
-    /// See [`StateOwner::is_part`].
+    /// Returns `true` if the cell only runs calls for another one, whose id it shares.
     #[inline]
     pub(super) fn is_part(&self) -> bool {
         self.owner().is_some_and(|owner| owner.is_part())
     }
 
-    /// See [`StateOwner::belongs_to_pool`].
+    /// Returns `true` if the cell is the front or a worker of a pool or a cloned server.
     #[inline]
     pub(super) fn belongs_to_pool(&self) -> bool {
         self.owner().is_some_and(|owner| owner.belongs_to_pool())
@@ -362,7 +362,8 @@ impl<S: ActorSystem> ActorCell<S> {
         self.gone(&end, &mut None);
     }
 
-    /// Lets the owner give the actor another state.
+    /// Completes the end of one state, and reports it to the linked actors and the owner. The actor is gone unless the
+    /// owner may give it another state.
     fn vacate(&self, end: &ActorEnd, links: &mut Option<LinkTable<S>>) {
         let Some(owner) = self.owner() else { return };
         // The mailbox outlives the state, but the items and closures of its inputs must not.
@@ -406,7 +407,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Leaves the arguments of waiting messages to the mailbox, which outlives the state.
+    /// Moves the arguments of waiting messages that the state has taken back to the mailbox, which outlives the state.
     pub(crate) fn return_messages(&self, state: &mut CellState<S>) {
         if std::mem::take(&mut state.packed) > 0 {
             self.mailbox.with_packed(|queued| state.actor.return_messages(queued));

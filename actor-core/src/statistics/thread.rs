@@ -28,7 +28,7 @@ fn give_back() {
     }
 }
 
-/// Returns this thread's number, or one that no table has.
+/// Returns this thread's number, which is the index of its table of counters. `NONE` lies beyond all tables.
 #[inline]
 pub(super) fn number() -> usize {
     NUMBER.get()

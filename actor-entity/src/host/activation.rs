@@ -161,7 +161,7 @@ impl<S: ActorSystem> Activation<S> {
         unsaved.ledger.as_deref_mut().map(|open| run(open, epoch))
     }
 
-    /// Returns what would become of a post now.
+    /// Checks an arriving post against the entity's marks. An entity without a ledger has no marks.
     pub(crate) fn verdict(&self, post: &PostMark) -> Verdict {
         self.with_ledger(|open| open.ledger.marks.verdict(post)).unwrap_or_else(|| Marks::default().verdict(post))
     }
@@ -261,12 +261,14 @@ impl<S: ActorSystem> Activation<S> {
         !is_queued
     }
 
-    /// Returns `true` if the ledger has changes that no commit will take, so that the activation has to be queued.
+    /// Prepares a commit if the ledger has changes that no commit will take. Returns `true` if the activation then has
+    /// to be queued for the committer.
     pub(crate) fn flush(&self) -> bool {
         self.flush_revision(u64::MAX)
     }
 
-    /// Does what [`flush`](Self::flush) does, but only for the changes up to a revision.
+    /// Prepares a commit if the ledger has unwritten changes up to `revision`, and none is queued. Returns `true` if
+    /// the activation has to be queued.
     pub(crate) fn flush_revision(&self, revision: u64) -> bool {
         self.lock().flush(revision)
     }

@@ -24,7 +24,7 @@ const LINGERING_MAX: u64 = 9 * 60;
 const END_STEP: u64 = 30;
 /// The length of a stored `()`: the hash of its type, and the byte that tells it from an error.
 const UNIT_LENGTH: usize = 9;
-/// A result up to this length takes less room than its id, and always stays.
+/// A result up to this length takes less room than its id, so its data is never removed to make room.
 const SHORT_LENGTH: usize = 32;
 /// What a result takes in a row beside its bytes.
 const OVERHEAD: usize = 64;
@@ -76,7 +76,7 @@ pub(crate) struct KeptResults {
     shares: BTreeMap<User, Share>,
     /// The results whose data may be removed, in the same order for each user.
     long: BTreeMap<(User, u64, u64), Id>,
-    /// The users that have such results, by the bytes of these.
+    /// The users that have results in `long`, ordered by the total length of those results.
     by_bytes: BTreeSet<(usize, User)>,
     bytes: usize,
     added: u64,
@@ -197,7 +197,8 @@ impl KeptResults {
         count(self) < count_max || self.of_caller(call.caller).any(|((_, number), _)| *number < call.oldest)
     }
 
-    /// Adds a result, and removes those that are no longer needed. With each call, its caller tells which these are.
+    /// Adds a result, and removes its caller's results below `call.oldest`, because those calls are over. Removes the
+    /// data of other long results if all of them together would exceed `bytes_max`.
     pub(crate) fn add(&mut self, NewResult { user, call, result, .. }: NewResult, bytes_max: usize) {
         self.remove_ended(REMOVED_MAX);
         let is_over = |(_, number): &Id| *number < call.oldest || *number == call.number;
@@ -228,7 +229,7 @@ impl KeptResults {
         !ended.is_empty()
     }
 
-    /// Removes the users' data, but not the ids: a call that is repeated must not run again.
+    /// Removes the data of each result that is longer than a `()`. The ids stay: a repeated call must not run again.
     pub(crate) fn remove_data(&mut self) {
         let with_data = self.by_id.iter().filter(|(_, kept)| kept.result.len() > UNIT_LENGTH);
         let ids: Vec<_> = with_data.map(|(id, _)| *id).collect();
@@ -250,7 +251,8 @@ impl KeptResults {
         self.by_id.values().any(Kept::has_key)
     }
 
-    /// Returns `true` if a result is written in this structure.
+    /// Returns `true` if a result begins with this hash of a type's structure. The ledger then keeps the signature of
+    /// its method.
     pub(crate) fn has_structure(&self, structure: u64) -> bool {
         self.by_id.values().any(|kept| kept.result.starts_with(&structure.to_le_bytes()))
     }
@@ -285,6 +287,7 @@ impl KeptResults {
         }
     }
 
+    /// Loads a result that the journal has stored as an entry of its own. Returns `None` if the entry is damaged.
     pub(crate) fn read_entry(&mut self, entry: &LedgerEntry<'_>) -> Option<()> {
         let [caller, number] = entry.numbers[..] else { return None };
         self.insert((caller, number), entry.value()?);

@@ -30,6 +30,7 @@ struct Pause {
 
 impl Stuck {
     /// Begins the next pause of an entity. It ends at `later_time` at the latest, when the entity has other work.
+    /// `reminder` is a due reminder without a method. `is_posting` is `true` if the entity has posts to send.
     pub(crate) fn pause(
         &self,
         id: &EntityId,

@@ -19,7 +19,7 @@ pub(super) struct Item<'a> {
     /// The elements of a list, or the keys and values of a map in turns.
     pub(super) parts: Vec<Self>,
     pub(super) mark: Mark,
-    /// Equal for equal values, whatever the order of their maps and lists.
+    /// A hash that is equal for equal values, whatever the order of their maps and lists.
     pub(super) print: Print,
 }
 
@@ -29,6 +29,7 @@ impl<'a> Item<'a> {
         Self::take(&mut { value.bytes }, value.bytes.len(), &mut marks.iter())
     }
 
+    /// Parses the first value of `rest`, and moves `rest` behind it. `length` is that of the whole value, for `at`.
     fn take(rest: &mut &'a [u8], length: usize, marks: &mut std::slice::Iter<'_, Mark>) -> Result<Self, Fault> {
         let start = *rest;
         let head = Head::take(rest)?;

@@ -131,7 +131,8 @@ impl<'de> Reader<'de> {
         value.map_err(|fault| if owner.name.is_empty() { fault } else { fault.within(owner.name) })
     }
 
-    /// In version 1, an integer has the smallest type that holds it. In version 2 it has 64 bits, as in JSON.
+    /// Passes a value without parts to the visitor. In version 1, an integer has the smallest type that holds it. In
+    /// version 2 it has 64 bits, as in JSON.
     #[inline]
     fn scalar<V: Visitor<'de>>(&self, head: Head<'_>, visitor: V) -> Result<V::Value, Fault> {
         let is_narrow = self.dialect == Dialect::Original;

@@ -65,7 +65,8 @@ pub(crate) fn describe(full_name: &str, methods: &[Arc<Method>]) -> Result<Servi
     pool::service(vec![file.file], full_name)
 }
 
-/// Returns the name of a method's message that ends with `Request`, `Response` or `Error`.
+/// Returns the name of a method's message. `end` is `Request`, `Response` or `Error`. The name gets a `_` if the
+/// service has that name itself.
 pub(crate) fn message_name(service: &str, rpc: &str, end: &str) -> String {
     let name = format!("{rpc}{end}");
     if service.rsplit('.').next() == Some(name.as_str()) { name + "_" } else { name }
@@ -203,7 +204,7 @@ impl FileBuilder {
         typed(kind, None)
     }
 
-    /// Returns the full name of the message or the enum for a type.
+    /// Adds the message or the enum for the type at node `at`, unless the file has it already. Returns its full name.
     fn add_type(&mut self, ty: &Type, at: u32, context: &str) -> String {
         let (key, wanted) = match ty.node(at) {
             TypeNode::Struct(named) | TypeNode::Enum(named) if !named.name.is_empty() => {

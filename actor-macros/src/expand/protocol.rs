@@ -163,8 +163,8 @@ impl Supertraits {
         chain
     }
 
-    /// Returns the generics of an implementor, with the bounds that other nodes can also find its impls of these
-    /// protocols.
+    /// Returns the generics of an implementor, with a `Reachable` bound for each supertrait that has a constant. The
+    /// bound demands that other nodes can also find the implementor's impl of that protocol.
     fn reachable(&self, implementor: &Common<'_>) -> Generics {
         let Common { support, ty, bounded, .. } = implementor;
         let mut generics = bounded.clone();

@@ -1,4 +1,4 @@
-//! Receiving calls, casts and replies.
+//! Receiving calls, casts (one-way messages) and replies.
 
 use std::{sync::Arc, time::Duration};
 
@@ -186,6 +186,8 @@ impl Session {
         Ok(())
     }
 
+    /// Takes a further chunk of a message whose first chunk has arrived. `on` is `None` for the connection's first
+    /// stream.
     pub(super) fn receive_chunk(
         &mut self,
         now: Instant,

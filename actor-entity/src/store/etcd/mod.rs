@@ -146,7 +146,8 @@ impl EtcdStore {
         Some((u64::from_be_bytes(*time), id_of(id)?))
     }
 
-    /// Runs rows in as many transactions as they need. Each has its own result, with the revision of its transaction.
+    /// Runs `rows`, each an operation for one entity, in as many transactions as they need. Returns their results in
+    /// the same order, each with the revision of its transaction.
     async fn run(&self, rows: Vec<RequestOp>) -> Result<Vec<(u64, ResponseOp)>, StoreError> {
         let mut batches = Vec::<(usize, Vec<RequestOp>)>::new();
         let count = rows.len();
@@ -186,8 +187,8 @@ impl EtcdStore {
         if results.len() == count { Ok(results) } else { Err(unreadable()) }
     }
 
-    /// Most versions of etcd check their quota and the right to write only for puts that are not nested. So a transaction
-    /// that may write gets such a put, in the branch that is never taken.
+    /// Wraps rows in one transaction. Most versions of etcd check their quota and the right to write only for puts that
+    /// are not nested. So a transaction that may write gets such a put, in the branch that is never taken.
     fn transaction(&self, rows: Vec<RequestOp>) -> TxnRequest {
         let mut failure = Vec::new();
         if rows.iter().any(RequestOp::puts) {
@@ -225,8 +226,8 @@ impl EtcdStore {
         }
     }
 
-    /// Returns which of some neighbouring states are those of deleted entities. These have version 0, so etcd sends the
-    /// states only if one of them has.
+    /// Returns the keys of the deleted entities among these consecutive states. A stored record begins with its
+    /// version, which is 0 for a deleted entity. So etcd sends the values only if one of them begins with 0.
     async fn deleted_among(&self, states: &[KeyValue]) -> Result<HashSet<Vec<u8>>, StoreError> {
         let Some((first, last)) = states.first().zip(states.last()) else { return Ok(HashSet::new()) };
         let request = TxnRequest::get_unless_above(first.key.clone(), successor(&last.key), 1_u32.to_be_bytes().into());
@@ -236,7 +237,8 @@ impl EtcdStore {
         Ok(ranges.flat_map(|range| range.kvs).filter(is_deleted).map(|state| state.key).collect())
     }
 
-    /// Notes the time of an owned entity's mark.
+    /// Notes the time of an owned entity's mark, so that the next save can delete that mark. `None` forgets the time,
+    /// unless it was noted in a later epoch.
     fn note_mark(&self, id: EntityId, epoch: Epoch, time: Option<u64>) {
         let mut marks = lock(&self.marks);
         match time {

@@ -55,7 +55,8 @@ type Token = Option<HeaderValue>;
 /// A failure, and the position of its server.
 struct Failed(usize, Failure);
 
-/// The last request that was refused for its length. It comes again with each half of its batch, and need not be sent.
+/// The last request that was refused for its length. `ask` fails requests that are at least as long without sending
+/// them, because a row that is too long comes again with each half of its batch.
 struct TooLarge {
     length: usize,
     at: Instant,
@@ -241,7 +242,8 @@ fn lacks_token(message: &str) -> bool {
         .any(|end| message.ends_with(end))
 }
 
-/// Turns to the next server when it is dropped, unless this one has answered. It may be silent, or cut off from the others.
+/// A guard that drops a server's idle connections and prefers the next server, unless it is cleared. So a request that
+/// is given up also counts against its server, which may be silent, or cut off from the others.
 struct Suspicion<'a> {
     servers: &'a Servers,
     server: usize,

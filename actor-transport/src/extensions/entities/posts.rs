@@ -49,6 +49,7 @@ impl EntitySystem for Node {
 
     fn service_ref<A: Callable<System = Self> + ?Sized + 'static>(&self, name: &str) -> ActorRef<A> {
         let registered = self.inner.kept.actor(name).map(|(id, _)| id);
+        // For an unknown name, a new id that no actor has makes the calls fail.
         let id = registered.unwrap_or_else(|| ActorId::new(self.inner.id, self.inner.actors.mint()));
         ActorRef::resolve(self, id).unwrap_or_else(|_| ActorRef::remote(self, id))
     }
@@ -61,6 +62,7 @@ impl EntitySystem for Node {
         Some(PostAddress::entity(entity.kind(), entity.key()))
     }
 
+    /// Returns the arguments of a post as they are saved. Fails if they contain a stream or an ordinary actor.
     fn stored_arguments(
         &self,
         NodeEncoder { mut body, references, failed, .. }: NodeEncoder,

@@ -283,7 +283,7 @@ struct Census<'a> {
 }
 
 impl<'a> Census<'a> {
-    /// Begins a snapshot. Notes that a tool is watching, if it is.
+    /// Begins a snapshot. With `request.record`, also turns on the statistics for tools, and pings all peers.
     fn new(inner: &Inner, request: &'a SnapshotRequest) -> Self {
         if request.record {
             inner.statistics.watch();
@@ -339,7 +339,8 @@ impl<'a> Census<'a> {
         }
     }
 
-    /// Describes why the actor may need attention. Returns an empty text if it does not.
+    /// Describes why the actor may need attention. Returns an empty text if it does not. Also notes its first waiting
+    /// call for the next snapshot, and may raise the running time in `summary`.
     fn problem(&mut self, id: ActorId, state: &ActorState<ActorId>, summary: &mut ActorSummary) -> String {
         let now = self.clock.now;
         // The method of an actor that does not wait for anything was not timed. But if the same call has been the first

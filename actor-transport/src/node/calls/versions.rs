@@ -101,6 +101,7 @@ fn refusal(method: &RemoteMethod, info: &'static MethodInfo, mismatch: &Mismatch
     }
 }
 
+/// Returns the error as the caller reads it: `ours` is the caller's signature, and `theirs` is this node's.
 fn signature_mismatch(method: &RemoteMethod, info: &'static MethodInfo) -> SystemError {
     SystemError::SignatureMismatch {
         method: method.name.clone(),

@@ -73,7 +73,7 @@ fn doubt_signature(out: &mut EncodeBuffer, plan: &'static Plan, signature: u64) 
     }
 }
 
-/// Writes one value, and returns its kind. The value around it checks that.
+/// Writes one value, and returns its kind. The writer of the enclosing value compares that kind with the plan.
 pub(in crate::codec) struct Serializer<'a> {
     out: &'a mut EncodeBuffer,
     plan: &'static Plan,
@@ -289,7 +289,7 @@ impl<'a> ser::Serializer for Serializer<'a> {
         self.elements(length)
     }
 
-    /// Takes fewer functions for each type than serde's, and makes room for numbers.
+    /// Replaces serde's default, which compiles more functions for each type, and reserves no room for numbers.
     #[inline]
     #[allow(clippy::question_mark, reason = "`?` would be functions for each type")]
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, elements: I) -> WrittenKind {

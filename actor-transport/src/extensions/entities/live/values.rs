@@ -96,6 +96,7 @@ fn request<M: Method<A>, A: Callable<System = Node> + ?Sized + 'static>(
         return refuse("a live method takes `&self`, and neither takes nor returns a stream");
     }
     let user = query.metadata().find(|(key, _)| *key == USER).map(|(_, value)| value.into());
+    // A method that cannot see its caller runs without metadata, so all its subscribers get the same key.
     if !LiveRequest::is_personal(method) {
         query.forget_caller();
     }
