@@ -15,6 +15,7 @@ pub struct LeastLoaded {
 
 impl LeastLoaded {
     pub(super) fn new(shared: Arc<Shared>) -> Self {
+        // Members are asked for their loads only for a while after `want_loads`, so `choose` calls it again.
         shared.want_loads();
         Self { shared }
     }

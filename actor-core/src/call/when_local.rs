@@ -29,6 +29,7 @@ impl<A: ?Sized + Callable> ActorRef<A> {
 impl<A: ?Sized + Callable> Local<A> {
     /// Waits until the calls that wait for the actor now have run. Takes no room in the mailbox away from them.
     pub async fn idle(&self) {
+        // An empty closure runs after all earlier calls, unless jobs may begin in any order, as they do in a pool.
         if self.0.owner().is_none_or(|owner| owner.keeps_order()) {
             when_local(self, WhenFull::Ignore, |_| ()).await;
         } else if let Some(passed) = self.erase().passed() {
@@ -52,6 +53,7 @@ async fn when_local<A: ?Sized + Callable, R: Send + 'static>(
     let cell = Arc::new(ReplyCell::<R, crate::Never, SystemError>::new());
     let reply_to = cell.clone();
     let mut job = local.job(move |actor, _| reply_to.fill(Ok(run(actor))), cell.clone());
+    // The job joins the caller's chain of calls, so that a cycle is detected.
     if let Some(call) = &mut job.head.call {
         call.header.parent = CallScope::current();
     }

@@ -47,6 +47,7 @@ impl<M: Method<A>, A: ?Sized + Callable> Work<A> for Delegating<M, M::Args, Rece
         match (part, &mut self.args) {
             (WorkPart::Receiver, _) => Some(&mut self.receiver),
             (WorkPart::Arguments, Some(args)) if !M::INTERLEAVES => {
+                // The arguments of a `#[local]` method are a wrapper around the tuple.
                 Some(if const { M::INFO.is_local() } { args.__tuple() } else { args })
             }
             (WorkPart::Arguments | WorkPart::Invocation, _) => None,

@@ -35,7 +35,9 @@ pub(crate) fn compute(settings: &Settings, run: &mut dyn FnMut()) {
 pub(crate) struct SpareThread {
     /// The threads of the runtime, or 0 if it cannot add one.
     threads: usize,
+    /// The methods that run on the runtime's own threads. It stays below `threads`, which leaves one thread spare.
     taken: AtomicUsize,
+    /// The methods that run in `block_in_place`, so that another thread has taken the place of theirs.
     added: AtomicUsize,
 }
 

@@ -35,6 +35,7 @@ where
         Self::start(system, node, options, placement).0
     }
 
+    /// Creates the host, and starts its background work: waking due entities, and correcting wrong due times.
     fn start(system: &A::System, node: NodeId, options: Entities<A>, placement: Arc<dyn Placement>) -> Self {
         let host = HostCore::new(system, node, erase(options), placement);
         host.wake_due();

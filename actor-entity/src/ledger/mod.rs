@@ -230,7 +230,8 @@ impl Ledger {
 
     /// Returns the record of a whole row, and adds the edits of the ledger's entries to those of the collections.
     ///
-    /// `lifetime` is how long the host keeps an entity that does not change.
+    /// `lifetime` is how long the host keeps an entity that does not change. The ledger becomes long or short by its
+    /// size. Unless `may_be_long` is set, it is always short.
     pub(crate) fn write(
         &mut self,
         state: Option<&Record>,
@@ -350,7 +351,8 @@ impl Ledger {
         self.times(state, lifetime).min()
     }
 
-    /// Returns the next time of each kind of work.
+    /// Returns the next time of each kind of work: the state's reminder, a delayed post, the expiry, and the end of the
+    /// results. Without a state, the end of the count of confirmations takes the place of the reminder.
     pub(crate) fn times(&self, state: Option<&Record>, lifetime: Option<u64>) -> impl Iterator<Item = u64> + use<> {
         let own = state.map_or_else(|| self.marks.next_time(), |state| state.remind_at);
         let results = match self.results.ends_at() {
@@ -368,6 +370,7 @@ impl Ledger {
         state.is_none() || self.is_long() || self.results.has_keys()
     }
 
+    /// Returns when the entity is deleted. With `Expiry::Since`, that is never if the host has no `lifetime`.
     pub(crate) fn expires_at(&self, lifetime: Option<u64>) -> Option<u64> {
         match self.expiry? {
             Expiry::At(at) => Some(at),

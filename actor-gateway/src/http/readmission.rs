@@ -1,4 +1,4 @@
-//! Asks the hook again about a stream that is open.
+//! Checks at intervals that an open stream is still allowed. The *hook* that decides this is the one given to `admit`.
 
 use std::sync::Arc;
 

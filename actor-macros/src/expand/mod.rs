@@ -102,6 +102,7 @@ fn inherent(mut item: ItemImpl, options: ActorOptions, errors: &mut Errors) -> T
     quote!(#item #expansion)
 }
 
+/// Reports that the attribute is on an item that is neither an impl nor a trait.
 fn not_an_actor(item: &Item, errors: &mut Errors) {
     let on_the_type = |errors: &mut Errors, name: &Ident| {
         errors.at(name, format!("put `#[distributed_actor]` on `impl {name} {{ .. }}`, not on the type"));

@@ -57,6 +57,7 @@ impl Session {
             return false;
         }
         if self.wire.main.output.messages() > 0 || !self.lanes.is_empty() {
+            // A connection that rests is pinged less often. Messages end that rest.
             self.end_rest();
         }
         // Small messages that overtake chunks make the window shrink, so that later ones wait less. Messages that open
@@ -120,6 +121,7 @@ impl Session {
             && let Some((key, stream, lane)) = self.lanes.next(|stream| takes & (1 << stream) != 0)
             && let Some(out) = bulk.get_mut(stream)
         {
+            // The lane must not overtake what was sent on the main stream.
             self.stay_behind(stream);
             moved = moved.saturating_add(self.send_turn(now, key, lane, out, Some(stream)));
             has_turn = moved < budget;
@@ -277,6 +279,7 @@ impl Session {
     }
 
     /// Sends one chunk of a lane, and the small messages that follow it. Returns the number of bytes.
+    /// `bulk` is the stream for large messages that `out` belongs to, or `None` for the main stream.
     fn send_turn(
         &mut self,
         now: Instant,

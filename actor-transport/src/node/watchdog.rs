@@ -58,7 +58,8 @@ impl Watched for Inner {
     }
 }
 
-/// Keeps a node's deadlines in place of a stalled worker of `runtime`, and gives its work to a spare one.
+/// Handles a node's overdue deadlines in place of a stalled worker of `runtime`. If another worker could run tasks
+/// (`has_spare`), wakes it, and has it run the ready actors and the writers of the links.
 fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
     // Entered so that `now` reads the runtime's clock, which may be virtual.
     let _runtime = runtime.enter();
@@ -73,7 +74,8 @@ fn stand_in(inner: &Arc<Inner>, runtime: &Handle, has_spare: bool) {
         }
     }
     // Without a spare worker no pings leave, so a peer may have closed its connection. `fall_behind` holds requests
-    // back until the runtime has run again. A simulation misses pings on purpose, and has to repeat exactly.
+    // back until the runtime has run again. A simulation, which sets `wrap_task`, misses pings on purpose, and has to
+    // repeat exactly.
     if let Some(one_ping_ago) = now().checked_sub(inner.limits.ping_interval)
         && !has_spare
         && inner.runtimes.wrap_task.is_none()

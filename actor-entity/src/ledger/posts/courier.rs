@@ -1,5 +1,5 @@
-//! Sends the posts of one host's entities, and runs their reply methods. Each lane with work has a task for either.
-//! Lanes that only owe a confirmation share their tasks.
+//! Sends the posts of one host's entities, and runs their reply methods. A lane has one task while it sends posts, and
+//! another while it runs reply methods. Lanes that only owe a confirmation share their tasks.
 //!
 //! A *lane* has the open posts of one sender to one receiver. When its posts have run, it *rests* for a moment, so that
 //! its confirmation can travel with a new post. A *way* names a lane's posts or its reply methods, across activations.
@@ -64,6 +64,7 @@ pub(crate) struct Courier<S: ActorSystem> {
 /// What a host knows of a receiver.
 struct Receiver {
     stamp: Mutex<PostNumber>,
+    /// A lane needs one of these permits, a *turn*, to send posts to the receiver.
     turns: Semaphore,
 }
 
@@ -215,6 +216,7 @@ impl<S: ActorSystem> Courier<S> {
             if !self.committer.saved(activation, revision).await {
                 return None;
             }
+            // If the last write is too long ago, the lane is saved again first, to show that this is still the owner.
             if !activation.with_ledger(|open| open.may_send(to))? {
                 if !activation.is_running() {
                     return None;
@@ -357,6 +359,7 @@ impl<S: ActorSystem> Courier<S> {
             if replies.is_empty() {
                 return Some(());
             }
+            // Returns the reason if a post has run, but its result is lost. Its reply method cannot be called then.
             let lost = |(_, _, result): &Answered| OnceReply::split_posted(result.bytes.clone()).err();
             if lost(&replies[0]).is_some() {
                 let lost: Vec<_> = replies.iter().map_while(|answered| Some((answered, lost(answered)?))).collect();

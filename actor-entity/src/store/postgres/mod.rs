@@ -174,6 +174,7 @@ impl PostgresStore {
         Self::open(address, Some(open_with(tls))).await
     }
 
+    /// Makes the first connection, and prepares the tables with it. `open` is set if the user provides the TLS library.
     async fn open(address: Address, open: Option<Open>) -> Result<Self, StoreError> {
         let limit = address.connect_timeout;
         let dialer = Dialer::new(address, open);
@@ -186,6 +187,7 @@ impl PostgresStore {
     }
 
     /// Runs a statement that locks the rows of `ids`. `others` are its parameters from the fourth on.
+    /// Returns pairs of numbers. A claim returns rows with their epochs, and other statements a bit set for `chosen`.
     async fn write(
         &self,
         statement: &str,
@@ -207,7 +209,8 @@ impl PostgresStore {
         StoreError::of_lock(chosen(ids, &words).unwrap_or_default().into_iter().map(|id| (*id).clone()).collect())
     }
 
-    /// Runs a claim. Returns the number and the epoch of each row that it has won.
+    /// Runs a claim. Returns the number and the epoch of each row that it has won. Rows are numbered from 1, in the
+    /// order of `claims`. The epoch is negative if the row has no state.
     async fn take(&self, owner: NodeId, claims: &[(usize, Claim)]) -> Result<Vec<(i64, i64)>, StoreError> {
         let ids: Vec<_> = claims.iter().map(|(_, claim)| &claim.id).collect();
         let replaces: Vec<_> = claims.iter().map(|(_, claim)| claim.replaces.map_or(0, number_of)).collect();
@@ -217,7 +220,8 @@ impl PostgresStore {
         let statement = if removes_rows { CLAIM_ABOVE_FLOOR } else { CLAIM };
         let wait = wait();
         let mut won = self.write(statement, wait, &ids, &values).await;
-        // The epoch of a new row is null if the row of the floor is missing.
+        // The epochs of new rows begin above the *floor*, which each removal raises. They are null if the row that
+        // holds the floor is missing.
         if removes_rows && matches!(won, Err(Failure::Null(_))) {
             self.pool.query(ADD_FLOOR, &[]).await.map_err(|error| no_floor(&error))?;
             won = self.write(statement, wait, &ids, &values).await;
@@ -229,6 +233,7 @@ impl PostgresStore {
     }
 
     /// Claims rows, and then reads them. Sets the result of each, unless another node has released it in between.
+    /// Each claim comes with its position in `results`. The caller repeats the claims that are left without a result.
     async fn claim_some(
         &self,
         owner: NodeId,
@@ -271,13 +276,14 @@ impl PostgresStore {
                 owner.map(|owner| Claimed::Held { epoch, owner })
             };
         }
+        // A state that was just loaded may have entries, in a table that was added after this store had connected.
         if epochs.iter().any(|won| *won > 0) {
             self.schema.refresh(&self.pool).await;
         }
         Ok(())
     }
 
-    /// Runs [`RELEASE`] or [`REMOVE`].
+    /// Runs [`RELEASE`] or [`REMOVE`]. The first returns which of the released rows are vacant, as a bit set.
     async fn give_up(
         &self,
         statement: &str,
@@ -300,7 +306,8 @@ impl StateStore for PostgresStore {
             while !claims.is_empty() {
                 if let Err(error) = self.claim_some(owner, &claims[..claims.len().min(CLAIMS_MAX)], &mut results).await
                 {
-                    // The error of a lock says that nothing has happened.
+                    // The error of a lock says that nothing has happened. That is false once an earlier batch has won
+                    // rows, so it becomes an ordinary error.
                     let has_effects = results.iter().any(|it| matches!(it, Some(Claimed::Won { .. })));
                     return Err(if has_effects { StoreError::new(error) } else { error });
                 }
@@ -465,6 +472,7 @@ impl EntryStore for PostgresStore {
             let type_versions: Vec<_> = records().map(|record| i64::from(record.version)).collect();
             let reminders: Vec<_> = records().map(|record| record.remind_at.map(time_of)).collect();
             let versions = Versions::current();
+            // A change is fenced if its row does not have the version that it builds on: see `store/versions.rs`.
             let bases: Vec<_> = ids.iter().map(|id| Some(versions.base(id)?.get().to_be_bytes().to_vec())).collect();
             let mut edits = EditColumns::default();
             for ((_, (_, of_change)), number) in changes.iter().zip(1..) {

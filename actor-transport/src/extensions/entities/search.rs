@@ -134,7 +134,8 @@ impl Locator for Whereabouts {
         Box::pin(sleep(REFUSAL_TIME_MAX))
     }
 
-    /// On a host, references do not keep the whereabouts. They are kept for a while, so that the next calls need no search.
+    /// Lets this node's references call the entity directly, if it runs here. Otherwise a host keeps the whereabouts
+    /// for a while, so that the next calls need no search. References on a host do not keep them.
     fn after_search(&self, inner: &Inner) -> Option<BoxFuture<'static, ()>> {
         lock(&self.clues).release_if_lost();
         let lingers = !arrive(inner, &self.id) && Entities::of(inner).host(self.id.kind()).is_some();
@@ -170,7 +171,7 @@ impl Whereabouts {
             }
         };
         let messaged = messages.map(|(actor, _)| actor);
-        // A node that was sent messages is asked first. Its answer follows those that it passes on.
+        // A node that was sent one-way messages is asked first. It answers only after it has passed them on.
         let former = messaged.map(|actor| actor.node()).filter(|node| inner.peers.attached(*node).is_some());
         if former.is_none() {
             confirm();
@@ -207,6 +208,7 @@ impl Whereabouts {
             let actor = answer?;
             // The answer is either the entity itself, or a made-up id that names the node to ask next.
             if actor.node() == node && actor.instance() != ASK_THERE {
+                // Remember the node that was asked first, as a guess for other entities of this kind.
                 if clue.is_none() || (owner.is_none() && guesses.host(self.id.kind()).is_none()) {
                     guesses.found_through(self.id.kind(), first);
                 }
@@ -233,7 +235,8 @@ impl Whereabouts {
         Err(moving(&self.id))
     }
 
-    /// Returns the node to ask, unless nothing points to one.
+    /// Returns the first of these nodes that is known: the entity's owner, this node if it hosts the kind, the node
+    /// where the entity was found last, and `Clues::via`.
     fn first_to_ask(&self, inner: &Inner, owner: Option<NodeId>) -> Option<NodeId> {
         let Clues { found, via, .. } = &*lock(&self.clues);
         let host = || Entities::of(inner).host(self.id.kind()).map(|_| inner.id);

@@ -80,7 +80,8 @@ impl Terms {
         self.user.is_some() || self.login.is_some()
     }
 
-    /// Returns `true` if methods can tell this connection from another one of the same peer.
+    /// Returns `true` if the connection has a user, or values that may stand for one. Methods can then tell it from
+    /// another connection of the same peer.
     pub(super) fn has_login(&self) -> bool {
         self.has_user() || !self.values.is_empty()
     }

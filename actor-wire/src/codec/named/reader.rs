@@ -110,9 +110,11 @@ impl<'de> NamedReader<'de> {
         }
     }
 
-    /// Returns the error for a fault, unless the value can be read in another way.
+    /// Rewinds after a fault, to read a gateway's JSON again in the binary dialect. Its clients may also send a type's
+    /// binary form, such as a UUID in base64.
     ///
-    /// A gateway's clients may also send a type's binary form, such as a UUID in base64.
+    /// Returns the error of the first attempt instead if the input is not JSON, if this was the second attempt, or if
+    /// no type has asked whether the format is human-readable.
     pub(super) fn begin_again(
         &mut self,
         fault: &Fault,
@@ -146,7 +148,8 @@ impl<'de> NamedReader<'de> {
         }
     }
 
-    /// Notes that the type asks what comes next, and gets `token`.
+    /// Records a part for which the type asks what comes next, and gets `token`. The part is logged as untyped. It is
+    /// also noted as unchecked if the type may lose a field in it.
     fn note_any(&mut self, left: usize, token: &Token<'de>, ty: Type) {
         self.note_untyped(left);
         // serde may buffer such a part, and lose a field in it. A `serde_json::Value` keeps all that it reads.
@@ -188,7 +191,8 @@ impl<'de> NamedReader<'de> {
         self.untyped > 0
     }
 
-    /// Returns the input, unless its next token needs interpretation.
+    /// Returns the rest of the input, for the fast paths. Returns nothing for JSON and for an element of a byte string,
+    /// which `token` has to read.
     #[inline]
     fn plain(&self) -> &'de [u8] {
         if self.json.is_some() || self.byte.is_some() { &[] } else { self.reader.rest() }
@@ -275,6 +279,7 @@ impl<'de> NamedReader<'de> {
         Ok(())
     }
 
+    /// Returns the shape at a node of the writer's schema. Returns `Unit` if there is no such schema or node.
     fn shape(&self, at: u32) -> &'de Shape {
         self.written.map_or(&Shape::Unit, |written| written.shape(at))
     }
@@ -299,7 +304,8 @@ impl<'de> NamedReader<'de> {
         at
     }
 
-    /// Does what [`Source::open`] does.
+    /// Does what [`Source::open`] does, without its fast path. Reads the start of a value, and notes in `parts` the
+    /// form in which its parts are written.
     #[inline(never)]
     fn open_any_form(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         let want = parts.want;
