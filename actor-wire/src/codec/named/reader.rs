@@ -111,10 +111,8 @@ impl<'de> NamedReader<'de> {
     }
 
     /// Rewinds after a fault, to read a gateway's JSON again in the binary dialect. Its clients may also send a type's
-    /// binary form, such as a UUID in base64.
-    ///
-    /// Returns the error of the first attempt instead if the input is not JSON, if this was the second attempt, or if
-    /// no type has asked whether the format is human-readable.
+    /// binary form, such as a UUID in base64. Returns the first attempt's error instead if the input is not JSON, if
+    /// this was the second attempt, or if no type has asked whether the format is human-readable.
     pub(super) fn begin_again(
         &mut self,
         fault: &Fault,
@@ -148,8 +146,7 @@ impl<'de> NamedReader<'de> {
         }
     }
 
-    /// Records a part for which the type asks what comes next, and gets `token`. The part is logged as untyped. It is
-    /// also noted as unchecked if the type may lose a field in it.
+    /// Notes a part for which the type asks what comes next: as untyped, and as unchecked if it may lose a field.
     fn note_any(&mut self, left: usize, token: &Token<'de>, ty: Type) {
         self.note_untyped(left);
         // serde may buffer such a part, and lose a field in it. A `serde_json::Value` keeps all that it reads.
@@ -191,8 +188,7 @@ impl<'de> NamedReader<'de> {
         self.untyped > 0
     }
 
-    /// Returns the rest of the input, for the fast paths. Returns nothing for JSON and for an element of a byte string,
-    /// which `token` has to read.
+    /// Returns the rest of the input for the fast paths. It is empty for JSON, and for an element of a byte string.
     #[inline]
     fn plain(&self) -> &'de [u8] {
         if self.json.is_some() || self.byte.is_some() { &[] } else { self.reader.rest() }
