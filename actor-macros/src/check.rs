@@ -126,7 +126,7 @@ pub(crate) fn extension(
     Some(())
 }
 
-/// Checks that a reentrant actor has methods that can interleave, and none whose calls are set aside.
+/// Checks that a reentrant actor has methods that can interleave, and none with a `when` condition.
 pub(crate) fn reentrant(options: &ActorOptions, methods: &[Method], errors: &mut Errors) {
     let Some(option) = options.reentrant else { return };
     if !methods.iter().any(|method| matches!(method.receiver, SelfParameter::Shared(_))) {

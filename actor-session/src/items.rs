@@ -184,9 +184,10 @@ impl OutgoingStream {
         !self.count.has(1) || !self.bytes.has(cost.max(limits.chunk_length_max.into()))
     }
 
-    /// Returns the room for the next items.
+    /// Returns how many items and bytes may be sent next, or `None` if the credit for either is used up.
     pub(crate) fn room(&self, limits: &Announced) -> Option<ItemsRoom> {
-        // Half of the credit, so that some is left while the reader returns that of the others.
+        // At most half of the initial or of the available credit, whichever is more. The rest can be used while the
+        // reader returns the credit for these items.
         let available = self.count.available();
         let count = available.min((u64::from(limits.stream_items_max) / 2).max(available / 2));
         let bytes = self.bytes.available().min(limits.chunk_length_max.into());

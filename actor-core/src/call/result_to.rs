@@ -60,7 +60,8 @@ pub(crate) trait MethodSource<S: ActorSystem> {
     /// Polls the method for the first time. Returns it if it is pending, and otherwise takes its result.
     fn begin(&mut self, access: Access<S>, cx: &mut Context<'_>) -> Option<BegunMethod<S>>;
 
-    /// Called if it has not returned. Returns where the result goes, and the parts of a call whose caller has to wait now.
+    /// Called if the method is pending after `begin`. Returns where its result goes, and the parts of the call if its
+    /// caller has to wait now.
     fn wait(&mut self, _: Option<&Header>) -> (Receiver<S>, Option<Box<CallParts>>) {
         (Receiver::OneWay, None)
     }

@@ -42,7 +42,8 @@ impl<A: ?Sized + Callable> Target<A> {
         Self::elsewhere(id, system, None, None, None)
     }
 
-    /// Creates a target whose calls may have to go through the system.
+    /// Creates a target whose calls may have to go through the system. `hold` keeps the actor alive. `home` is the
+    /// local handle of an actor that can move: calls use it while its `Presence` says that the actor is here.
     pub(crate) fn elsewhere(
         id: IdOf<A>,
         system: A::System,
@@ -55,7 +56,7 @@ impl<A: ?Sized + Callable> Target<A> {
         Self(TargetPlace::Remote(Arc::new(RemoteTarget { id, system, hold, home, credential, notes, runtime })))
     }
 
-    /// Returns the target with another credential. One that is always local needs none.
+    /// Returns the target with another credential. It stays as it is if it is always local, or if `None` is given.
     pub(crate) fn with_credential(self, credential: Option<Credential>) -> Self {
         let (TargetPlace::Remote(remote), Some(_)) = (&self.0, &credential) else { return self };
         let id = remote.id.clone();

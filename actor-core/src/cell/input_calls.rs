@@ -1,4 +1,4 @@
-//! Keeps the calls of an actor's own inputs from keeping it alive.
+//! Keeps the calls of an actor's own inputs (its streams, futures and timers) from keeping it alive.
 //!
 //! An actor without references ends when it becomes idle, because its activity holds the cell. Inputs that overlap would never
 //! let it become idle. So they pause if only their calls refer to the cell. They go on if the actor is still there afterwards.

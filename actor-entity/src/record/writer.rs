@@ -122,7 +122,7 @@ impl<'s> Writer<'s> {
         Ok(mix(mix(kind as u64, (bits >> 64) as u64), bits as u64))
     }
 
-    /// Begins a list or a map.
+    /// Begins a list or a map. `owner` is the name of its struct or enum, and is empty if it has none.
     #[inline]
     fn begin(&mut self, kind: Kind, owner: &'static str, length: Option<usize>) -> Compound<'_, 's> {
         let start = self.out.len();
@@ -390,7 +390,8 @@ impl Compound<'_, '_> {
         self.count += 1;
     }
 
-    /// Adds a field to the survey. Returns `false` if it does not count.
+    /// Adds a field to the survey, and to the `Mark` of its struct or map, which tells variants and sets of fields
+    /// apart. Returns `false` if the survey excludes the field from the print.
     #[cold]
     fn note(&mut self, name: Box<str>, print: Print, value_type: &str) -> bool {
         let Some(survey) = &mut self.writer.survey else { return true };

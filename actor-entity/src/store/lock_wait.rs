@@ -13,7 +13,7 @@ pub(crate) async fn waiting_at_most<F: Future>(time: Duration, request: F) -> F:
     LOCK_WAIT.scope(lock_wait().unwrap_or(time), request).await
 }
 
-/// Returns the time of the running request, if it has one.
+/// Returns how long the running request may wait for a lock, or `None` outside of `waiting_at_most`.
 pub(crate) fn lock_wait() -> Option<Duration> {
     LOCK_WAIT.try_with(|time| *time).ok()
 }

@@ -44,7 +44,7 @@ impl Idempotency {
         numbered.map(Some).ok_or_else(|| invalid("has to end with a number that is not below `Idempotency-Oldest`"))
     }
 
-    /// Returns what identifies the call among those of all users.
+    /// Returns the call's key, combined with the user's name, so that equal keys of two users are different calls.
     pub(crate) fn of_user(self, user: &str) -> Repeat {
         match self {
             Self::Key(key) => Repeat::Key(OnceKey::scoped(user, &key)),

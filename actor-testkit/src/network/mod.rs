@@ -149,7 +149,8 @@ impl NetworkState {
         is_paused(from) || is_paused(to) || self.cut.get(from).is_some_and(|places| places.contains(to))
     }
 
-    /// Returns `true` if no other node has replaced this one at its place. `started` counts the nodes at each place.
+    /// Returns `true` if a node has neither crashed nor been replaced. `started` is the count that its place had in
+    /// `Self::started` when the node began.
     fn is_current(&self, place: &str, started: u64) -> bool {
         self.started.get(place) == Some(&started)
     }
@@ -167,7 +168,8 @@ impl NetworkState {
         latency + Duration::from_nanos(extra)
     }
 
-    /// Scans data that is being sent for messages to hold back or record.
+    /// Scans data that is being sent for messages to hold back or record. Returns the waker of the `Held` that has
+    /// found its message, if there is one.
     fn look(&mut self, cable: &mut Cable, bytes: &[u8], now: tokio::time::Instant) -> Option<Waker> {
         let mut seen = Vec::new();
         cable.scanner.feed(bytes, &mut seen);
@@ -191,7 +193,7 @@ impl NetworkState {
         woken
     }
 
-    /// Notifies the probes of calls that have arrived.
+    /// Records the calls whose last byte has arrived in the probes of their actors. Returns the wakers of those probes.
     fn note(&mut self, cable: &mut Cable, now: tokio::time::Instant) -> Vec<Waker> {
         let mut wakers = Vec::new();
         while cable.notes.front().is_some_and(|(end, ..)| *end <= cable.arrived())

@@ -65,7 +65,8 @@ impl<S: ActorSystem> Drop for WorkerTurn<S> {
         let Some(assignment) = self.assignment else { return };
         self.workers.change(|roster| {
             roster.end_turn(assignment);
-            // The job may have panicked, so that the worker's state is about to end.
+            // A job that has not returned may have panicked, which ends the worker's state. The probe keeps further
+            // jobs away from the worker until it has dealt with that.
             if self.is_open && (!self.is_shared || thread::panicking()) {
                 roster.probe(assignment.worker);
             }

@@ -38,13 +38,14 @@ impl Deletions {
         *self = earlier;
     }
 
-    /// Forgets the deletions that have left the log, with all before them.
+    /// Forgets the deletions before `start`, where the log now begins. The data that they deleted has left it, too.
     pub(super) fn forget_before(&mut self, start: u64) {
         self.rows.retain(|_, position| *position >= start);
         self.entries.retain(|_, position| *position >= start);
     }
 
     /// Blanks the deleted data in a frame. Returns whether there was some, or `None` if the frame cannot be read.
+    /// `start` is the frame's position in the log. Entries for which `is_live` returns `true` are kept.
     pub(super) fn blank(
         &self,
         start: u64,

@@ -249,7 +249,8 @@ fn refusal_of_unknown(link: &PeerLink, call: &mut ArrivedCall) -> Option<SystemE
     Some(refusal)
 }
 
-/// Finds a method, and what runs it. `last` is what was called before.
+/// Finds a method, and the actor or extension that runs it. `last` is the previous call's method, whose actor is reused
+/// if it has the same instance number.
 fn find(
     link: &PeerLink,
     serving: &mut PeerRequests,

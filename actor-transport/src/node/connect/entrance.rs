@@ -63,8 +63,8 @@ impl Entrance {
         }
     }
 
-    /// Returns a connection's turn for its handshake, and its slot. If all slots are taken, connections that have not finished
-    /// their handshakes make way.
+    /// Returns a connection's turn for its handshake, and its slot, or `None` if there is no room. If all slots are
+    /// taken, it displaces an unfinished handshake of a site (an IPv4 address or a /48 network) that has more of them.
     ///
     /// Connections beyond the handshake limit wait for their turn. Those beyond the connection limit do not wait, or a single
     /// address could keep all others out.

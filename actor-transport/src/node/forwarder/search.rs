@@ -75,7 +75,7 @@ impl Search {
                 if mem::take(&mut queue.is_outdated) || queue.has_waiting() {
                     return true;
                 } else if queue.unconfirmed.is_none() && !queue.has_messages_in_flight() {
-                    // The next request need not pay for the misses of those that have given up.
+                    // Reset the pauses, so that a later request does not inherit the long ones of this search.
                     if queue.is_lost {
                         queue.pauses = None;
                     }
@@ -149,7 +149,7 @@ impl Search {
         queue.is_sending = false;
     }
 
-    /// Lets the requests wait again whose refusals have arrived. Returns `true` if others are still in flight.
+    /// Moves refused requests back among the waiting ones. Returns `true` if other requests are still in flight.
     fn collect_refusals(&self) -> bool {
         let forwarder = self.locator.forwarder();
         let in_flight: Vec<_> = forwarder.queue().in_flight.values().cloned().collect();

@@ -58,7 +58,7 @@ impl Rules {
 
 /// Compares the types of a value. `path` names the value in an error. `reader` has to tell which fields have defaults.
 ///
-/// Returns the writer's schema with what the reader needs to know of it, or `None` if both write the same bytes.
+/// Returns the writer's schema with a `Finding` for each node, or `None` if both write the same bytes.
 pub(super) fn compare(writer: &Schema, reader: &Schema, path: &str, rules: Rules) -> Result<Option<Schema>, Mismatch> {
     let have_notes = writer.notes.is_some() && reader.notes.is_some();
     let has_outline = writer.outline().or(reader.outline()).is_some();
@@ -171,6 +171,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
+    /// Updates what was found out about a node of the writer.
     fn note(&mut self, writer: u32, note: impl FnOnce(&mut Part)) {
         if let Some(part) = self.parts.get_mut(writer as usize) {
             note(part);
@@ -341,7 +342,8 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// Compares the names of fields or variants.
+    /// Compares the names of fields or variants, and notes the differences at the writer's node. Fails if the two types
+    /// have no name in common, and nothing else shows that they are versions of one type.
     fn compare_members(
         &mut self,
         theirs: &[Member],
@@ -382,7 +384,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// Compares one field of the reader's struct with the writer's.
+    /// Compares one field of the reader's struct with the writer's. Fails if the writer lacks the field, and it is
+    /// known to have no default. `writer` and `reader` are the nodes of the two structs.
     fn field(&mut self, (writer, reader): (u32, u32), ours: &Member, path: &str) -> Result<(), Mismatch> {
         let Some(theirs) = common(self.writer.shape(writer).members(), ours) else {
             let is_noted =
@@ -416,7 +419,8 @@ fn tags(schema: &Schema, at: u32) -> impl Iterator<Item = &str> {
     tag.into_iter().flat_map(Shape::members).map(Member::name)
 }
 
-/// Returns `true` if `other`, which is no tuple, stands for the first field of the tuple at `at`.
+/// Returns `true` if `other`, which is no tuple, stands for the first field of the tuple at `at`. The tuple must be
+/// readable from that field alone. `of_other` is the schema that `other` belongs to.
 fn is_first_of(schema: &Schema, at: u32, of_other: &Schema, other: &Shape) -> bool {
     let is_tuple = |schema: &Schema, at: u32| matches!(schema.shape(at), Shape::Tuple(_));
     let is_optional_tuple = matches!(other, Shape::Option(inner) if is_tuple(of_other, *inner));
