@@ -110,7 +110,8 @@ impl Places {
         (0..self.members.len()).filter(is_holder).collect()
     }
 
-    /// Does what a member does that offers to run the singleton.
+    /// Takes one step for a member that offers to run the singleton. The holder asks for votes again. A member that has
+    /// lost withdraws, and sometimes stands again.
     fn act(&mut self, place: usize, size: usize) {
         let now = self.now;
         let member = &mut self.members[place].1;

@@ -42,7 +42,8 @@ impl StartJoins {
         self.own += 1;
     }
 
-    /// Records that a join was taken back. It counts as one of these, because a stop hook may undo what the start hook did.
+    /// Records that the actor has left the group once. That removes a join of a start hook, if there is one, because a
+    /// stop hook may undo what the start hook did.
     pub fn leave(&mut self) {
         if self.own > 0 {
             self.own -= 1;

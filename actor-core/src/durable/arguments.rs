@@ -10,7 +10,7 @@ use crate::{
     MethodInfo, NameTable, SystemError, catch_panic,
 };
 
-/// Encodes arguments, followed by the names of their entities.
+/// Encodes arguments, followed by the names of their entities. With `is_json`, it writes pieces of JSON, and no names.
 pub(super) fn encode<Q: 'static, Args: Arguments<Q>>(arguments: &Args, is_json: bool) -> Result<Bytes, CodecError> {
     let mut writer = Writer { out: EncodeBuffer::new(), requirement: PhantomData };
     writer.out.set_json(is_json);

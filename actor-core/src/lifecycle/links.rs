@@ -167,7 +167,8 @@ impl<S: ActorSystem> ActorCell<S> {
         self.signal(&id, &peer, Some(self.weak()), signal);
     }
 
-    /// Removes the links that this actor has requested.
+    /// Removes this actor's link to `id` and its dependency on it, and notifies that actor. If that actor is a client
+    /// of this one, it stays one.
     fn remove_link(&self, id: &S::ActorId) {
         if let Some(peer) = self.listeners.get().and_then(|listeners| listeners.take_back(id, LinkKind::TO_SERVER)) {
             self.signal(id, &peer, None, LinkSignal::Unlink);
@@ -244,7 +245,8 @@ impl<S: ActorSystem> ActorCell<S> {
         drop(self.execute(Box::pin(watch)));
     }
 
-    /// Asks the clients to stop first. Returns `false` if there are none.
+    /// Asks the clients to stop first, and starts a task that stops this actor once they are gone, or after
+    /// `hook_time_max`. Returns `false` if the caller has to stop the actor itself, as when there are no clients.
     fn waits_for_clients(&self) -> bool {
         let Some(listeners) = self.listeners.get() else { return false };
         let mut link_state = listeners.link_state();
@@ -289,13 +291,13 @@ impl<S: ActorSystem> ActorCell<S> {
         true
     }
 
-    /// Stops in order, with an exit reason that comes from outside the actor.
+    /// Stops the actor after its running method, with an exit reason from outside. The first such reason counts.
     pub(super) fn stop_because(&self, reason: ExitReason) {
         self.listeners().link_state().links.asked.get_or_insert(reason);
         self.stop_itself(Stop::AfterCurrent);
     }
 
-    /// Stops the actor in order. The lock makes sure that it has not been restarted meanwhile.
+    /// Stops the actor after its running method. The lock makes sure that it has not been restarted meanwhile.
     fn stop_present_state(&self, locked: MutexGuard<'_, LinkState<S>>) {
         let idle = self.mailbox.stop(Stop::AfterCurrent);
         drop(locked);

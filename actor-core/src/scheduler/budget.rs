@@ -29,7 +29,7 @@ pub(crate) fn without_budget(mut run: impl FnMut()) {
     })));
 }
 
-/// Runs `run` without a limit, and returns its result.
+/// Runs `run` without a limit, and returns its result. That is always `Some`, because the future never waits.
 pub(crate) fn return_without_budget<R>(run: impl FnOnce() -> R) -> Option<R> {
     now_or_never(coop::unconstrained(async { run() }))
 }

@@ -190,7 +190,8 @@ fn run() {
     }
 }
 
-/// Stands in for the workers that have stalled.
+/// Looks at each runtime and system once, and has the systems stand in for workers that have stalled. The result
+/// decides how long the thread sleeps.
 fn look_at_systems(mut watchdog: MutexGuard<'_, Watchdog>) -> Activity {
     // Work that this look misses reads the clock afterwards.
     let mut is_needed = expire_coarse_clock();

@@ -1,4 +1,7 @@
 //! The open posts of a sender, in one lane for each receiver.
+//!
+//! A *slot* is a number that identifies a lane or a delayed post in the keys of the journal. `mod.rs` explains stamps
+//! and confirmations.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -122,6 +125,7 @@ impl Outbox {
         self.used.count > self.delayed.len() || self.lanes.values().any(|lane| !lane.is_empty())
     }
 
+    /// Returns when the earliest delayed post is due.
     pub(crate) fn next_time(&self) -> Option<u64> {
         self.delayed.first_key_value().map(|((at, _), _)| *at)
     }
@@ -160,7 +164,8 @@ impl Outbox {
         addresses.map(|to| OVERHEAD + to.name().len()).chain(self.values().map(|it| OVERHEAD / 2 + it.bytes.len()))
     }
 
-    /// Checks that there is room for `count` more posts with so many bytes.
+    /// Checks that there is room for `count` more posts with so many bytes. `is_posted` is `true` if the method that
+    /// makes them runs as a post, or as the reply method of one.
     pub(crate) fn check_room(&self, count: usize, bytes: usize, is_posted: bool) -> Result<(), SystemError> {
         let Room { count: count_max, bytes: bytes_max } = if is_posted { POSTED_LIMITS } else { LIMITS };
         let count = self.used.count + count;
@@ -279,7 +284,8 @@ impl Outbox {
         true
     }
 
-    /// Returns `true` if the reply method of this post is to run now.
+    /// Returns `true` if the reply method of this post is the next one of its lane. Remembers the lane for `replied`,
+    /// which gets only the post's number.
     pub(crate) fn begins_reply(&mut self, to: &PostAddress, number: PostNumber) -> bool {
         self.replying = Some(to.clone());
         self.lanes.get(to).and_then(|lane| lane.replies.front()).is_some_and(|(next, ..)| *next == number)

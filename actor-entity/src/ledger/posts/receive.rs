@@ -103,6 +103,7 @@ fn begin<S: ActorSystem>(
 ) -> (Vec<PostEnd>, Option<SystemError>) {
     let mut runs = Vec::new();
     for (post, mark) in delivery.posts.iter().zip(marks(delivery)).take(Delivery::POSTS_MAX) {
+        // Once a post is queued, the verdicts of later ones depend on its run, so they are queued unchecked.
         if runs.is_empty() {
             match activation.verdict(&mark) {
                 Verdict::HasRun => continue,

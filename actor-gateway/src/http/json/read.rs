@@ -1,4 +1,4 @@
-//! Reads the body of a request.
+//! Reads the JSON body of a request into *pieces*: the tokens of JSON, in the form in which they travel to the actor.
 
 use std::borrow::Cow;
 

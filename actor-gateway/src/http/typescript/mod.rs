@@ -101,7 +101,7 @@ fn actors(listed: &[Listed]) -> impl Iterator<Item = &[Listed]> {
     listed.chunk_by(|one, other| one.name == other.name)
 }
 
-/// Returns what the runtime has to know of the methods.
+/// Returns the `ServiceTable` of `runtime.ts`, from which the client builds its methods. It has a row for each actor.
 fn table(listed: &[Listed]) -> Value {
     let row = |methods: &[Listed]| {
         let Listed { name, is_keyed, .. } = &methods[0];
@@ -112,7 +112,8 @@ fn table(listed: &[Listed]) -> Value {
     actors(listed).map(row).collect()
 }
 
-/// Says whether the client may send a call again that may have run, and how.
+/// Returns the `MethodKind` of `calls.ts`, which says whether and how the client repeats a call that may have run.
+/// A `once` call carries a key by which its entity recognizes a repetition. A `follow` stream resumes at its cursor.
 fn kind(Listed { is_keyed, is_entity, endpoint, .. }: &Listed) -> &'static str {
     match endpoint.item_out {
         Some(_) if endpoint.cursor().is_some() => "follow",
@@ -123,7 +124,8 @@ fn kind(Listed { is_keyed, is_entity, endpoint, .. }: &Listed) -> &'static str {
     }
 }
 
-/// Says whether a call waits for earlier calls of its entity, and whether later ones wait for it.
+/// Returns the `MethodOrder` by which `inTurn` in `calls.ts` orders the calls of one entity. `alone` waits for earlier
+/// `alone` and `shared` calls. `shared` and `waits` wait only for `alone` calls, and no call waits for `waits`.
 fn order(Listed { is_entity, endpoint, .. }: &Listed) -> &'static str {
     if !is_entity {
         "free"

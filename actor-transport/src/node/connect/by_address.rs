@@ -182,6 +182,7 @@ impl Inner {
         if let Some(closure) = self.connector.closures.get(address) {
             return self.dial_closure(endpoint, &closure).await;
         }
+        // No node has the id `NO_NODE`, so a dial that expects it fails with `Replaced` and the peer's real id.
         let expected = if self.peers.may_have_link_at(address) { Some(NO_NODE) } else { None };
         let mut answer = connect(self, endpoint, expected, 0).await;
         if expected.is_none() && matches!(answer, Err(Failure::Duplicate)) {
@@ -275,7 +276,8 @@ impl Inner {
         }
     }
 
-    /// Begins a session with whichever node has answered at an endpoint.
+    /// Begins a session with whichever node has answered at an endpoint, and records that it answers there. Returns
+    /// `None` if this node rejects the connection.
     fn adopt_at(
         self: &Arc<Self>,
         endpoint: &Endpoint,

@@ -71,7 +71,7 @@ pub(super) struct Queued {
 pub(super) struct Entry {
     number: u64,
     pub(super) request: Queued,
-    /// `None` unless this node has had a user at a server.
+    /// When the call was made. `None` unless this node has had a user at a server.
     pub(super) made_at: Option<Instant>,
     state: Mutex<EntryState>,
 }
@@ -259,8 +259,8 @@ impl Entry {
         state.stage = if is_repeated { Stage::Waiting } else { Stage::Ended(Some(result)) };
     }
 
-    /// Lets a request wait again if it has not left its connection's queue. Returns `false` if it is out of reach, and may
-    /// still leave.
+    /// Lets a request wait again if it has not left its connection's queue. A request with streams fails instead.
+    /// Returns `false` if it cannot be withdrawn but may still leave. Earlier requests must then stay in flight.
     pub(super) fn take_back(
         self: &Arc<Self>,
         forwarder: &Forwarder,
@@ -364,7 +364,8 @@ impl Queue {
         is_in_order && self.is_confirmed_for(actor) && self.waiting.is_empty() && !self.is_sending
     }
 
-    /// Returns `false` if another node than this actor's has messages to pass on.
+    /// Returns `false` if the latest message went to another node than this actor's, and is not confirmed yet. A
+    /// request to this actor could overtake that message.
     pub(super) fn is_confirmed_for(&self, actor: ActorId) -> bool {
         self.unconfirmed.is_none_or(|(messaged, _)| messaged.node() == actor.node())
     }

@@ -106,7 +106,8 @@ impl Node {
 }
 
 impl Inner {
-    /// Returns `true` if all addresses of a new service stand for connections of guests. If so, also sets `has_services`.
+    /// Returns `true` if all addresses of a new service stand for connections of guests. If so, also sets
+    /// `has_services`, without which `leads_to_guest` skips the check of services.
     pub(crate) fn are_aliases(&self, addresses: &[Address]) -> bool {
         let is_alias = |address| self.peer_at(address).is_some_and(|node| self.guests.by_alias.get(&node).is_some());
         let are_aliases = addresses.iter().all(is_alias);

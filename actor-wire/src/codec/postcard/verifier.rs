@@ -117,7 +117,8 @@ impl<'a> Verifier<'a> {
         }
     }
 
-    /// Returns the value in the binary dialect, if its type fails to read that because a field is not written.
+    /// Returns the value in the binary dialect, if its type fails to read that because a field is not written. Such a
+    /// value is sent only to a gateway.
     pub(super) fn incomplete(&self) -> Option<Named> {
         let (dialect, Ok(form)) = self.forms.first()? else { return None };
         let bytes = marked(*dialect, &form.bytes);
