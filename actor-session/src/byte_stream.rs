@@ -21,6 +21,7 @@ pub(super) struct ByteStreams {
 }
 
 impl ByteStreams {
+    /// Creates the streams for large messages once there is a connection, and gives each stream empty method tables.
     pub(super) fn attach(&mut self, bulk_streams: usize, checksum: bool, methods_max: u32) {
         self.bulk.resize_with(bulk_streams, ByteStream::default);
         for stream in self.iter_mut() {
@@ -92,7 +93,7 @@ impl ByteStream {
         })
     }
 
-    /// Frees the memory that is no longer needed to send or receive.
+    /// Frees the incomplete casts and the method tables when the session ends.
     pub(super) fn let_go(&mut self) {
         self.partial_casts = Vec::new();
         self.methods_in = MethodsIn::default();

@@ -53,6 +53,7 @@ struct OneByOne<S> {
     children: Vec<Child<S>>,
     /// The children from this key on were added after the start.
     first_added: Key,
+    /// The added children that ended with the previous run of this supervisor. A restart logs a warning about them.
     lost: Option<LostChildren>,
 }
 

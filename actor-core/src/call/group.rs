@@ -42,6 +42,7 @@ struct GroupMember<A: ?Sized + Callable> {
     actor: WeakRef<A>,
     /// How often the actor has joined.
     count: usize,
+    /// The joins made while the actor's `#[on_start]` ran. A restarted actor takes them over instead of adding more.
     start_joins: StartJoins,
     /// The watch of a remote member. Polled only when members are checked: no task waits for it.
     ended: Option<Termination>,
@@ -202,6 +203,7 @@ where
 {
     let mut told = 0;
     let mut saying = FutureSet::<Pin<Box<F>>>::new();
+    // Poll each future once, with a waker of its own. The set keeps only those that are pending.
     for actor in actors {
         let mut next = Box::pin(say(actor));
         let (place, waker) = saying.reserve();

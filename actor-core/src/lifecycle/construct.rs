@@ -138,6 +138,7 @@ pub(crate) fn construct<A: DistributedActor, M: Constructor<A>>(
     // A constructor always has a deadline, even if the peer has sent none.
     let limit = system.settings().call_timeout_max;
     header.deadline.get_or_insert_with(|| after(limit));
+    // A `Pace` treats its constructor as the only method of an actor, at place 0.
     let mode = pace.0.judge(0, system.settings().inline_time_max);
     let cancel = CancelToken::new();
     let mut construction = Construction::of::<M>(args, header);
@@ -184,7 +185,8 @@ pub(super) struct Construction<A: DistributedActor, E> {
     call: ConstructorCall,
 }
 
-/// Makes the actor, and leaves the result in its second argument.
+/// Makes the actor, and leaves the result in its second argument. So the future has no output, and the code that polls
+/// it does not depend on the actor's type.
 type Make<A, E> = Box<dyn for<'a> FnOnce(&'a Context<A>, &'a mut Option<Result<A, E>>) -> BoxFuture<'a, ()> + Send>;
 
 /// The result of a constructor. The outer error says that it has not run to its end.

@@ -213,7 +213,8 @@ impl<S: ActorSystem> Committer<S> {
         self.within_limit(|store| store.claim(self.owner, claims)).await
     }
 
-    /// Returns `true` if the activation is still the owner, and the store has all its changes.
+    /// Returns `true` if the activation is still the owner, and the store has all its changes. It asks with a claim
+    /// that replaces no epoch, which cannot take the row from an owner.
     pub(crate) async fn confirm(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
         let before = activation.version();
         let (claimed, found) = self.claim_with_version(Claim { id: activation.id.clone(), replaces: None }).await?;
@@ -222,7 +223,8 @@ impl<S: ActorSystem> Committer<S> {
         Ok(self.still_owns(activation, &claimed) && self.has_version(activation, expected, found))
     }
 
-    /// Returns `false` if the row has gone back in time. The activation then saves nothing more.
+    /// Returns `false` if both versions are known and differ, as after a restore of the store. The activation then
+    /// saves nothing more.
     pub(super) fn has_version(
         &self,
         activation: &Activation<S>,
@@ -266,7 +268,7 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Returns `true` if the activation is still the owner.
+    /// Asks the store at once whether the activation is still the owner. If it is not, `check` stops asking about it.
     pub(super) async fn ask_for_owner(self: &Arc<Self>, activation: &Activation<S>) -> Result<bool, StoreError> {
         for claimed in self.claim_now(vec![Claim { id: activation.id.clone(), replaces: None }]).await? {
             if !self.still_owns(activation, &claimed) {
@@ -288,7 +290,8 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Reads a row of the library itself, and writes what `change` returns. Does nothing if another node uses it just now.
+    /// Takes over a row that the library keeps for itself, and writes what `change` makes of its bytes. Writes nothing
+    /// if `change` returns `None`, or if another node claims the row at the same time.
     pub(crate) async fn write_own(
         &self,
         key: &str,
@@ -489,6 +492,7 @@ impl<S: ActorSystem> Committer<S> {
                 let _ = sender.send(Err(error.clone()));
             }
         }
+        // The next states should fit into one batch if they are as long as these. The number grows at most fourfold.
         let average_length = length.div_ceil(count.max(1)).max(1);
         let fitting = LENGTH_MAX / average_length;
         fitting.min(count * 4).clamp(*CLAIMS.start(), *CLAIMS.end())

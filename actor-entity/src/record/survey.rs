@@ -104,7 +104,8 @@ impl Survey {
         self.fields.get(field).map(|(print, _)| *print)
     }
 
-    /// Returns the innermost field whose values differ in the other survey.
+    /// Returns a field that only the other survey has, or else one whose values differ in it. It takes the field that
+    /// has ended first, so an inner field comes before the one that contains it.
     pub(super) fn difference(&self, other: &Self) -> Option<Field> {
         let first = |of: &Self, is_wanted: &dyn Fn(&Field) -> bool| {
             let wanted = of.fields.iter().filter(|(field, _)| is_wanted(field));

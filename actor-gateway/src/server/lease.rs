@@ -179,7 +179,7 @@ impl Drop for Lease {
 }
 
 impl SharedLease {
-    /// Keeps a stream. Returns `false`, and drops it, if the lease has ended.
+    /// Puts a stream where `end` can take it. Returns `false`, and drops it, if the lease has ended.
     fn put(&self, held: HeldStream) -> bool {
         let mut state = lock(&self.state);
         if state.end.is_none() {

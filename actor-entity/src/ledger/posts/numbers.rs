@@ -9,7 +9,7 @@ use crate::collections::scope::random;
 
 /// The bits of a count below its time, which is in milliseconds since 1970.
 const RANDOM_BITS: u32 = 20;
-/// Version 0.1.1 counts from 1, and stays below this.
+/// Counts from this on contain a time. Version 0.1.1 counts from 1, and stays below this.
 const TIMED_MIN: u64 = 1 << 40;
 
 #[derive(Debug, Default)]
@@ -31,7 +31,8 @@ impl Numbers {
         *self.epoch.get_or_insert(current)
     }
 
-    /// Returns a new number behind `last`.
+    /// Returns a number with the epoch of `last`, and a count above all that were noted. The first call of an
+    /// activation skips ahead to the time `now`, in milliseconds, and adds a random number.
     pub(super) fn next(&mut self, last: PostNumber, now: u64) -> PostNumber {
         self.note(last);
         if self.start.is_none() {
@@ -51,6 +52,7 @@ impl Numbers {
     ///
     /// A former owner also meets posts that it does not know, but it cannot save what it concludes.
     pub(super) fn is_newer(&self, post: PostNumber, ran: PostNumber) -> bool {
+        // Either this activation has made the post, or both counts contain times, and that of the post is later.
         self.start.is_some_and(|start| post.1 > start) || (ran.1 >= TIMED_MIN && post.1 > ran.1)
     }
 }

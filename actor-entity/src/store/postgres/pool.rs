@@ -69,7 +69,7 @@ impl ConnectionPool {
         Ok(self.run(sql, values, Access::Read).await?)
     }
 
-    /// Runs a statement that locks rows, and returns its pairs of numbers.
+    /// Runs a statement that locks rows, and returns the pairs of numbers in the one row of its result.
     pub(super) async fn write(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<(i64, i64)>, Failure> {
         Ok(pairs_of(self.run(sql, values, Access::Write).await?.first().ok_or_else(damaged)?)?)
     }
@@ -93,7 +93,8 @@ impl ConnectionPool {
             };
             let mut running = RunningQuery { pool: self, used: None };
             let (connection, _) = running.used.insert((connection, permit));
-            // Behind a proxy, the server may be another one for each statement. So a write also returns its timeline.
+            // Behind a proxy, each statement may reach another server. So a write also returns the server's *timeline*,
+            // which each promotion of a standby raises. A lower one than the latest reveals a former primary.
             let checked = if access == Access::Write && connection.timeline.is_some() {
                 Some(format!("{sql}, {TIMELINE}"))
             } else {

@@ -83,7 +83,8 @@ struct ServedSocket<S> {
     closing: Option<Closing>,
 }
 
-/// Serves a socket until it is closed.
+/// Serves a socket until it is closed. `is_paced` is `true` for a client of `gateway.v2`, which confirms what it has
+/// received. `fate` reports a logout of the socket's user, or that the client has replaced the socket.
 pub(super) async fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     handshake: Handshake,

@@ -130,6 +130,7 @@ pub(super) fn mark(position: u64) -> String {
 
 /// Notifies the client that the socket takes no further requests.
 pub(super) const CLOSING: &str = "{\"closing\":true}\n";
+/// Takes the place of `CLOSING` after a logout, so that the client does not reconnect at once with its old cookie.
 pub(super) const LOGGED_OUT: &str = "{\"closing\":true,\"logout\":true}\n";
 
 /// Shows a page that its socket is alive. Pages do not see pings.

@@ -145,7 +145,8 @@ pub(crate) async fn lets_go(inner: &Arc<Inner>, id: &EntityId, owner: NodeId) ->
 /// How long a node looks for other members that host the same type, if its store belongs to it alone.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Checks that no other member hosts a type whose store belongs to this node alone.
+/// Checks that no other member hosts a type whose store belongs to this node alone. First waits until the node has
+/// found a member or an attempt to join has failed, for at most `SEARCH_TIME_MAX`.
 pub(crate) async fn check_stores(inner: &Arc<Inner>) -> Result<(), SystemError> {
     let hosts = Entities::of(inner).hosts();
     let private = hosts.iter().filter(|hosted| !hosted.is_shared).map(|hosted| hosted.host.kind());

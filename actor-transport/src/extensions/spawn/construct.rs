@@ -31,6 +31,7 @@ const NAME_LENGTH_MAX: usize = 1024;
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Wanted {
     pub(crate) name: Option<String>,
+    /// What happens to the actor when the peer is lost. With `None`, it outlives the peer.
     pub(crate) owner: Option<Orphan>,
 }
 
@@ -91,7 +92,8 @@ fn construct(
     }
 }
 
-/// Takes a place and a name for an actor. Returns the function that keeps the actor alive once it runs.
+/// Reads the header, takes a place in the quota of spawned actors, and reserves the name that the peer wants.
+/// Returns the function that registers the actor and keeps it alive once it runs. Dropping it frees place and name.
 fn prepare(
     link: &Arc<PeerLink>,
     decoder: &mut NodeDecoder,

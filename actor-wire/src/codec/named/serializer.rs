@@ -163,7 +163,7 @@ impl Writer {
         self.types = self.types.wrapping_add(hash(name));
     }
 
-    /// Begins a value with parts.
+    /// Goes one level deeper. Fails if the value is nested too deeply, or has used up its share of the stack.
     fn enter(&mut self) -> Written {
         self.depth = self.depth.saturating_add(1);
         if self.depth > stack::SHALLOW {
@@ -194,7 +194,8 @@ impl Writer {
         Ok(())
     }
 
-    /// Begins a collection with at least `length` elements of this type. Gateways have a form of their own for bytes.
+    /// Begins a collection with at least `length` elements, whose type has the name `element`. A long list of `u8` is
+    /// written as a byte string, without a tag for each byte. For a gateway, each list of `u8` is, and for JSON none.
     fn open_collection(&mut self, element: &str, length: usize) -> Written {
         let is_packed = self.dialect == Dialect::Gateway || self.dialect != Dialect::Json && length >= BYTE_LIST_FROM;
         if is_packed && matches!(element, "&u8" | "u8") {
@@ -436,7 +437,8 @@ impl ser::Serializer for &mut Writer {
     }
 }
 
-/// The content of a variant closes the map around it, too.
+/// Implements serde's traits for values with parts. `closes` is the number of levels that `end` closes: the content
+/// of a variant closes the map around it, too.
 macro_rules! parts {
     ($($kind:ident $serialize:ident($($name:ident)?) closes $levels:literal)*) => {$(
         impl ser::$kind for &mut Writer {

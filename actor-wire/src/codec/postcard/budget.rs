@@ -19,7 +19,7 @@ const EMPTY_MAX: u32 = 1 << 18;
 /// The depth and heap that a value may still take.
 pub(in crate::codec) struct Budget<'a> {
     depth_left: u32,
-    /// From this `depth_left` on, the stack is measured: from its position there.
+    /// The `depth_left` at which the position of the stack is noted in `stack_start`. Deeper levels compare with that.
     deep_from: u32,
     stack_start: usize,
     /// The number of elements that took no bytes.
@@ -81,14 +81,14 @@ impl<'a> Budget<'a> {
         }
     }
 
-    /// Releases all reserved memory, for what was needed only while a value was read.
+    /// Releases all reserved memory. This is for a temporary buffer, such as an unpacked message.
     pub(in crate::codec) fn release(&self) {
         if let Some(memory) = self.memory {
             memory.give_back(self.room);
         }
     }
 
-    /// Goes one level deeper, into a value of `size` bytes.
+    /// Goes one level deeper, into a value of `size` bytes. Charges them as heap if they exceed `inline_left`.
     #[inline]
     pub(in crate::codec) fn enter(&mut self, size: usize) -> Result<Outer, Fault> {
         let depth_left = self.depth_left;
