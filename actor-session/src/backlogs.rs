@@ -137,7 +137,8 @@ impl Backlogs {
         }
     }
 
-    /// Returns the credit of waiting casts that may be given back in advance.
+    /// Takes the credit that waiting casts hold, so that the caller can return it to the peer in advance. At most
+    /// `advanced_max` is advanced at a time.
     pub(crate) fn advance(&mut self) -> Load {
         let room = self.advanced_max.with(self.advanced, u64::saturating_sub);
         let returned = self.held.take(room);

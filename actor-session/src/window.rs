@@ -353,11 +353,12 @@ impl WindowIn {
         self.arrived = self.arrived.saturating_add(length as u64);
     }
 
-    /// Makes the next report due at once.
+    /// Makes the next report due at once, for the end of a message behind which the sender may hold back frames.
     pub(crate) fn hurry(&mut self) {
         self.is_urgent = true;
     }
 
+    /// Returns `true` if the bytes that have arrived should be reported to the sender.
     #[inline]
     pub(crate) fn is_due(&self) -> bool {
         self.arrived > 0 && (self.arrived >= self.bounds.news || self.is_urgent)

@@ -69,6 +69,7 @@ impl Lifecycle {
         let _ = may_block_child(self.stopped.subscribe().wait_for(|stopped| *stopped)).await;
     }
 
+    /// Records the reason for the end, and wakes the tasks that wait in `ended`.
     pub(crate) fn end(&self, reason: ExitReason) {
         self.ended.send_replace(Some(reason));
     }
@@ -99,6 +100,7 @@ impl Lifecycle {
     }
 }
 
+/// Returns the exit reason for a task that is gone without having reported one.
 fn gone() -> ExitReason {
     ExitReason::new(Exit::Shutdown, "its node has ended")
 }

@@ -151,6 +151,7 @@ impl ShakyStore {
             luck => (1 + luck % 8, true),
         };
         let line = self.line.clone();
+        // The request runs on another task, which has to see the row versions of the caller's request.
         let request = as_part_of_request(request);
         let sent = tokio::spawn(async move {
             sleep(Duration::from_millis(delay)).await;

@@ -216,7 +216,8 @@ impl<T> Log<T> {
         self.lineage.count_before(cursor, self.positions().end)
     }
 
-    /// Creates the log that was serialized as this list.
+    /// Creates the log that was serialized as this list. It keeps its cursors if its lineage was stored beside the
+    /// list: see `plain.rs`.
     fn from_plain(lines: Vec<T>) -> Self {
         match plain::noted_lineage(lines.len() as u64) {
             Some(lineage) => Self { lines: lines.into(), lineage, ..Self::new() },
@@ -226,7 +227,8 @@ impl<T> Log<T> {
 }
 
 impl<T: Serialize + DeserializeOwned> Log<T> {
-    /// Hands over what differs from the stored entries, or everything if the log `is_new`.
+    /// Records in `entries` which lines and runs the store has to add or remove, and updates `stored` to match. If the
+    /// log `is_new`, it has no entries yet, and all are written.
     fn write(&self, entries: &mut Entries<'_>, stored: &mut Stored, is_new: bool) -> Result<(), Box<str>> {
         let now = self.positions();
         let runs = &self.lineage.runs;

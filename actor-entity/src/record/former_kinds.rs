@@ -96,6 +96,7 @@ impl FormerKinds {
             // All instances of a generic type have the same former kind.
             let is_own = original.as_ref().is_none_or(|original| original == self.kind.as_bytes());
             if is_own && let (Some(state), Some(mut record)) = (state, stored.clone()) {
+                // Import if the entity has no state, or if version 0.1.0 has written last, which leaves no mark.
                 if entity.record.is_none() || (former.gets_copies && original.is_none()) {
                     record = self.marked(&state);
                     imports.push(Change { id: entity.id.clone(), epoch: entity.epoch, record: state.clone() });
@@ -181,7 +182,7 @@ impl FormerKinds {
         self.store.entries().ok_or_else(|| StoreError::new("the store has no entries"))
     }
 
-    /// Saves changes, and writes their results to these places.
+    /// Saves changes, and writes the result of each into `results`, at the index that `places` has for it.
     async fn save_at(&self, changes: Vec<Change>, places: &[usize], results: &mut [Saved]) -> Result<(), StoreError> {
         let saved = if changes.is_empty() { Vec::new() } else { self.store.save(changes).await? };
         if saved.len() != places.len() {

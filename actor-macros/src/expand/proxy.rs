@@ -43,8 +43,8 @@ pub(crate) fn declaration(common: &Common<'_>) -> TokenStream {
     }
 }
 
-/// Returns the name of the module for the proxy of an impl that may be a second one of its actor. The name that a glob
-/// imports from there does not collide with the proxy of the first.
+/// Returns the name of a module for the proxy, if an earlier impl was for a type of the same name. The proxy is
+/// imported from there by a glob, so that its name does not collide with the proxy of the earlier impl.
 fn module(common: &Common<'_>) -> Option<Ident> {
     let number = common.number.filter(|number| *number > 0)?;
     Some(tokens::ident(&format!("__{}{number}", common.proxy), common.proxy.span()))
@@ -91,6 +91,7 @@ pub(crate) fn implementation(common: &Common<'_>) -> TokenStream {
     }
 }
 
+/// Generates the impl of `Callable`, which names the type's system, proxy, message, context and called methods.
 fn callable(common: &Common<'_>, proxy: &TokenStream) -> TokenStream {
     let Common { support, implementor, generics, .. } = common;
     let (declared, _, bounds) = generics.split_for_impl();

@@ -107,6 +107,7 @@ mod message {
     }
 
     impl<T: Serialize + DeserializeOwned + 'static> Carried<T> {
+        /// Returns the value as `Postcard` encodes it, which is the message's only field. Returns `None` if that fails.
         fn encoded(&self) -> Option<Bytes> {
             let mut buffer = EncodeBuffer::new();
             Postcard::encode(&**self, &mut buffer).ok()?;

@@ -189,7 +189,8 @@ impl<J: MailboxItem> MailboxState<J> {
     }
 
     /// Queues `job` behind the `running` call. The queue has `room` for that many jobs, and takes `excess` more. Sets
-    /// `activity` to the waker of the jobs that interleave, if this job may join them.
+    /// `activity` to the waker of the jobs that interleave, if this job may join them. `descends` checks whether the
+    /// job descends from a call whose number its second argument accepts.
     #[inline]
     pub(super) fn push<S>(
         &mut self,
@@ -315,6 +316,7 @@ impl<J> Backlog<J> {
         QueuedJob { ticket, job }
     }
 
+    /// Removes and returns the jobs that are `of_kind`: first those that were set aside, then those in the queue.
     pub(super) fn remove_all(&mut self, of_kind: impl Fn(&J) -> bool) -> Vec<J> {
         let (of_aside, kept): (VecDeque<_>, VecDeque<_>) = self.aside.drain(..).partition(&of_kind);
         self.aside = kept;

@@ -10,7 +10,7 @@ use crate::{
     scheduler::next_task::{wake_actor, wake_after_methods},
 };
 
-/// What an activity does next beside the jobs that interleave.
+/// What an *activity*, the code that holds an actor's state, does next beside the jobs that interleave.
 pub(crate) enum NextShared<J> {
     /// Run this job, too.
     Job(J),

@@ -172,6 +172,7 @@ impl Dialer {
     }
 }
 
+/// Parses the result of `TIMELINE`: the hexadecimal digits with which the name of the server's log file begins.
 pub(super) fn timeline_of(text: &str) -> Option<u32> {
     u32::from_str_radix(text, 16).ok()
 }
@@ -187,7 +188,8 @@ async fn ips_of(host: &PostgresHost) -> Result<Vec<Option<IpAddr>>, StoreError> 
 }
 
 /// Returns the result of the first of `count` attempts that succeeds, or all errors once each has failed. Each attempt
-/// begins when the one before has failed or has had its head start.
+/// begins when the one before has failed or has had its head start. One that has failed is repeated after
+/// `AGAIN_PAUSE`, while others have no result yet.
 async fn first_of<T: Send + 'static>(
     count: usize,
     attempt: impl Fn(usize) -> BoxFuture<'static, Result<T, StoreError>>,

@@ -77,7 +77,8 @@ pub(crate) fn remind(link: &Arc<PeerLink>, (kind, keys): (String, Vec<String>), 
     let kind = &*kind;
     let view = board(&link.inner).view();
     let is_host = view.get(link.peer()).is_some_and(|member| member.labels().contains_key(&label(kind)));
-    // If several members believe that they are the reader, the one with the highest id goes on.
+    // With `reads_for_all`, this node does not ask the store for some seconds. So if several members believe that they
+    // are the reader, the one with the highest id goes on.
     let reads_for_all = link.peer() > link.inner.id || reminder_reader(&link.inner, kind) == Some(link.peer());
     let ids = keys.iter().map(|key| EntityId::new(kind, key));
     match Entities::of(&link.inner).host(kind) {

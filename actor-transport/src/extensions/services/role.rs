@@ -19,7 +19,7 @@ const SERVICE_INSTANCE: u64 = 0x5e71 << 48;
 /// Maximum number of addresses of a service.
 const ADDRESSES_MAX: usize = 64;
 
-/// A name, and the addresses at which an actor may have it.
+/// A service as this node knows it: a name, and the addresses at which an actor may have that name.
 pub(super) struct Role {
     pub(super) id: ActorId,
     pub(super) inner: Arc<Inner>,
@@ -101,6 +101,7 @@ impl Role {
         })
     }
 
+    /// Returns `true` if `id` stands for a service, and not for one actor.
     pub(super) fn is_id(id: &ActorId) -> bool {
         id.instance() == SERVICE_INSTANCE
     }

@@ -384,7 +384,8 @@ impl Peers {
     }
 
     /// Records a dial that has failed after `time`. The next one has to wait. If the addresses had no listener, calls fail
-    /// with `gone` until then. `least` is the shortest pause that the program wants.
+    /// with `gone` until then. `least` is the shortest pause that the program wants. `pause` returns the backoff for
+    /// the number of earlier failures.
     pub(crate) fn failed(
         &self,
         node: NodeId,
@@ -459,7 +460,8 @@ impl Peers {
 
     /// Returns `true` if the node is known. The caller makes a reference to it, so the node is no longer hearsay.
     ///
-    /// `is_counted` is `true` if this node will notice when the reference is dropped.
+    /// `is_counted` is `true` if this node will notice when the reference is dropped. Otherwise the reference may exist
+    /// at any later time, so the node is remembered even after it has departed.
     pub(crate) fn knows(&self, node: NodeId, is_counted: bool) -> bool {
         let mut table = lock(&self.table);
         let is_known = table.peers.contains_key(&node);

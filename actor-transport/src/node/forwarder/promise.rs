@@ -47,8 +47,8 @@ impl PeerLink {
         *lock(&self.state::<PromisedUntil>().0) = Some(later(now(), PROMISE_TIME));
     }
 
-    /// Returns `true` if the peer may still send messages. One that `is_arriving` extends that time: more may follow,
-    /// and the peer's next look-up waits behind them.
+    /// Returns `true` if the peer may still send messages. A message that `is_arriving` extends the promise: more may
+    /// follow, and the peer's next look-up waits behind them.
     pub(crate) fn is_promised(&self, is_arriving: bool) -> bool {
         self.promise_end(is_arriving).is_some()
     }
@@ -106,6 +106,7 @@ async fn keep_promise(link: Arc<PeerLink>) {
             // On a slow line, the peer may have got this node's answer only now.
             let may_be_arriving = is_first && now() > later(begun, RENEWAL_TIME);
             is_first = false;
+            // Called only to extend the promise.
             link.promise_end(may_be_arriving);
         }
     }
@@ -115,6 +116,7 @@ async fn keep_promise(link: Arc<PeerLink>) {
 ///
 /// Other messages are not waited for. Their senders ask nothing of the peer, so there may be no last one.
 pub(crate) fn give_receipt(link: &Arc<PeerLink>) {
+    // The peer asks for a receipt by watching `RECEIPT_INSTANCE`, which no actor has. The answer is the receipt.
     let give =
         |link: &Arc<PeerLink>| link.with(|session| session.terminated(RECEIPT_INSTANCE, Terminated::NoSuchActor));
     if !link.session.peek(Session::has_backlog) {

@@ -39,7 +39,8 @@ impl PeerLink {
         }
     }
 
-    /// Encodes the chain of a call to a guest, without the name of any other user than its own.
+    /// Encodes the chain of a call to a guest. Once a connection of this node has had a user, the chain names no other
+    /// user than the guest's own.
     pub(crate) fn chain_for_guest(&self, header: &Header) -> Vec<u8> {
         let Some(parent) = &header.parent else { return header.encode_chain() };
         let mut links = parent.to_links();

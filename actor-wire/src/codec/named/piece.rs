@@ -118,6 +118,7 @@ impl<'a> Piece<'a> {
             Token::Bytes(bytes) | Token::ByteList(bytes) => Self::Bytes(bytes),
             Token::List | Token::Tuple => Self::List,
             Token::Map => Self::Object,
+            // JSON has no use for the tag of `Some`, so this dialect uses it as `tag::VERBATIM`.
             Token::Some => Self::Verbatim(verbatim(reader)?),
         })
     }

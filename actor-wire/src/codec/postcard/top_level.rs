@@ -81,7 +81,8 @@ fn take_byte_string(input: &mut Bytes, memory: Option<&dyn DecodeMemory>) -> Res
     Ok(taken)
 }
 
-/// Returns the plan of a plain type: one whose two sides agree, and that needs no actor system to be decoded.
+/// Returns the plan (`plan.rs`) of a plain type: one that is deserialized as it is serialized, and that needs no actor
+/// system to be decoded.
 ///
 /// This covers the common small arguments, for which finding a plan or opening a scope would cost more than the value.
 #[cfg_attr(not(debug_assertions), inline(always))]
