@@ -33,7 +33,8 @@ pub(crate) enum Expiry {
 pub(crate) struct TickWaker(Arc<Mutex<Option<Waker>>>);
 
 impl Expiry {
-    /// Lists `entry`, which has the waker of the future, if the next tick is early enough. Returns `false` otherwise.
+    /// Lists `entry`, which has the waker of the future, for the next tick, if that is early enough. Otherwise sets a
+    /// timer, and returns `false`.
     #[inline]
     pub(crate) fn list(&mut self, system: &impl ActorSystem, deadline: Instant, entry: Arc<dyn Listed>) -> bool {
         let pool = system.settings().pool.as_ref();

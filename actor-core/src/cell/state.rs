@@ -122,7 +122,7 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
     fn drop_state(&self, state: Option<Box<CellState<S>>>) -> Remains {
         CellState::end(state)
     }
-    /// Called when the actor can get another state. Returns `false` if there will be none after all.
+    /// Called after a state has ended. Returns `true` if the actor may get another one, and `false` if it ends forever.
     fn state_has_ended(&self, _: &ActorCell<S>, _: &ExitReason) -> bool {
         false
     }
@@ -148,7 +148,7 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         Vec::new()
     }
 
-    /// Called when others can descend from the running call, which has this id.
+    /// Called when the running call gets its id, by which the calls that it makes are recognized: see `runs_on_part`.
     fn call_was_opened(&self, _call: u64) {}
 
     /// Returns `true` if one of the actor's parts runs the call with this id.
@@ -192,7 +192,8 @@ pub(crate) trait StateOwner<S: ActorSystem>: Any + Send + Sync {
         false
     }
 
-    /// Returns `true` if a caller that has taken the state may read it.
+    /// Returns `true` if a caller that has taken the state may run a short method on its own task now. An entity
+    /// refuses that while its state is stale or unsaved.
     fn may_read(&self) -> bool {
         true
     }

@@ -1,4 +1,4 @@
-//! How a collection stands in a record, and its entries in a store.
+//! The stored format of collections: their markers in a record, and their entries in a store.
 //!
 //! In the state, a table is the byte string `c1 "table"`, its random number, and its count. A log is `c1 "lines"`, its
 //! number, count, id and first position. Each of these has 8 bytes, big-endian.
@@ -7,9 +7,10 @@
 //! version 1 or 2. An entry of a table is the length of its key's record (4 bytes), that record, and the record of its
 //! value.
 //!
-//! Each run of a log has an entry, too. Its key is the number, 8 bytes `ff` and the run's start, and its value is the mark
-//! (4 bytes). If a line or a value contains logs, a note for them follows the record of the line or of the key, if that
-//! has version 1. Version 0.1.1 ignores both: see `lineage.rs` and `plain.rs`.
+//! A *run* is the lines that a log gets between a load and an unload. Each run has an entry, too. Its key is the
+//! number, 8 bytes `ff` and the run's start, and its value is the mark (4 bytes). If a line or a value contains logs, a
+//! note for them follows the record of the line or of the key, if that has version 1. Version 0.1.1 ignores both: see
+//! `lineage.rs` and `plain.rs`.
 
 use bytes::Bytes;
 

@@ -34,7 +34,7 @@ struct Sampled<'a> {
     /// For each node, the sampled values that have its shape, and those that have another one.
     fitting: Vec<Vec<&'a Value>>,
     others: Vec<Vec<&'a Value>>,
-    /// The newtypes that are being described.
+    /// The newtypes that are being described. One that is met again contains itself, and so gets a component.
     open: Vec<u32>,
 }
 
@@ -101,7 +101,7 @@ impl Components {
         self.component(key, name, |components| components.schema(ty, at))
     }
 
-    /// Returns a reference to the component for a type, and describes the type if that is the first one.
+    /// Returns a reference to the component for a type. Calls `describe` if the type has no component yet.
     fn component(&mut self, key: (String, Box<str>), name: &str, describe: impl FnOnce(&mut Self) -> Value) -> Value {
         if !self.names.contains_key(&key) {
             let name = unused(&pascal(name), |name| self.named.contains_key(name));
@@ -306,7 +306,7 @@ fn tuple(items: Vec<Value>) -> Value {
     tuple
 }
 
-/// Returns the schema of an enum without a tag, from the names of its variants and the schemas of their contents.
+/// Returns the schema of an externally tagged enum, from the names of its variants and the schemas of their contents.
 fn variants(all: Vec<(&str, Option<Value>)>) -> Value {
     let plain: Vec<_> = all.iter().filter(|(_, content)| content.is_none()).map(|(name, _)| *name).collect();
     let plain = if plain.is_empty() { None } else { Some(json!({ "type": "string", "enum": plain })) };

@@ -284,7 +284,8 @@ impl Session {
         }
     }
 
-    /// Refuses a call early, before it costs anything.
+    /// Adapts `body` to the encodings that the peer reads. Refuses a request that cannot be sent, or has no room to
+    /// wait, before it takes any credit or slot.
     #[inline]
     fn admit(&self, call: &OutgoingCall<'_>, body: &mut EncodeBuffer) -> Result<(), SystemError> {
         self.check_open()?;

@@ -53,8 +53,7 @@ impl Runtimes {
 
     /// Runs a task that serves connections or the membership.
     ///
-    /// The future is boxed, like all futures that can be and are not generic. Otherwise every program that awaits them
-    /// would compile them again, along with a copy of the runtime's code for each.
+    /// The future is boxed, so that the runtime's code for a task is compiled once, and not for each type of future.
     pub(crate) fn serve(&self, task: BoxFuture<'static, ()>) -> JoinHandle<()> {
         self.io.spawn(self.wrapped(task))
     }
@@ -78,7 +77,7 @@ impl Runtimes {
 
     /// Prepares a task for the watchdog and, in a simulation, for being suspended.
     fn wrapped(&self, task: BoxFuture<'static, ()>) -> WatchedTask {
-        // The task may be left behind by one that blocks.
+        // The new task may be queued behind one that blocks its thread, which only the watchdog notices.
         wake_watchdog();
         match &self.wrap_task {
             Some(wrap) => WatchedTask(wrap(task)),
@@ -152,7 +151,7 @@ impl Runtimes {
         done.unwrap_or(Err(SystemError::Deadline { after: time, outcome: Outcome::NotExecuted }))
     }
 
-    /// Polls work of the node that sets timers of the current runtime, which may have none.
+    /// Polls work that sets timers. If the actors' runtime has no timers, the work gets those of `self.timers`.
     pub(crate) async fn with_timers<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|cx| {

@@ -45,7 +45,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
             return;
         }
         let Some(backlog) = &mut inner.backlog else { return };
-        // A batch does not pay for a short queue. It would also fail to wake senders that wait for room, as `pop` does.
+        // A short queue is not worth a batch. Senders that wait for room need `pop`, because a batch wakes none.
         let waiting = backlog.queue.len();
         if waiting < MORE_MIN || (waiting > room && !backlog.admitted.is_empty()) {
             return;

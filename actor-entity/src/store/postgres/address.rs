@@ -55,7 +55,7 @@ impl Address {
         let mut password = None;
         let mut others = String::new();
         let mut parameters = parameters_of(address)?;
-        // If a password has `@` and `/`, a part of it is taken for the host.
+        // If a password has `@` and `/`, a part of it is taken for the host, which errors then must not show.
         let may_show_hosts = !parameters.iter().any(|(name, value)| name == "dbname" && value.contains(&b'@'));
         keep_last(&mut parameters);
         for (name, value) in parameters {
@@ -87,6 +87,7 @@ impl Address {
                 ("sslkey", _) => ssl.key = file(),
                 ("gssencmode", "disable" | "prefer") | ("target_session_attrs", "any" | "read-write" | "primary") => {}
                 ("target_session_attrs", _) => return Err(invalid("`read-write`, because the store writes")),
+                // `Config` reads all other parameters. It parses them after each one, so that the error can name it.
                 _ => {
                     let known = if name == "keepalives_count" { "keepalives_retries" } else { &name };
                     let _ = write!(others, "{known}='{}' ", value.replace('\\', r"\\").replace('\'', r"\'"));
@@ -153,6 +154,7 @@ struct Ssl {
 }
 
 impl Ssl {
+    /// Decides from `sslmode` and the named files whether to encrypt, and how to verify the server's certificate.
     fn meaning(self) -> Result<(Encryption, TlsOptions), StoreError> {
         let is_system = self.roots.as_ref().is_some_and(|roots| roots.as_os_str() == "system");
         let mode = self.mode.as_deref().unwrap_or(if is_system { "verify-full" } else { "prefer" });

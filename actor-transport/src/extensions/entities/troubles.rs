@@ -13,7 +13,7 @@ use crate::{
     node::{Inner, NodeStage, extension::Extension},
 };
 
-/// A member that has just joined may take an entity before this node hears of it.
+/// How long `was_taken` waits before it reports an unknown owner, which may be a member that has just joined.
 const NEWS_TIME: Duration = Duration::from_secs(1);
 /// How long another cluster is reported after it last took an entity.
 const STRANGER_TIME: Duration = Duration::from_secs(600);

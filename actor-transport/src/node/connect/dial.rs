@@ -178,9 +178,11 @@ async fn try_addresses(link: &Arc<PeerLink>) {
     link.fail(error);
 }
 
-/// Connects to a node. If another one answers, tries again: the address may be that of a load balancer.
+/// Connects to a node. If another one answers, tries again: the address may be that of a load balancer, which is
+/// marked as *shared* once its answers change. `sessions` is as for `connect`.
 async fn reach(inner: &Arc<Inner>, address: &Address, node: NodeId, sessions: u64) -> Result<Connected, Failure> {
-    // A closure has one connection at a time, to whichever node answers.
+    // A closure has one connection at a time, to whichever node answers. `link_at` begins the session itself, so its
+    // success is reported as `Duplicate`, on which the caller waits for the link.
     if inner.connector.closures.get(address).is_some() {
         let answered = inner.link_at(address).await?.peer();
         return Err(if answered == node { Failure::Duplicate } else { Failure::Replaced(answered) });
@@ -430,7 +432,7 @@ impl Inner {
         if self.connector.known_at.is_shared(address) || (self.is_local(address) && is_elsewhere()) {
             return false;
         }
-        // The node may be on another machine, behind a proxy on this one.
+        // A node with other addresses may be elsewhere, so an address that leads to this machine proves less.
         let has_others = || self.peers.addresses(node).len() > 1;
         match self.peers.ownership(node, address) {
             Ownership::OfMember => true,
@@ -467,7 +469,7 @@ pub(super) async fn greet_over(
         .unwrap_or_else(|_| Err(silent_for(time, "handshake_time_max")))
         .map_err(|failure| failure.at(&remote))?;
     let server = connected.agreed.peer();
-    // No call causes such a connection, so all that wait are older than its login.
+    // No call has caused this connection, so the calls that wait were made before its login, perhaps by another user.
     inner.connector.own_users.note_pause(server.node);
     inner.note_login(&address_of_session(server.node)?, begun, server);
     inner.adopt(connected).map_err(|reject| not_connected(&remote, reject.to_string()))
@@ -689,6 +691,7 @@ pub(crate) async fn send(handshake: &mut Handshake, sender: &mut dyn Sender) -> 
     std::future::poll_fn(|cx| sender.poll_send(cx, &mut batch)).await
 }
 
+/// Appends received bytes to `into`, and returns their number. It is 0 at the end of the stream.
 pub(crate) async fn receive(receiver: &mut dyn Receiver, into: &mut BytesMut) -> Result<usize, TransportError> {
     std::future::poll_fn(|cx| receiver.poll_receive(cx, into)).await
 }

@@ -1,4 +1,4 @@
-//! Ends the loans to guests, which are also their rights.
+//! Ends the loans of actors to guests. A loan is also the guest's right to reach the actor.
 
 use std::{
     collections::BTreeMap,
@@ -42,7 +42,7 @@ impl Guest {
         let guest = self.clone();
         inner.clone().run_until_closed(move |inner| async move {
             sleep(time).await;
-            // Each session has another token.
+            // Each session has another token, so an unchanged token means that the guest has not come back.
             if guest.token() == token && !guest.has_left() {
                 inner.lent.forget(guest.node);
             }

@@ -12,15 +12,15 @@ use super::{
 };
 use crate::{codec::postcard::Reader, hash::hash_bytes};
 
-/// Each level takes time for all below it.
+/// The search goes no deeper than this, because each level reads all values below it again.
 const DEPTH_MAX: u32 = 64;
 /// The number of lost and of absent fields that are looked at in one struct.
 const FIELDS_MAX: usize = 64;
 
 /// Returns a field that was sent and not read, and one that was not sent and may be its former name.
 ///
-/// `read` is what the type has made of the value at the front of `sent`. Only parts count that begin where one of the falling
-/// numbers in `unchecked` is the number of bytes left.
+/// `read` is the value at the front of `sent`, decoded and written again. A field counts only inside the parts that
+/// `unchecked` lists. Each is given as the number of bytes left in `sent` where it begins, in descending order.
 pub(super) fn renamed<'a>(sent: &'a [u8], read: &'a [u8], unchecked: &[usize]) -> Option<[&'a str; 2]> {
     let mut search = Search { whole: [sent, read], sent: Reader::new(sent), unchecked, surplus: None, found: None };
     let is_unchecked = false;
@@ -42,7 +42,7 @@ struct Search<'a, 'u> {
 type Tokens<'a> = &'a [u8];
 
 impl<'a> Search<'a, '_> {
-    /// Passes over the next value that was sent. Returns `None` if the search is over.
+    /// Takes the next value that was sent, and compares it with `read`. Returns `None` if the search is over.
     fn value(&mut self, read: Tokens<'a>, is_unchecked: bool, depth: u32) -> Option<()> {
         // A value that is written again byte for byte has lost nothing.
         if let Some(rest) = self.sent.rest().strip_prefix(read) {
@@ -95,7 +95,7 @@ impl<'a> Search<'a, '_> {
         let mut absent: Vec<_> = absent.into_iter().map(|(key, (index, value))| (index, key, value)).collect();
         crate::sort_by(&mut absent, Ord::cmp);
         absent.truncate(FIELDS_MAX);
-        // The reader knows the alias, and has the value under its own name.
+        // A field is not lost if an absent one has its value: the reader knows the sent name as an alias.
         lost.retain(|(_, value)| {
             let kept = absent.iter().position(|(.., other)| !is_nothing(value) && is_equal(value, other));
             if let Some(kept) = kept {
