@@ -220,7 +220,7 @@ impl<S: ActorSystem> ActorCell<S> {
         Some(attempt.begun)
     }
 
-    /// Takes the state, if the method has proved short, and would run here as it does from the mailbox.
+    /// Takes the state of an idle actor, if the method has proved short and may run on this thread.
     #[inline(always)]
     fn take_if_short(&self, method: &MethodInfo) -> Option<(Box<CellState<S>>, RunMode)> {
         let settings = self.system.settings();
@@ -291,7 +291,8 @@ impl<S: ActorSystem> ActorCell<S> {
             && has_stack_left()
     }
 
-    /// Returns how a method runs that begins here, beside those that are pending. `None` if it may not.
+    /// Returns the run mode for a method that begins on its caller's task, beside the actor's pending methods. Returns
+    /// `None` if the method has to be queued.
     fn mode_beside(&self, method: &MethodInfo) -> Option<RunMode> {
         let settings = self.system.settings();
         if self.is_within() {
@@ -467,7 +468,8 @@ impl<S: ActorSystem> ActorCell<S> {
     }
 }
 
-/// Returns `true` if `job` descends from a running call.
+/// Returns `true` if `runs` accepts the number of a call that has led to `job`, directly or through other calls.
+/// The mailbox uses this to find a job that would wait for its own caller.
 fn descends<S: ActorSystem>(job: &Envelope<S>, runs: &dyn Fn(u64) -> bool) -> bool {
     job.parent().is_some_and(|parent| parent.descends_from(runs))
 }

@@ -41,6 +41,7 @@ impl<A: DistributedActor> Implementation<A> {
         }
     }
 
+    /// Returns the entry of the protocol's method at `position`. This function is the `MethodTable` of `P`.
     fn method<P: ?Sized + Protocol<A>>(position: usize) -> Option<&'static AnyEntry<A::System>> {
         Some(&P::METHODS.get(position)?.any)
     }
@@ -130,7 +131,8 @@ fn registered(of: TypeId) -> Option<&'static ActorImplementations> {
 /// because a `static` cannot be generic.
 static INSTANCES: RwLock<BTreeMap<TypeId, &'static [AnyStatic]>> = RwLock::new(BTreeMap::new());
 
-/// Returns the implementations by an instance of a generic actor.
+/// Returns the implementations by an instance of a generic actor, or by an actor whose list `is_open`. The first call
+/// makes the list from the registered implementations, and from those that `find` adds.
 fn of_instance(of: TypeId, find: FindProtocols) -> &'static [AnyStatic] {
     if let Some(known) = INSTANCES.read().unwrap_or_else(PoisonError::into_inner).get(&of) {
         return known;

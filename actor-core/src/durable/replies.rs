@@ -100,16 +100,18 @@ impl<A: DistributedActor> ReplyEntry<A> {
         Self { info: M::INFO, types: MethodTypes::of::<RequirementOf<A>, ReplyOf<A, M>>(), decode: decode::<A, M> }
     }
 
-    /// Finds the method that `own` arguments were stored for, and decodes them and the result.
+    /// Finds the method under `#[on_reply]` that `own` names. Decodes `own`, which holds the arguments that the sender
+    /// has saved with its post, and the post's `result`.
     fn prepare(own: &StoredValues, result: &StoredValues, context: &DecodeContext) -> Result<Decoded<A>, SystemError> {
         let name = own.signature.name();
-        // Without the module, so that the type can move.
+        // Only the method's own name is compared, so that the actor's type can move to another module.
         let is_meant = |entry: &&Self| name.rsplit("::").next() == Some(entry.info.method());
         let entry = A::__replies().iter().filter_map(|entry| entry.downcast_ref::<Self>()).find(is_meant);
         let entry = entry.ok_or_else(|| SystemError::UnknownMethod { method: (*name).into() })?;
         let bad = |why: String| SystemError::BadReply { method: result.signature.name().into(), why: why.into() };
         let (is_value, bytes) = OnceReply::split_posted(result.bytes.clone()).map_err(bad)?;
         let mut result_context = context.clone();
+        // If the result was written with another structure, it is read by the schema that came with it.
         if entry.types.structure_of_results(context) != result.signature.results {
             let written = entry.types.schema(context).result_of(&result.signature.schema()?, is_value);
             result_context = result_context.with_written(written.map_err(|mismatch| bad(mismatch.to_string()))?);
@@ -169,6 +171,7 @@ impl<A: DistributedActor> Local<A> {
                 Box::pin(async move {
                     if is_next() {
                         named("on_reply", context, async { run(actor, context).await }).await;
+                        // The ledger learns from this effect that the result was taken, and saves that with the change.
                         EntityPart::add_to(context, key, None);
                         context.with_effects(|effects| effects.replied = Some(number));
                     }

@@ -360,13 +360,14 @@ impl Statistics {
         Some(self.tables.get(thread::take_number())?.get_or_init(Box::default))
     }
 
-    /// Notes which method runs, if a tool records the calls between actors. The result has to live until it ends.
+    /// Notes which method runs, if a tool records the calls between actors. Keep the result until the method ends.
     #[inline(always)]
     pub(crate) fn note_running(&self, method: &'static MethodInfo) -> Option<Calling> {
         if self.records_flows() { Some(Calling::from(CallOrigin::Method(method))) } else { None }
     }
 
-    /// Records how long a whole method took on this system.
+    /// Records how long a whole method took on this system. If the method was not merely sampled, and has just failed
+    /// on this thread, also records that time for its type of error.
     #[inline]
     pub(crate) fn method_took(&self, method: &'static MethodInfo, elapsed: Duration, measured: Measured) {
         self.took(method, CallSide::Callee, elapsed, measured);

@@ -1,8 +1,9 @@
 //! Places in a log.
 //!
-//! The text of a cursor is the id of its log in 16 hex digits, a dash, and its position. Version 0.1.1 has to read it, so
-//! its mark is only a way to spell these: the low 16 bits say which digits of the id are capitals, and the others how many
-//! zeros stand before the position.
+//! The text of a cursor is the id of its log in 16 hex digits, a dash, and its position. A cursor also has a *mark*:
+//! random bits that show whether a restore has lost its line. Version 0.1.1 has to read the text, so the mark has no
+//! field there, and is hidden in the spelling. Its low 16 bits say which digits of the id are capitals, and the others
+//! how many zeros stand before the position.
 
 use std::{
     fmt::{self, Write as _},

@@ -64,7 +64,7 @@ impl Settings {
         self.streams_per_user_max.unwrap_or(self.streams_max().div_ceil(2).min(2000))
     }
 
-    /// Returns the number of connections that may be open at the same time. As many sockets may be.
+    /// Returns how many connections may be open at the same time. This number also limits the open WebSockets.
     pub(crate) fn connections_max(&self) -> u32 {
         self.streams_max().saturating_add(10_000).min(1 << 24) as u32
     }

@@ -123,9 +123,9 @@ pub struct Session {
     waiting: VecDeque<CallKey>,
     waiting_stale: usize,
     passing_requests: Passing,
-    /// Calls and casts that have left that queue to wait for their actor.
+    /// Calls and casts that have left `waiting` to wait for their actor.
     paused: PausedActors,
-    /// Bytes of both.
+    /// Bytes of the calls and casts in `waiting` and in `paused`.
     waiting_bytes: u64,
     /// The method of the latest call or cast that had to wait.
     method_waiting: Option<Arc<RemoteMethod>>,

@@ -130,6 +130,7 @@ impl Inner {
         if id.node() == self.id {
             return self.local(id).map(Some);
         }
+        // A reference that arrives in a message (`is_noting`) gets a hold, so the node notices when it is dropped.
         if self.peers.knows(id.node(), is_noting()) {
             Ok(None)
         } else {
@@ -158,7 +159,8 @@ impl Inner {
         if is_guest { of_guests } else { others }
     }
 
-    /// Returns what this node says about itself in a handshake. `expected` is the node that it wants to reach, if known.
+    /// Returns what this node says about itself in a handshake. `expected` is the node that it wants to reach, if
+    /// known. `sessions` is the number of sessions with that node that a dialer has seen begin.
     pub(crate) fn hello(&self, expected: Option<NodeId>, sessions: u64) -> HelloConfig {
         let mut hello = HelloConfig::new(self.id, self.limits.clone());
         hello.name.clone_from(&self.name);

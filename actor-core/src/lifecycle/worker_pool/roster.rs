@@ -2,6 +2,7 @@
 //!
 //! - Jobs get rising numbers as they leave the front's queue.
 //! - A *mark* is a job that runs nothing, and only reports that the jobs before it have ended.
+//! - A *turn* is one use of a worker by the pool. It counts in the worker's load until it ends.
 //! - A *probe* is a turn without a job. It ends when its worker has finished what it is doing now.
 //! - In a *sweep*, the free workers check the conditions of the waiting calls, one after the other. Each job causes a sweep,
 //!   because it may have changed data that the workers share.

@@ -1,6 +1,7 @@
 //! What a receiver knows of the posts that it has run.
 //!
-//! Marks are saved until their senders confirm them. Then they stay in memory for a while, so that few stamps are stale.
+//! Marks are saved until their senders confirm them. Then they stay in memory for a while, so that few stamps are
+//! stale. *The count* is the receiver's count of confirmations, and a *stamp* is one of its values: see `mod.rs`.
 
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -30,6 +31,7 @@ const COUNT_TIME: u64 = 24 * 60 * 60 * 1000;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Marks {
+    /// The marks that their senders have not confirmed yet.
     open: BTreeMap<Sender, Mark>,
     /// The count at the latest confirmation.
     pub(crate) confirmed: PostNumber,
@@ -120,7 +122,8 @@ impl Marks {
         if has_only_count { Some(self.ends_at.unwrap_or(0)) } else { None }
     }
 
-    /// Begins or ends the time for which the count outlives the state. Returns `true` if that has to be written.
+    /// Lets the count of an entity without a state and without marks expire, so that its row can be removed. The first
+    /// call sets the time, and a call after that time ends the count. Returns `true` if the change has to be written.
     pub(crate) fn tend(&mut self, has_state: bool, now: u64) -> bool {
         if has_state {
             self.ends_at = None;
@@ -135,11 +138,12 @@ impl Marks {
         is_due
     }
 
+    /// Returns the results of posts that are kept until their senders confirm them.
     pub(crate) fn values(&self) -> impl Iterator<Item = &Values> {
         self.open.values().flat_map(|mark| &mark.results).map(|(_, result)| result)
     }
 
-    /// Returns about how many bytes each part takes in a row.
+    /// Returns about how many bytes each mark takes in a row, together with its results.
     pub(crate) fn weights(&self) -> impl Iterator<Item = usize> {
         self.open.values().map(|mark| OVERHEAD + mark.result_bytes)
     }
@@ -188,8 +192,8 @@ impl Marks {
         }
     }
 
-    /// Removes what a sender needs no longer, because it has removed its posts up to `done`. Returns `true` if there was
-    /// something.
+    /// Removes the results of a sender's posts up to `done`, which the sender has removed. If no later post has run,
+    /// also removes its mark, and raises the count. Returns `true` if anything was removed.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> bool {
         let Some(mark) = self.open.get_mut(&Sender(sender)) else { return false };
         let before = self.result_count;

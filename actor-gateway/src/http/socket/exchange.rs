@@ -33,8 +33,8 @@ use crate::{
 const UNREAD_MAX: u32 = 16;
 /// Events that are ready together are joined, until a part has this many bytes.
 const PART_LENGTH: usize = 16 * 1024;
-/// On a paced socket, longer texts are cut into parts of this length. Other answers can then come between them, and the
-/// client sees that a slow link works.
+/// On a paced socket (see `Flow::is_paced`), longer texts are cut into parts of this length. Other answers can then
+/// come between them, and the client sees that a slow link works.
 const PACED_PART_LENGTH: usize = 8 * 1024;
 
 /// The headers that a message may always have. A proxy may rely on being the only one to set any other.
@@ -169,7 +169,8 @@ pub(super) struct OutgoingMessage {
 }
 
 impl Exchange {
-    /// Begins a request, and counts it among the `calls` until its answer begins.
+    /// Begins a request on a task of its own. It holds a clone of `calls` until its answer is complete or its stream
+    /// begins, so the socket counts its calls by the references to `calls`.
     pub(super) fn begin(
         handshake: &Handshake,
         (id, post): (u64, PostRequest),

@@ -62,9 +62,10 @@ pub(crate) fn look_up_entity(link: &Arc<PeerLink>, sought: Sought, reply: Respon
     });
 }
 
-/// Returns the id under which peers call an entity, and its handle, which keeps it alive until the peer does.
-/// Returns the node to ask instead if the entity does not run here. If it has to move, it is saved first, and the messages
-/// that have followed it arrive first.
+/// Returns the id under which peers call an entity, and a handle that keeps the entity alive until it is lent.
+///
+/// If the entity belongs on another node, returns an id of that node with the instance `ASK_THERE` or
+/// `ASK_THERE_IF_KNOWN`. An entity that is still here is saved first, and the messages that follow it arrive first.
 async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<AnyLocal<Node>>), SystemError> {
     let inner = &link.inner;
     Entities::of(inner).check_access(link, id.kind())?;
@@ -75,6 +76,7 @@ async fn find_entity(link: &PeerLink, id: &EntityId) -> Result<(ActorId, Option<
             if inner.stage() != NodeStage::Running {
                 return Err(SystemError::ShuttingDown);
             }
+            // The peer may now send messages without asking again, so a shutdown has to wait for them.
             link.make_promise();
             Ok((number(inner, id, &entity), Some(entity)))
         }

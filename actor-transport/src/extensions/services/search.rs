@@ -170,7 +170,8 @@ impl Role {
         }
         self.forwarder.queue().cause = Some(unanswered(address));
         let attempts = async {
-            // Otherwise all other servers of a host would be asked several times for one that has crashed.
+            // If the address has several endpoints, first dial only the former server's own, and give up if that fails.
+            // Otherwise the other servers would be asked several times for one that has crashed.
             let endpoints = inner.endpoints_of(address).await;
             let own = endpoints.iter().find(|endpoint| inner.connector.known_at.get(endpoint) == Some(lost.peer()));
             if let Some(own) = own
@@ -212,7 +213,8 @@ impl Role {
         }
     }
 
-    /// Looks the name up at the other end of a link, or else on this node.
+    /// Looks the name up on the peer of `link`, or on this node if there is no link. `address` is the position of the
+    /// server's address among those of the service.
     pub(super) async fn ask(&self, link: Option<&Arc<PeerLink>>, address: usize) -> Result<Holder, SystemError> {
         let Role { inner, name, .. } = self;
         let expected = self.expected();
@@ -242,7 +244,8 @@ impl Role {
         })
     }
 
-    /// Asks a peer for the name. A peer that has no operation for services gets an ordinary look-up, from then on.
+    /// Asks a peer for the actor that has the name, and returns its id and what the peer promises. `methods` are the
+    /// hashes of the expected methods. A peer without the operation for services gets ordinary look-ups from then on.
     async fn ask_peer(&self, link: &Arc<PeerLink>, methods: Vec<u64>) -> Result<(ActorId, Promise), SystemError> {
         let name = &self.name;
         let is_former = link.state::<KnowsNoServices>();
