@@ -375,12 +375,15 @@ impl<S: ActorSystem> RemoteMessage<S> {
     /// it fails there, it becomes a dead letter.
     fn send(self, system: &S, id: &S::ActorId, notes: Option<&OnceLock<Arc<RemoteNotes>>>) -> Result<(), S::Error> {
         let method = self.method;
+        // A message that waits needs a handle of its own, which must not keep the system running. An actor of a guest
+        // can be reached only through the handle that its reference has.
         let handle: S = match internals::only_way_to(system, id) {
             Some(only_way) => only_way.clone(),
             None => system.unguarded(),
         };
         let mut sending = self.cast(handle, id);
         if let Some(sent) = now_or_never(sending.as_mut()) {
+            // Only the first refusal is logged. `notes` remembers that there was one.
             if let Err(error @ SystemError::Overloaded { .. }) = sent.as_ref().map_err(system_error)
                 && notes.is_some_and(|notes| !notes.get_or_init(Arc::default).has_refused.swap(true, Relaxed))
             {

@@ -46,7 +46,7 @@ impl<S: ActorSystem> ActorCell<S> {
         job.has_local_caller() && !is_here(&self.system) && job.method().is_none_or(has_run)
     }
 
-    /// Schedules an idle actor for a message whose arguments it has.
+    /// Schedules an idle actor for a one-way message without a job. Its arguments are already stored in `state.actor`.
     pub(super) fn schedule_message(self: &Arc<Self>, mut state: Box<CellState<S>>, message: &'static MessageInfo) {
         // Both fields are `None` in an idle actor. Unlike an assignment, `get_or_insert_with` needs no code to drop an
         // old value.
@@ -67,6 +67,7 @@ impl<S: ActorSystem> ActorCell<S> {
     /// Schedules an actor for which work has arrived while a caller had its state.
     #[inline(never)]
     fn go_on_later(&self, state: Box<CellState<S>>) {
+        // `is_here`: this thread runs a round of the system, which the actor can join.
         if self.dispatcher().is_some() || is_here(&self.system) {
             self.schedule(state, None);
         } else if let Some(cell) = self.me.upgrade() {
@@ -98,7 +99,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Returns what is known of a method's run time.
+    /// Returns what is known of a method's run time. Without a measurement of this actor, uses that of other actors.
     #[inline(always)]
     pub(super) fn estimate(&self, method: &'static MethodInfo) -> Estimate {
         let place = method.place();

@@ -16,7 +16,8 @@ const PERIOD: Duration = Duration::from_secs(3600);
 /// A sweep looks at every row of its kind, and must not keep the store busy.
 const PAGE_PAUSE: Duration = Duration::from_millis(100);
 
-/// Sweeps a kind regularly, while this node is the one that would run its empty key. Ends with the committer.
+/// Regularly releases the vacant rows of a kind, which have nothing to keep, unless their owners are still running.
+/// One node does that for the cluster: the one that would run the entity with the empty key. Ends with the committer.
 pub(crate) async fn sweep_regularly<S: ActorSystem>(
     committer: Weak<Committer<S>>,
     placement: Weak<dyn Placement>,

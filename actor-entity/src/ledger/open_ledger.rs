@@ -152,7 +152,8 @@ impl OpenLedger {
         })
     }
 
-    /// Adds what a method has changed. `is_other` says whether its state differs from the one before.
+    /// Adds what a method has changed. `is_other` says whether its state differs from the one before. `epoch` is that
+    /// of this owner, and `stamp_of` returns the latest stamp of a receiver. New posts need both.
     ///
     /// # Errors
     /// If there is no room for its posts. Then nothing has changed.
@@ -205,6 +206,7 @@ impl OpenLedger {
         let rules = self.rules;
         if !effects.posts.is_empty() {
             let values = effects.posts.iter().flat_map(|post| post.reply.iter().chain([&post.call]));
+            // A method that runs as a post, or as the reply method of one, has higher limits.
             let is_posted = effects.arrived.is_some() || effects.replied.is_some();
             outbox.check_room(effects.posts.len(), values.map(|values| values.bytes.len()).sum(), is_posted)?;
         }
@@ -228,7 +230,8 @@ impl OpenLedger {
         Ok(())
     }
 
-    /// Replaces the state, updates its expiry, and adds the edits of its tables and logs.
+    /// Replaces the state, updates its expiry, and adds the edits of its tables and logs. `edited` is a random value
+    /// that identifies these edits, so that two records with the same value have the same entries.
     fn set_state(&mut self, state: Record, tables: Option<TableChanges>, renews: bool, edited: PostNumber) {
         if tables.as_ref().is_some_and(|tables| tables.edits.iter().any(|edit| edit.removed().is_some())) {
             self.removed += self.entry_count().saturating_sub(Marker::entries_in(&state.bytes));
@@ -267,7 +270,8 @@ impl OpenLedger {
         self.table_entries = None;
     }
 
-    /// Takes the copy of the tables' entries, if they are those of a stored record.
+    /// Takes the copy of the tables' entries, so that a load after a failed method need not read them from the store.
+    /// Returns `None` if there is no copy, or if it does not match the `stored` tables.
     pub(crate) fn take_table_entries(&mut self, stored: &Tables) -> Option<BTreeMap<Bytes, Bytes>> {
         let own = &self.ledger.tables;
         let entries = self.table_entries.take();
@@ -282,7 +286,8 @@ impl OpenLedger {
         }
     }
 
-    /// Does what is due by the clock, except for reminders and the expiry.
+    /// Releases the delayed posts that are due, and removes results and marks that are no longer needed. Reminders and
+    /// the expiry are not handled here.
     pub(crate) fn tend(&mut self, epoch: u64, stamp_of: &dyn Fn(&PostAddress) -> PostNumber) {
         let numbering = Numbering { epoch, revision: self.revision + 1, now: self.rules.now(), stamp_of };
         // Earlier releases stored no signatures, and repeated such results until the next one was added.
@@ -328,7 +333,8 @@ impl OpenLedger {
         self.confirmed_at.elapsed() < CONFIRMED_TIME
     }
 
-    /// Returns `true` if the row can be due only for posts that are being sent.
+    /// Returns `true` if the row can be due only for posts that are being sent, so that the entity needs no call.
+    /// Returns `false` once the store has not confirmed this owner for a while, so that a call checks the owner.
     pub(crate) fn is_only_posting(&self) -> bool {
         let next_time = self.ledger.next_time(self.state.as_ref(), self.rules.lifetime);
         let time = if self.ledger.outbox.has_work() { POSTING_TIME } else { CONFIRMED_TIME };
@@ -381,7 +387,8 @@ impl OpenLedger {
         true
     }
 
-    /// Returns the results that wait for their reply methods. If there are none, the task that runs these has to end.
+    /// Returns the next results that wait for their reply methods. If there are none, the lane counts as having no task
+    /// for replies, so the calling task has to end.
     pub(crate) fn take_up_replies(&mut self, to: &PostAddress) -> Vec<(PostNumber, StoredValues, StoredValues)> {
         let Some(lane) = self.ledger.outbox.lane(to) else { return Vec::new() };
         let replies = lane.replies(&self.ledger.signatures);
@@ -390,7 +397,7 @@ impl OpenLedger {
         replies
     }
 
-    /// Takes a sender's confirmation. Returns the revision without its mark, if there was one.
+    /// Handles a sender's confirmation. If that removes its mark, returns the revision that saves the removal.
     pub(crate) fn confirm(&mut self, sender: u128, done: PostNumber, epoch: u64) -> Option<u64> {
         if self.ledger.marks.confirm(sender, done, epoch) { Some(self.rewrite()) } else { None }
     }

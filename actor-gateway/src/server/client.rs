@@ -64,7 +64,7 @@ impl Client {
 
 impl fmt::Debug for Client {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Without the token.
+        // The token is a secret, and is left out.
         f.debug_struct("Client").field("address", &self.address).finish_non_exhaustive()
     }
 }

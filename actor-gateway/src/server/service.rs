@@ -70,9 +70,9 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::S
     fn call(&mut self, request: Request<B>) -> Self::Future {
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
         let address = address.map_or((Ipv4Addr::UNSPECIFIED, 0).into(), |address| address.0);
-        // If files are short for clients, a call is still served while some are left for other nodes, because its
-        // connection may be an old one. That connection is then closed, to free its file. In HTTP/2, a request takes no
-        // file, and its refusal frees none.
+        // `is_short`: the process has too few file descriptors left for clients. The connection may be an old one, so a
+        // call is still served while enough are left for other nodes. The connection is then closed, to free its file.
+        // In HTTP/2, a request takes no file, and its refusal frees none.
         let is_short = request.version() < Version::HTTP_2 && !FileUser::Client.has_room_later();
         let is_turned_away = is_short && (would_stay(request.headers()) || !FileUser::Peer.has_room_later());
         let router = Router { shared: self.0.clone(), client: Client::new(self.0.node.id(), address), is_turned_away };
@@ -85,7 +85,7 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Send + 'static> tower::S
     }
 }
 
-/// Returns `true` if a request asks for a socket or a subscription.
+/// Returns `true` if a request asks for a WebSocket or server-sent events, which would keep its connection open.
 fn would_stay(headers: &HeaderMap) -> bool {
     let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
     headers.contains_key(header::SEC_WEBSOCKET_KEY) || accept.contains("text/event-stream")

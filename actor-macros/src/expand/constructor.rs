@@ -45,7 +45,8 @@ pub(crate) fn expand(common: &Common<'_>, constructor: &Method) -> TokenStream {
     }
 }
 
-/// Generates the thunk. `constructed` is the impl that splits what the constructor returns into an actor or an error.
+/// Generates `Constructor::construct`, which runs the user's constructor. `constructed` is the impl that splits what
+/// the constructor returns into an actor or an error.
 fn construct(common: &Common<'_>, constructor: &Method, constructed: &TokenStream) -> TokenStream {
     let Common { support, ty, .. } = common;
     let user_span = constructor.ident.span();

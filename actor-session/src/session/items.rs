@@ -16,8 +16,8 @@ use crate::{
     message_buffer,
 };
 
-/// Bytes of items that may wait for the transport, of all streams together. Only a connection that takes nothing makes
-/// streams wait for each other here: what a reader does not take has left before.
+/// Bytes of items that may wait for the transport, of all streams together. Items are queued only with credit, so
+/// a slow reader does not block other streams here. Only a connection that takes nothing does.
 const QUEUED_MAX: u64 = 1024 * 1024;
 
 /// Number of expired streams that a session remembers, in case that a late message refers to one.
@@ -74,6 +74,7 @@ impl Session {
         }
         let room = sending.room(&self.agreed);
         let needs_credit = sending.needs_credit(cost, &self.agreed);
+        // A stream that has neither items nor an end at its first poll is announced by an empty batch.
         if items.count > 0 || (!is_announced && items.end.is_none()) {
             let count = std::mem::take(&mut items.count);
             self.streams.queued = self.streams.queued.saturating_add(items.body.len() as u64);
@@ -234,6 +235,7 @@ impl Session {
             return Err(CloseReason::MessageLength { length, limit });
         }
         self.note_part(total, payload);
+        // `total` is set only for a first chunk, whose bytes `note_part` has counted. A whole batch is counted here.
         if total.is_none() && self.wire.bulk.is_empty() {
             self.window_in.arrive(payload.len());
         }
@@ -325,6 +327,7 @@ impl Session {
         Ok(())
     }
 
+    /// Adds the reader's credit to a stream to the peer. Only the first credit may be empty: it reports a reader.
     pub(super) fn receive_items_credit(
         &mut self,
         now: Instant,
@@ -425,7 +428,7 @@ impl Session {
         }
     }
 
-    /// Ends the streams that hold the most memory, until half of it is free.
+    /// Fails the streams from the peer that hold the most memory, until half of what all of them hold is free.
     pub(super) fn refuse_items(&mut self, error: &SystemError) {
         let held = self.streams.receiving.iter().map(|(stream, receiving)| (receiving.held(), *stream));
         let mut held: Vec<_> = held.filter(|(held, _)| *held > 0).collect();

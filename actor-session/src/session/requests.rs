@@ -35,7 +35,8 @@ impl Session {
         }
     }
 
-    /// Moves a short request to the front of the connection's queue. Returns `false` if none may pass.
+    /// Moves a short request ahead of large ones that wait for credit. Returns `false` if none may pass. Requests pass
+    /// only on a path with a long round trip, where credit is slow to return.
     fn let_request_pass(&mut self) -> bool {
         if !self.window_out.is_long() {
             return false;
@@ -54,7 +55,8 @@ impl Session {
         true
     }
 
-    /// Takes the first request out of the connection's queue. Returns `false` if there is none, or if it has no room.
+    /// Begins the first request of the connection's queue, moves it to its actor's own queue, or fails it if it is too
+    /// long. Returns `false` if there is none, or if it has to wait for credit or a slot.
     fn take_first_waiting(&mut self, now: Instant) -> bool {
         let Some(&key) = self.waiting.front() else { return false };
         match self.calls.waiting(key) {
@@ -133,7 +135,7 @@ impl Session {
         }
     }
 
-    /// Appends a message to a lane.
+    /// Appends a message to a lane: a queue whose messages are sent in order, in chunks if they are long.
     pub(super) fn queue(&mut self, lane: LaneKey, what: MessageKind, body: EncodeBuffer) {
         self.needs_receipt |= !matches!(what, MessageKind::Call { .. });
         let total = body.len() as u64;

@@ -125,6 +125,7 @@ impl Lane {
         self.posts.iter().take_while(|(own, _)| *own <= number).any(|(own, _)| *own == number)
     }
 
+    /// Returns the numbers of all posts that the lane still knows: open ones, those with a pending reply, and `done`.
     pub(super) fn numbers(&self) -> impl Iterator<Item = PostNumber> {
         self.posts.iter().map(|(number, _)| *number).chain(self.replies.iter().map(|(it, ..)| *it)).chain(self.done)
     }
@@ -156,7 +157,7 @@ impl Lane {
         Delivery { sender, stamp: self.stamp, done: self.done, posts: sent }
     }
 
-    /// Returns the call of the first post that has not run.
+    /// Returns the call of the first post after `ran`, which is the last one that the receiver has run.
     pub(crate) fn first_after(&self, ran: Option<PostNumber>) -> Option<&Values> {
         self.posts.iter().find(|(number, _)| Some(*number) > ran).map(|(_, post)| &post.call)
     }
@@ -186,7 +187,7 @@ impl Lane {
         self.replies.push_back((number, own, result));
     }
 
-    /// Returns the arguments of the reply method.
+    /// Removes the pending reply of a post, and returns the arguments of its reply method.
     pub(super) fn remove_reply(&mut self, number: PostNumber, journal: &mut Journal) -> Option<Values> {
         let position = self.replies.iter().position(|(own, ..)| *own == number)?;
         let (_, own, _) = self.replies.remove(position)?;
@@ -194,7 +195,7 @@ impl Lane {
         Some(own)
     }
 
-    /// Gives all posts new numbers behind `last`.
+    /// Gives all posts new numbers above `last`. After a restore, the receiver would otherwise take them for repeats.
     pub(super) fn renumber(&mut self, last: PostNumber, numbers: &mut Numbers, journal: &mut Journal) {
         let last = last.max(self.last());
         for (number, post) in std::mem::take(&mut self.posts) {
@@ -203,7 +204,8 @@ impl Lane {
         }
     }
 
-    /// Removes all calls of reply methods. Returns how many posts end with that, and the bytes of the calls.
+    /// Removes all calls of reply methods, because the sender was deleted. Returns how many posts were waiting only for
+    /// such a call, and the bytes of all removed calls.
     pub(super) fn forget_replies(&mut self, journal: &mut Journal) -> (usize, usize) {
         let count = self.replies.len();
         let mut bytes = 0;
@@ -225,6 +227,7 @@ impl Lane {
         journal.put(Part::Lane, &[self.slot], &(to, self.stamp, self.done));
     }
 
+    /// Records the whole lane in the journal, as when a ledger becomes too long for its row.
     pub(super) fn put_entries(&self, to: &PostAddress, journal: &mut Journal) {
         self.put_head(to, journal);
         for (number, post) in &self.posts {

@@ -136,6 +136,7 @@ impl NamedActor {
             handler.on_failure(SystemError::ShuttingDown);
             return encoded;
         }
+        // Where possible, the JSON is passed on as it is, and only the actor's own node decodes it.
         if let Target::Reference(actor) = &self.target
             && let Some(forms) = json
             && takes_json(&self.inner, (&self.id, method), &arguments, &call)

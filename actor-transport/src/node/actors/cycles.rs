@@ -77,6 +77,7 @@ async fn borrow_directly(link: &Arc<PeerLink>, actors: &[ActorId]) {
         match HOLD.ask(link, &indirect).await {
             Ok(()) => {
                 for id in &indirect {
+                    // Counts the loan that `HOLD` has obtained. The references that exist already keep it.
                     drop(link.hold(id));
                 }
             }

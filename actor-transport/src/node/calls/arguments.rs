@@ -173,6 +173,7 @@ impl NodeDecoder {
     }
 }
 
+/// The codec charges the memory of a value here. `TAKEN` and `REFUSED` pass the outcome on to the `NodeDecoder`.
 impl DecodeMemory for MemoryShare {
     fn take(&self, bytes: usize) -> bool {
         let is_taken = MemoryShare::take(self, bytes as u64);
@@ -210,6 +211,7 @@ impl InvocationDecoder for NodeDecoder {
     fn done(&mut self) -> Result<(), CodecError> {
         match self.body.len() {
             0 => Ok(()),
+            // The numbers of a message's streams follow its last argument.
             _ if is_stream_list(&self.body) => Ok(()),
             // The peer's version of the method has more parameters.
             _ if self.written.is_some() => Ok(()),
