@@ -55,8 +55,8 @@ impl<S: ActorSystem> ChildEntry<S> {
         self.name.as_deref().map_or_else(|| key.to_string(), str::to_owned)
     }
 
-    /// Returns the name under which the child's actor can be looked up. Most children that a factory made have none,
-    /// which saves memory.
+    /// Returns the name under which the child's actor can be looked up. A child that a factory made has one only if it
+    /// has a handle, which saves memory.
     pub(crate) fn found_by(&self, key: Key) -> Option<Arc<str>> {
         if self.name.is_none() && self.driver.has_handle() {
             return Some(key.to_string().into());

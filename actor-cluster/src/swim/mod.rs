@@ -177,6 +177,8 @@ impl Swim {
         }
     }
 
+    /// Passes a packet to `foca`. A packet names nodes only briefly, so their descriptions are filled in first, and
+    /// those that are unknown here are requested from the sender.
     fn receive_packet(&mut self, now: Instant, from: NodeId, packet: SwimPacket) {
         let own = self.foca.identity();
         let own_node = own.node;
@@ -213,7 +215,8 @@ impl Swim {
         }
     }
 
-    /// Objects to a suspicion that another member has against this node.
+    /// Objects to a suspicion that another member has against this node. A suspicion against an earlier `life` is
+    /// ignored: a node begins a new life when it comes back after it was declared dead.
     fn doubted(&mut self, now: Instant, life: u32, incarnation: u16) {
         let own = self.foca.identity().clone();
         // `foca` objects by itself when it learns that this node is suspected.
@@ -344,6 +347,7 @@ impl Swim {
         })
     }
 
+    /// Returns the number of members, without this node.
     pub(crate) fn size(&self) -> usize {
         self.foca.num_members()
     }
@@ -366,6 +370,7 @@ impl Swim {
         self.timers.insert((at, self.timers_made), event);
     }
 
+    /// Tells `foca` of changes to members that it has not learned from its own packets.
     fn apply(&mut self, now: Instant, news: impl IntoIterator<Item = Member<Identity>>, is_passed_on: bool) {
         let applied = self.foca.apply_many(news.into_iter(), is_passed_on, &mut self.runtime);
         self.settle(now, applied);

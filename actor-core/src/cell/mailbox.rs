@@ -3,6 +3,8 @@
 //! The state lies in a slot of its own. A call of a short `fn` takes it out and puts it back, with one atomic exchange
 //! each, and checks one flag. Everything else is under a lock, which is never held while user code runs.
 //!
+//! An *activity* is the code that holds the state and runs the jobs: a caller, a round, or the actor's own task.
+//!
 //! No work is lost between the slot and the lock. A thread that leaves work to another one (a waiting job, a stop)
 //! raises the flag first, and then tries to take the state. A thread that gives the state back puts it into the slot
 //! first, and then checks the flag. If the first thread finds the slot empty, its exchange came before that of the
@@ -458,7 +460,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.update(&mut inner);
     }
 
-    /// Queues a job that a running method waits for, although the mailbox is closed. Returns it if the actor has ended.
+    /// Queues a job that a running method waits for ahead of all others, although the mailbox is closed. Returns the
+    /// job if the actor has ended.
     pub(crate) fn push_despite_close(&self, job: J) -> Result<(), J> {
         let mut inner = self.lock();
         if inner.ended {

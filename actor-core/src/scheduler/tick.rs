@@ -105,6 +105,8 @@ impl Ticker {
         }
     }
 
+    /// Spawns the task that ticks at the time `at`.
+    ///
     /// No lock may be held here, because a runtime that has ended drops the task at once, which ticks.
     fn start_timer(&self, system: &impl ActorSystem, at: Instant) {
         let timer = system.sleep_until(at);

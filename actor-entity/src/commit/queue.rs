@@ -33,7 +33,7 @@ pub(super) struct Queue<S: ActorSystem> {
     pub(super) is_running: bool,
     /// `true` while the task only waits for locked rows.
     pub(super) is_paused: bool,
-    /// The entity that was saved last.
+    /// The entity that was saved last. The committer's `check` asks the store for its owner, to notice another cluster.
     pub(super) saved: Weak<Activation<S>>,
 }
 
@@ -90,6 +90,7 @@ impl<S: ActorSystem> Queue<S> {
 }
 
 impl<S: ActorSystem> Saving<S> {
+    /// Returns the bytes of the record and its edits, by which changes are split into batches.
     pub(super) fn length(&self) -> usize {
         self.change.record.bytes.len() + self.edits.iter().map(Edit::length).sum::<usize>()
     }
@@ -140,7 +141,8 @@ impl<S: ActorSystem> Postponed<S> {
         }
     }
 
-    /// Holds back the other requests that wait for a postponed change. Returns what is left of `releasing`.
+    /// While changes are postponed, holds back the releases and claims of their rows, and all flushes. Returns
+    /// `releasing`, unless a release was held back: those senders must then wait for it, too.
     pub(super) fn hold(
         &mut self,
         released: &mut Vec<(EntityId, Epoch)>,

@@ -84,7 +84,7 @@ impl Network {
         self.start(name, build).await
     }
 
-    /// Starts a node at this place.
+    /// Starts a node that listens at `sim://{name}`, and introduces it and the other nodes to each other.
     pub(super) async fn start(&self, name: String, build: impl FnOnce(NodeBuilder) -> NodeBuilder) -> Node {
         let freezer = Freezer::default();
         let (id, started) = {

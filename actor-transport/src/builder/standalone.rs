@@ -37,7 +37,7 @@ pub fn spawn_with<A: DistributedActor<System = Node>>(actor: A, options: SpawnOp
     standalone::current(start).spawn_with(actor, options)
 }
 
-/// Starts the node that the standalone actors of a runtime share.
+/// Starts the node that the standalone actors of a runtime share. It gets `timers` if that runtime has no time driver.
 #[allow(clippy::expect_used, reason = "such a node waits for nothing, and needs only random bits for its id")]
 fn start(timers: Option<OwnRuntime>) -> Arc<Inner> {
     let mut builder = NodeBuilder { timers, ..NodeBuilder::default() };

@@ -46,7 +46,8 @@ pub(super) struct FrameLog {
     readers: HashMap<u64, File>,
     /// Each snapshot holds a clone.
     snapshots: Arc<()>,
-    /// How far the head has confirmed the log when that was opened, and how many frames followed.
+    /// The end that the head confirmed when the log was opened, and the number of frames behind it. `check_restore`
+    /// uses them to notice a backup that was copied over the files of a store.
     pub(super) opened: (u64, usize),
 }
 
@@ -60,7 +61,8 @@ impl FrameLog {
         Self::open(folder, |_, _| Some(()))
     }
 
-    /// Checks the whole log, and passes each frame's position and content to `visit`. Writes nothing.
+    /// Checks the whole log, and passes each frame's position and content to `visit`, which returns `None` if it
+    /// cannot read the frame. That counts as damage. Writes nothing.
     pub(super) fn open(folder: &Path, mut visit: impl FnMut(u64, &[u8]) -> Option<()>) -> io::Result<Self> {
         let path = folder.join(HEAD);
         let confirmed = decode_head(&fs::read(&path).map_err(required(&path))?)
@@ -250,8 +252,8 @@ impl FrameLog {
         self.sealed.front().copied().unwrap_or(self.last.start)
     }
 
-    /// Returns the file to append to, which is a new segment if the last one has `segment_length`. After a failure, the
-    /// next call starts from the disk.
+    /// Takes the file to append to, which is a new segment if the last one has reached `segment_length`. The caller
+    /// puts it back into `writer` only on success, so that the next call runs `recover` after a failed write.
     fn take_writer(&mut self, segment_length: u64) -> io::Result<File> {
         let path = segment_path(&self.folder, self.last.start);
         let length = self.last.end - self.last.start;

@@ -1,4 +1,7 @@
-//! Prints results, errors and the items of streams.
+//! Prints results, errors and the items of streams as JSON.
+//!
+//! The input is a series of *pieces*: values without parts, and the beginnings and ends of those with parts. A `Shape`
+//! describes a type of the schema. A `Form` describes a type that hides its structure, such as a tagged enum.
 
 use std::{fmt::Display, sync::Arc};
 
@@ -56,6 +59,7 @@ impl Layout {
         Self { root, hidden: None, unordered }
     }
 
+    /// Adds the forms of the types that hide their structure from the schema.
     pub(crate) fn with_hidden(self, hidden: &Arc<Hidden>) -> Self {
         Self { hidden: Some(hidden.clone()), ..self }
     }

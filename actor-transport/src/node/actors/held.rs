@@ -280,7 +280,8 @@ impl HeldActor {
         }
     }
 
-    /// Releases a reference that `peer` has just sent, without borrowing the actor from it.
+    /// Releases a reference that `peer` has just sent, without borrowing the actor from it. This is for a guest that
+    /// sends back a reference which it has from this node: the two loans would keep the actor alive forever.
     pub(crate) fn hand_back(&self, peer: NodeId) {
         self.table.release(|table| table.released.entry(peer).or_default().push((self.id, 1)));
     }

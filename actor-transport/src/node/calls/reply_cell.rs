@@ -12,8 +12,8 @@ use loom::sync::{Mutex, MutexGuard};
 
 use crate::protocol::{Recipient, ReplyBody};
 
-/// One caller's reply. If callers on several threads took their replies from the session itself, they would spend half
-/// of their time waiting for its lock.
+/// One caller's reply. If callers on several threads took their replies from the session itself, they would contend
+/// for its lock.
 #[derive(Debug)]
 pub(crate) struct ReplyCell {
     state: Mutex<CellState>,

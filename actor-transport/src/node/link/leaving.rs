@@ -25,7 +25,7 @@ const GOODBYE_TIME: Duration = Duration::from_millis(100);
 const QUIET_TIME_MAX: Duration = Duration::from_secs(1);
 /// The longest round trip that a goodbye is given after the drain time.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
-/// Time for the tasks of messages that never left to report the next one.
+/// `await_reports` gives up if the number of messages that are still to be reported has not fallen for this long.
 const REPORT_TIME_MAX: Duration = Duration::from_millis(300);
 
 impl PeerLink {
@@ -91,7 +91,8 @@ pub(crate) async fn ask_for_receipts(inner: &Inner, awaited: &mut AwaitedReceipt
     }
 }
 
-/// Accepts no more messages, and waits until the peers have received the others, or until `deadline`.
+/// Stops accepting messages, and waits until the peers have received those that were accepted. At `deadline`, it cuts
+/// the streams that are still being sent, and returns.
 pub(crate) async fn deliver(links: &[Arc<PeerLink>], deadline: Instant, awaited: &mut AwaitedReceipts) {
     for link in links {
         link.with(Session::finish_sending);

@@ -196,7 +196,8 @@ fn only_of_user(updates: Streaming<Update>, user: Option<&str>) -> Streaming<Upd
     }))
 }
 
-/// Watches an entity of this node. No update is read before the notices are.
+/// Watches an entity of this node. Each update, and each change of the entity, yields a notice. Updates are applied
+/// only while the notices are polled, so `serve` can still refuse the peer after this call.
 fn watch(
     inner: &Inner,
     id: &EntityId,
