@@ -94,7 +94,7 @@ impl Keepalive {
         self.heard = now;
     }
 
-    /// Notes that frames have arrived. Returns `true` if that ends a rest.
+    /// Notes that frames have arrived. `is_quiet` means only pings and pongs. Returns `true` if the frames end a rest.
     #[inline]
     pub(crate) fn read(&mut self, is_quiet: bool) -> bool {
         if is_quiet {
@@ -121,7 +121,8 @@ impl Keepalive {
         self.rest = Rest::Yes;
     }
 
-    /// Returns `true` if the connection has rested, so that the next ping is due earlier now.
+    /// Notes traffic other than pings and pongs. Returns `true` if that ends a rest, so that the next ping is due
+    /// earlier.
     #[inline]
     pub(crate) fn end_rest(&mut self) -> bool {
         self.quiet_reads = 0;
@@ -132,7 +133,8 @@ impl Keepalive {
         has_rested
     }
 
-    /// Moves the beginning of the silence, and of the round trip that is being measured.
+    /// Moves the beginning of the silence, and of the round trip that is being measured. The session calls this when it
+    /// has run late, so that its own absence is not blamed on the peer.
     pub(crate) fn postpone(&mut self, postpone: impl Fn(&mut Instant)) {
         postpone(&mut self.heard);
         if let Some(timed) = &mut self.timed {

@@ -82,6 +82,7 @@ impl<S: SpawnSystem> Engine<S> {
         }
     }
 
+    /// Starts a stopped child. A failed start ends its references, but unlike in `add`, the child is not removed.
     async fn start_named(&mut self, name: &str) -> Result<(), ChildError> {
         let key = self.named(name)?;
         if self.entries.get(&key).is_some_and(|entry| entry.state != ChildState::Stopped) {

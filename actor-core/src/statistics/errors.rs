@@ -16,8 +16,8 @@ pub struct ErrorType {
 }
 
 thread_local! {
-    /// The error of the method that has just ended on this thread. It passes from the code that sends the result to the code
-/// that records the method's time.
+    /// The error of the method that has just ended on this thread. It passes from the code that sends the result to the
+    /// code that records the method's time.
     static ENDED_WITH: Cell<Option<ErrorType>> = const { Cell::new(None) };
 }
 
@@ -89,6 +89,7 @@ pub(super) struct ErrorSum {
 }
 
 impl Errors {
+    /// Counts a failed call. At the callee it also counts as a run, unless the error shows that the method has not run.
     pub(super) fn count(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType) {
         let mut sums = lock(&self.0);
         let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);
@@ -98,6 +99,7 @@ impl Errors {
         }
     }
 
+    /// Records the latency of a failed call. The call itself is counted by `count`.
     pub(super) fn took(&self, method: &'static MethodInfo, side: CallSide, error: ErrorType, nanos: u64) {
         let mut sums = lock(&self.0);
         let sum = ErrorSum::within(&mut sums, (method.name(), side, error.name), error.is_own);

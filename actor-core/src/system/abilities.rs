@@ -12,7 +12,7 @@ use crate::{
     Terminated,
 };
 
-/// A request to stop that was sent. It need not complete unless it fails.
+/// The outcome of a request to stop, which is sent already. If the request succeeds, this may stay pending.
 pub(crate) type StopRequest = BoxFuture<'static, Result<(), SystemError>>;
 
 thread_local! {
@@ -27,7 +27,7 @@ pub(super) fn warn_of_default(method: &str, actor: &dyn Display) {
     tracing::warn!(target: "distributed_actor", "actor {actor} gets no request: {}", lacks(method));
 }
 
-/// Stands in for a method that asks an actor to stop.
+/// The default of a method of `ActorSystem` that asks an actor to stop. Logs a warning, and makes `request_with` fail.
 pub(super) fn cannot_stop(method: &str, actor: &dyn Display) {
     CANNOT_STOP.set(true);
     warn_of_default(method, actor);
@@ -77,7 +77,7 @@ pub(super) fn unwatched() -> Terminated {
     Terminated::NodeLost(NetworkError::without_node(why))
 }
 
-/// Returns `true` if the result of a watch only says that the system cannot watch.
+/// Returns `true` if the result of a watch only says that the system cannot watch: as in `unwatched`, it names no node.
 pub(crate) fn is_unwatched(how: &Terminated) -> bool {
     matches!(how, Terminated::NodeLost(lost) if !lost.has_node())
 }

@@ -10,7 +10,7 @@ use super::{
     expect::{cause, probe, seen_from, stuck_probe},
 };
 
-/// Time for what must not happen.
+/// How long a case waits to see that something does not happen.
 const SHORT: Duration = Duration::from_millis(40);
 /// More messages than the buffers of a connection hold.
 const MESSAGES_MAX: u32 = 200_000;
@@ -55,7 +55,7 @@ pub async fn a_returned_reference_keeps_its_actor_alive<T: SystemUnderTest>(subj
     let (actor, _control) = probe::<T>(&near);
     let hired = seen_from::<T>(&far, &actor).hire().await.unwrap().into_inner();
     sleep(SHORT).await;
-    // The actor keeps the witness, whose end then shows its own.
+    // Only the hired actor keeps a reference to the witness, so the witness ends when that actor does.
     let (witness, mut control) = probe::<T>(&far);
     hired.introduce(witness.into()).await.unwrap();
     assert_eq!(hired.add(1).await.unwrap(), 1);

@@ -66,6 +66,7 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         }
     }
 
+    /// Counts the running methods. The cell derives from that how many references its own activity holds.
     pub(crate) fn running_methods(&self) -> RunningMethods {
         let inner = self.lock();
         let backlog = inner.backlog.as_ref();

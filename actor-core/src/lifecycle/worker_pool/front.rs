@@ -1,5 +1,5 @@
-//! The cell that a pool's references lead to. It is busy for as long as the pool has calls, and so is drained, stopped and
-//! restarted like any actor.
+//! The *front* of a pool: the cell that the pool's references lead to. It is busy for as long as the pool has calls,
+//! and so is drained, stopped and restarted like any actor.
 
 use std::{
     any::Any,
@@ -94,7 +94,8 @@ impl<S: ActorSystem> StateOwner<S> for Front<S> {
         }
     }
 
-    /// Returns the job to the queue. Serving begins at the first poll, when the jobs that were taken with it are back, too.
+    /// Puts the job back into the queue, because only workers run jobs. The `Err` is the activity that serves the
+    /// queue. It begins at its first poll, when the jobs that were taken with this one are back, too.
     fn prepare(
         &self,
         cell: &Arc<ActorCell<S>>,

@@ -88,7 +88,8 @@ impl Flow {
         Arc::new(Self { is_paced, held, starts, window: Mutex::new(window) })
     }
 
-    /// Runs a call when there is room for its reply, which `call` has to [hold](Self::hold).
+    /// Runs a call when there is room for its reply, which `call` has to [hold](Self::hold). A reply's length is not
+    /// known in advance, so only `STARTS_MAX` calls begin together.
     pub(super) async fn run<T>(&self, mut call: impl Future<Output = T> + Unpin) -> T {
         let start = self.starts.acquire().await;
         if self.is_full() {

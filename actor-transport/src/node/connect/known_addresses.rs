@@ -117,7 +117,8 @@ impl KnownAddresses {
         }
     }
 
-    /// Has the next request at this endpoint dial, because `node` shuts down. Unless the request `is_urgent`, that happens once.
+    /// Has the next request at this endpoint dial, because `node` shuts down. `is_urgent` is `true` if calls are
+    /// waiting. Otherwise an answer that was doubted before is kept, because each dial may be a login.
     pub(crate) fn look_past(&self, endpoint: &Endpoint, node: NodeId, is_urgent: bool) {
         let answers = &mut lock(&self.0).answers;
         if let Some(answer) = answers.get_mut(endpoint)

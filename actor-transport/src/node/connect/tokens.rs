@@ -38,7 +38,8 @@ impl Tokens {
         OwnToken { token: self.token_of(tag), in_use: self.in_use.clone() }
     }
 
-    /// Returns the token with this tag, unless its session goes on.
+    /// Returns the token with this tag, by which a dialer proves that it has lost that session. Returns `None` while
+    /// the token is still in use.
     pub(super) fn lost(&self, tag: u64) -> Option<SessionToken> {
         let in_use = lock(&self.in_use);
         if in_use.contains(&tag) { None } else { Some(self.token_of(tag)) }

@@ -1,4 +1,6 @@
 //! Reads values that another version of the program has written.
+//!
+//! A *place* (`at`) is the number of a node in the writer's schema. Its `Finding` says how the reader's type differs.
 
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -57,7 +59,8 @@ impl<'de> Reading<'de> {
         if at == BYTE { &Shape::U8 } else { self.schema.shape(at) }
     }
 
-    /// Returns the value at this place, without the newtypes around it, and without an option that was taken away.
+    /// Returns the place and the shape inside the writer's newtypes and options. The reader wants no option here, so a
+    /// `None` is an error. Stops early at a value that the reader takes as the first field of a tuple struct.
     fn unwrapped(&mut self, mut at: u32, want: Want) -> Result<(u32, &'de Shape), Fault> {
         loop {
             match self.shape(at) {
@@ -73,7 +76,8 @@ impl<'de> Reading<'de> {
         }
     }
 
-    /// Returns the place of the content of an option, if there is one.
+    /// Returns the place of the content for a reader that wants an option. A value that was written without an option
+    /// counts as `Some`, and a parameter that was not sent as `None`.
     fn content_of_option(&mut self, mut at: u32) -> Result<Option<u32>, Fault> {
         if self.schema.nodes.is_empty() {
             return Ok(None);

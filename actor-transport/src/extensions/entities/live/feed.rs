@@ -1,4 +1,7 @@
 //! This node's watch of one entity, which all its subscribers share. It follows the entity from node to node.
+//!
+//! In a *check*, the entity's node asks the store whether another node has had the entity. A user is *present* while
+//! that user has a subscription.
 
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
@@ -49,7 +52,7 @@ impl Extension for Feeds {
 pub(super) struct Feed {
     wishes: Sender<Wishes>,
     pub(super) state: Receiver<FeedState>,
-    /// A copy of `state` that notifies only when followers have to act. Commits do not wake them.
+    /// A copy of `state` for tasks that commits must not wake. `Watching::publish` says when it notifies.
     pub(super) shifts: Receiver<FeedState>,
 }
 
@@ -163,7 +166,7 @@ impl FeedState {
         self.readers.as_ref().map_or(method.uses_context(), |readers| readers.iter().any(is_its))
     }
 
-    /// Returns why a feed has ended.
+    /// Returns why a feed has ended: its permanent error, or else `ShuttingDown`.
     pub(super) fn end(&self) -> SystemError {
         self.error.clone().filter(|error| !is_transient(error)).unwrap_or(SystemError::ShuttingDown)
     }
