@@ -58,7 +58,7 @@ impl Header {
         self.rare.as_ref()?.trace
     }
 
-    /// Returns `true` if the arguments and the result are the pieces of JSON.
+    /// Returns `true` for a gateway's call whose arguments and result are JSON, in the form of `codec/named/piece.rs`.
     #[inline]
     #[must_use]
     pub fn is_json(&self) -> bool {

@@ -1,7 +1,7 @@
 //! The pending methods of a reentrant actor.
 //!
-//! Only the thread that has their set may run one of them, or begin another. That is the actor's activity, or a caller that
-//! has borrowed the set from the mailbox.
+//! Only the thread that has their set may run one of them, or begin another. That is the actor's *activity* (the code
+//! that holds its state), or a caller that has borrowed the set from the mailbox.
 
 use std::{
     any::Any,
@@ -51,7 +51,7 @@ impl<S: ActorSystem> PendingSet<S> {
         None
     }
 
-    /// Returns the state for a job that has begun.
+    /// Lends the shared state to a job that has begun. If its method takes a context, that gets the job's scope.
     #[inline]
     pub(super) fn lend(&self, job: &RunningJob) -> Borrowed<S> {
         let context = match (job.frame.scope(), job.frame.method) {
@@ -69,7 +69,7 @@ impl<S: ActorSystem> PendingSet<S> {
         }
     }
 
-    /// Wakes the activity, which has to poll `job`, or else to end the actor.
+    /// Adds a pending job to the set, and wakes the activity to poll it. `None` only wakes it, so that it finds `end`.
     pub(super) fn add(&mut self, job: Option<PendingJob<S>>) {
         wake_actor(self.jobs.add_woken(job));
     }

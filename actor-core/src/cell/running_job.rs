@@ -394,6 +394,7 @@ impl RunningJob {
         self.frame.catch(actor, run)
     }
 
+    /// Returns `true` if the job runs a hook. Its panic ends even an actor that goes on after other panics.
     pub(super) fn is_hook(&self) -> bool {
         self.call.as_ref().is_some_and(|call| call.purpose == Purpose::Hook)
     }

@@ -46,6 +46,7 @@ impl<S: ActorSystem> AnyLocal<S> {
     /// # Errors
     /// [`SystemError::UnknownActor`] if the actor has ended already.
     pub fn kill(&self) -> impl Future<Output = Result<(), SystemError>> + Send + use<S> {
+        // Dropping the future cancels the token, so that `begin_kill` can remove it from the list of requests.
         let gone = self.begin_kill().map(CancelOnDrop);
         async move {
             may_block_child(gone?.0.or_cancelled(pending::<()>())).await;

@@ -2,6 +2,8 @@
 //!
 //! Such fields stay with their key in a table, and with an equal line in a log. They also pass to a collection that takes
 //! the place of another one, or of a map or a list.
+//!
+//! A *slot* is the number under which an entry is stored. A log's entries are *lines*, and a table's are *pairs*.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, VecDeque},
@@ -180,6 +182,7 @@ impl Entries<'_> {
         }
     }
 
+    /// Removes lines of a log, and forgets their unknown fields.
     pub(super) fn remove_lines(&mut self, positions: Range<u64>) {
         let slots = self.slots(positions.clone());
         while let Some((&slot, _)) = self.scope.known.unread.range(slots.clone()).next() {
@@ -192,6 +195,7 @@ impl Entries<'_> {
         self.scope.edits.push((self.number, entry::remove_runs(self.number, start)));
     }
 
+    /// Returns the keys that these slots have in the scope's maps, which all collections of the state share.
     fn slots(&self, slots: Range<u64>) -> Range<(u64, u64)> {
         (self.number, slots.start)..(self.number, slots.end)
     }

@@ -62,7 +62,7 @@ pub async fn copy_store(from: &dyn StateStore, to: &dyn StateStore) -> Result<u6
     }
 }
 
-/// Returns the id under which a tool claims rows.
+/// Returns a random node id, under which a tool claims rows as if it were a node.
 pub(super) fn any_node() -> NodeId {
     NodeId::from_bits(u128::from(random()) << 64 | u128::from(random()))
 }
@@ -75,7 +75,8 @@ pub(super) struct Row {
     pub(super) record: Option<Record>,
 }
 
-/// Claims rows, also those of a node that has crashed.
+/// Claims rows, even if they have an owner, such as a node that has crashed. Returns them sorted by id, so that the
+/// rows of two stores line up.
 pub(super) async fn take_over(store: &dyn StateStore, owner: NodeId, ids: &[EntityId]) -> Result<Vec<Row>, StoreError> {
     let mut claims: Vec<_> = ids.iter().map(|id| Claim { id: id.clone(), replaces: None }).collect();
     let mut rows = Vec::with_capacity(ids.len());

@@ -201,7 +201,8 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
         }
     }
 
-    /// Does what [`read`](Self::read) does, even if entries of the ledger are missing.
+    /// Reads the row, with its tables if `tables` asks for them. Missing entries of the ledger are no error, and are
+    /// reported in `damage`. The two errors are those of [`read`](Self::read).
     async fn read_despite_damage(&self, tables: TableEntries) -> Result<Result<Contents, Box<str>>, SystemError> {
         let (mut ledger, state) = match self.record.clone().map(Ledger::split) {
             Some(Ok((ledger, state))) => (ledger.unwrap_or_default(), state),
@@ -225,7 +226,8 @@ impl<S: ActorSystem> ClaimedRow<'_, S> {
         let rules = self.host.latest_rules();
         ledger.marks.tend(state.is_some(), rules.now());
         let record = ledger.write(state.as_ref(), rules.lifetime, rules.may_be_long, &mut edits);
-        // A failed attempt may have left as many entries as this one has.
+        // `removed` lengthens the write's time limit. It also counts the new record's entries, because a failed import
+        // may have left as many.
         let removed = self.record.iter().chain([&record]).map(|record| Marker::entries_in(&record.bytes)).sum();
         let remind_at = record.remind_at;
         let change = Change { id: self.id.clone(), epoch: self.epoch, record };

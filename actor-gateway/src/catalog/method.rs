@@ -111,7 +111,8 @@ impl Method {
         self.errors.iter().find(|(name, _)| name == message).map(|(_, part)| part)
     }
 
-    /// Returns the arguments that are in the first message of a request.
+    /// Encodes the arguments that are in the first message of a request. If the gateway has generated the message, this
+    /// also fails for an unknown field that looks like a renamed parameter.
     pub(crate) fn to_arguments(&self, fields: &Fields<'_>) -> Result<Vec<u8>, Invalid> {
         if !self.value.ty.is_foreign {
             check_strays(self.parameters.iter().flat_map(Part::members), fields, StraysIn::Request)?;

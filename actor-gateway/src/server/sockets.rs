@@ -134,6 +134,7 @@ impl ListedSocket {
         if *state.fate.borrow() == SocketFate::Open { Ok(()) } else { Err(closing()) }
     }
 
+    /// Returns a receiver by which the socket's task learns that it has to close the socket.
     pub(crate) fn fate(&self) -> watch::Receiver<SocketFate> {
         self.state.fate.subscribe()
     }

@@ -93,7 +93,7 @@ impl Network {
         self.lock().jitter = jitter;
     }
 
-    /// Lets any poll of later connections return `Pending` once.
+    /// Makes later connections return `Pending` at random polls, which follow from the seed.
     pub(crate) fn hesitate(&self) {
         self.lock().hesitates = true;
     }

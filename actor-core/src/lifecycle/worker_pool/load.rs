@@ -29,7 +29,7 @@ pub(super) enum Life {
     Started,
 }
 
-/// How far a turn keeps its worker from taking further jobs.
+/// How far a turn keeps its worker from taking further jobs. A *turn* is one job's or probe's use of a worker.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum WorkerUse {
     /// The worker can begin no other job, perhaps for long.
@@ -101,10 +101,12 @@ impl Loads {
         self.available.range((0, 0, first)..(0, 1, 0)).map(|(.., worker)| *worker)
     }
 
-    /// Returns a worker for a job that interleaves with fewer than `room` others.
+    /// Chooses a worker for a job that interleaves, among the available ones that run fewer than `room` jobs.
+    /// `begins_soon` returns `true` for a worker that would probably begin the job at once.
     ///
-    /// If the least loaded worker is about to begin a job, this waits for it. Otherwise one worker could take a whole burst
-    /// while the threads of the others wake up, and then compute all of it on one core.
+    /// Returns `None` if the job has to wait: there is no such worker, or the best one is about to begin another job.
+    /// Otherwise one worker could take a whole burst while the threads of the others wake up, and then compute all of
+    /// it on one core.
     pub(super) fn for_share(&self, room: usize, begins_soon: impl Fn(usize) -> bool) -> Option<(usize, WorkerUse)> {
         let mut workers = self.available.range(..(room, 0, 0)).copied().peekable();
         let (.., least_loaded) = *workers.peek()?;

@@ -136,6 +136,7 @@ impl Sender for TunnelSender {
 
     fn poll_close(&mut self, _: &mut Context<'_>) -> Poll<Result<(), TransportError>> {
         if self.end.failure.get().is_none() {
+            // An empty packet means the end of the stream.
             self.send(Bytes::new());
         }
         Poll::Ready(Ok(()))

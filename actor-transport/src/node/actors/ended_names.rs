@@ -18,6 +18,7 @@ const NAMES_MAX: usize = 1024;
 pub(crate) struct EndedNames(Mutex<HashMap<String, (ActorId, &'static str)>>);
 
 impl EndedNames {
+    /// Notes that the actor with this name has ended. `report_end` adds later whether it has panicked or failed.
     pub(super) fn add(&self, name: &str, actor: ActorId) {
         let mut names = lock(&self.0);
         if names.len() >= NAMES_MAX {
@@ -30,7 +31,7 @@ impl EndedNames {
         lock(&self.0).remove(name);
     }
 
-    /// Returns the error for a name whose actor has ended. It has no text of that actor, because peers see it.
+    /// Returns the error for a name whose actor has ended. It leaves out the text of a failure, because peers see it.
     pub(crate) fn error_for(&self, name: &str) -> Option<SystemError> {
         let (actor, how) = *lock(&self.0).get(name)?;
         Some(SystemError::UnknownActor { actor: format!("{actor} (it was registered as `{name}`, and {how})").into() })

@@ -379,7 +379,7 @@ async fn shake_hands(
 }
 
 /// Sends the refusal, and gives the peer time to read it. Closing the connection with unread input would discard the
-/// refusal.
+/// refusal. `is_given` is `true` for a connection that the program has given to the node, such as a serial line.
 async fn send_refusal(
     mut handshake: Handshake,
     mut receiver: Box<dyn Receiver>,
