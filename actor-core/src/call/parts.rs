@@ -61,7 +61,8 @@ impl CallParts {
         Box::new(Self { answer: Some(answer), header, span: span_of_caller(), ..Self::default() })
     }
 
-    /// Returns the parts of a one-way message, if there are any.
+    /// Returns the parts of a one-way message. Returns `None`, which saves the box, if it has no deadline, rare
+    /// options, parent or span.
     pub(crate) fn of_message(header: Header) -> Option<Box<Self>> {
         let span = span_of_sender();
         let is_bare = header.deadline.is_none() && header.rare.is_none() && header.parent.is_none() && span.is_none();

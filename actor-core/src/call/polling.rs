@@ -52,7 +52,7 @@ impl<S: ActorSystem> AwaitedResult<S> for PollingCall<'_, S> {
 }
 
 impl<S: ActorSystem> Drop for PollingCall<'_, S> {
-    /// Gives up like any other caller.
+    /// Turns the call into a queued one, whose drop then gives the call up as any queued call does.
     fn drop(&mut self) {
         if let Some(number) = self.number {
             self.leave(number);

@@ -10,7 +10,7 @@ use crate::{Callable, Context};
 /// The part of a context that only entities have. It ends with the state, so a panic discards a method's effects.
 pub(super) struct EntityPart {
     pub(super) key: Arc<str>,
-    /// Set in a unit test, which has no store to ask.
+    /// What `Context::is_new` returns in a unit test, which has no store to ask. Otherwise `None`.
     pub(super) is_new: Option<bool>,
     effects: Mutex<Option<Box<Effects>>>,
 }

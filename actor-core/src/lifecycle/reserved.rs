@@ -79,6 +79,7 @@ struct Reservation<S: ActorSystem> {
 impl<S: ActorSystem> Reservation<S> {
     /// Creates the reservation, and a task that ends the cell if it is asked to stop before its actor is spawned.
     fn of(cell: &Arc<ActorCell<S>>) -> Arc<Self> {
+        // The mailbox of a cell without a state begins with a request to stop, which would end the reservation at once.
         cell.mailbox.revive();
         let this = Arc::new(Self { cell: Mutex::new(Some(cell.clone())), is_taken: CancelToken::new() });
         let watched = this.clone();

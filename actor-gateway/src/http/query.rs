@@ -38,6 +38,7 @@ pub(crate) fn to_json(query: Option<&str>, method: &MethodSchema) -> Result<Stri
 /// Returns `true` if the value is a text for this type, even if it looks like JSON.
 pub(crate) fn is_text(schema: &Schema, value: &str) -> bool {
     let mut shape = schema.shape(0);
+    // Unwrap newtypes and options. The number of shapes limits the loop, because a type may contain itself.
     for _ in schema.shapes() {
         let (Shape::Newtype(_, inner) | Shape::Option(inner)) = shape else { break };
         shape = schema.shape(*inner);

@@ -195,6 +195,7 @@ async fn answer(
             return Ok((StatusCode::NO_CONTENT, [(header::CACHE_CONTROL, "no-store")]).into_response());
         }
     }
+    // A live call subscribes to an entity's method that returns no stream: its results are sent as events.
     let is_live = entity.is_some() && endpoint.item_out.is_none() && wants_events(&head.headers);
     if is_live && !endpoint.is_read() {
         let why = "only a method with `&self` that takes no stream can be live";
@@ -209,6 +210,7 @@ async fn answer(
     if options.ignores_key {
         notes.insert(KEY_IGNORED.0, HeaderValue::from_static(KEY_IGNORED.1));
     }
+    // The generated client passes its options as parameters of `Accept`, such as `numbers=marked` and `user=`.
     options.style.is_marked = accepted(&head.headers).ends_with(b"; numbers=marked");
     let permit = shared.permit(is_live || endpoint.item_out.is_some())?;
     options.admit(shared, entity.as_ref().map_or("", |(_, key)| key)).await?;

@@ -196,7 +196,7 @@ impl Session {
         self.lanes.has_deliveries() || self.unconfirmed.on_bulk().next().is_some()
     }
 
-    /// Notes that a cast was written to the first stream.
+    /// Notes that a cast was written to the first stream. A later reply, pong or receipt confirms that it has arrived.
     #[inline]
     pub(super) fn cast_sent(&mut self, instance: u64, method: &MethodKey<'_>) {
         self.needs_receipt = true;
@@ -205,6 +205,7 @@ impl Session {
 
     /// Sends a ping. Its answer confirms the casts before it, unless it may be taken for that of an earlier ping.
     pub(super) fn ping(&mut self) {
+        // The keepalive has counted this ping already, so 1 means that no earlier ping is unanswered.
         if self.keepalive.as_ref().is_some_and(|keepalive| keepalive.unanswered() == 1) {
             self.casts_pinged = self.unconfirmed.position();
         }

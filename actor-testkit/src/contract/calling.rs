@@ -103,6 +103,7 @@ pub async fn a_one_way_call_arrives<T: SystemUnderTest>(subject: T) {
     // The error of a cast is not reported to anyone.
     proxy.divide(1, 0).cast().await.unwrap();
     actor.divide(1, 0).cast().await.unwrap();
+    // Each `divide` has added 1 to the count, although it failed.
     assert_eq!(proxy.add(0).await.unwrap(), 7);
 }
 

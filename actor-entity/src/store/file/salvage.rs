@@ -148,7 +148,7 @@ impl Survey {
         }
     }
 
-    /// Writes the live entries of all rows that are not lost.
+    /// Writes the live entries of all rows that are not lost, and reports the copied, doubtful and lost entities.
     fn copy(&self, files: &LogFiles, mut log: FrameLog, report: &mut Salvaged) -> io::Result<()> {
         let leap = |epoch: Option<Epoch>| match self.last_gap {
             Some(_) => Some(epoch.unwrap_or(Epoch::MIN).saturating_add(EPOCH_LEAP)),

@@ -115,7 +115,7 @@ impl KeptActors {
         }
     }
 
-    /// Removes a name. One that is reserved for an actor that is being spawned stays.
+    /// Removes a name, and returns `true` if an actor had it. A name that is only reserved stays.
     pub(crate) fn unregister(&self, name: &str) -> bool {
         let removed = self.change(|table| {
             self.ended.remove(name);

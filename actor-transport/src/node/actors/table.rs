@@ -103,7 +103,7 @@ impl Actors {
         }
     }
 
-    /// Adds an actor under one more number.
+    /// Adds an entity under the number by which peers call it. Unlike `insert_new`, this counts no start.
     pub(crate) fn insert(&self, instance: u64, actor: WeakAnyLocal<Node>) {
         self.part(instance).actors.insert(instance, actor);
     }
@@ -171,7 +171,7 @@ impl Actors {
         self.get(instance).filter(|actor| !actor.is_local_only())
     }
 
-    /// Remembers the actors that the shutdown will end.
+    /// Remembers the actors that the shutdown will end, so that a watch that arrives after their end reports `Stopped`.
     pub(crate) fn note_shutdown(&self) {
         let is_open = |actor: &WeakAnyLocal<Node>| actor.upgrade().is_some_and(|actor| !actor.is_local_only());
         let open = self.steps().flatten().filter(|(_, actor)| is_open(actor)).map(|(instance, _)| instance).collect();
@@ -213,7 +213,8 @@ impl Actors {
         self.part(instance).ending.get_or_insert_with(|| Arc::new(Ending(self.emptied.clone()))).clone()
     }
 
-    /// Returns the ends of actors without references that are under way, each with a time before which it has begun.
+    /// Returns the groups of actors that have lost their last references, and are still ending. Each has a time by
+    /// which all its actors had begun to end.
     pub(crate) fn endings(&self) -> Vec<(Weak<Ending>, Instant)> {
         self.shards.iter().flat_map(|part| lock(part).endings().to_vec()).collect()
     }
@@ -223,7 +224,7 @@ impl Actors {
         self.shards.iter().any(|part| lock(part).actors.values().any(WeakAnyLocal::is_gone))
     }
 
-    /// Waits until all actors of one of the `endings` have ended.
+    /// Waits until all actors of this group, which `endings` has returned, have ended.
     pub(crate) async fn ended(&self, ending: &Weak<Ending>) {
         wait_for(&self.emptied, || (ending.strong_count() == 0).then_some(())).await;
     }

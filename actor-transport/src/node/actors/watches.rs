@@ -148,13 +148,14 @@ impl Watches {
         state.theirs.remove(&instance);
     }
 
-    /// Notes that the end of this node's actor has to be looked at. Returns `true` if the peer watches it.
+    /// Marks an actor of this node, so that `tell_ended` checks whether it has ended. Returns `true` if the peer
+    /// watches it, and it was not marked yet.
     pub(crate) fn wake(&self, instance: u64) -> bool {
         let mut state = lock(&self.state);
         state.theirs.contains_key(&instance) && state.woken.insert(instance)
     }
 
-    /// Notes that the ends of all actors that the peer watches have to be looked at.
+    /// Marks all actors that the peer watches for `tell_ended`. A shutdown does this before it says goodbye.
     pub(crate) fn wake_all(&self) {
         let mut state = lock(&self.state);
         let WatchTable { theirs, woken, .. } = &mut *state;
@@ -166,7 +167,7 @@ impl Watches {
         !lock(&self.state).theirs.is_empty()
     }
 
-    /// Calls `tell` for the actors of this node that have ended while the peer watched them.
+    /// Calls `tell` for the marked actors that have ended. `waker` returns a new waker for each one that is polled.
     ///
     /// It runs under the lock, so that the goodbye of a shutdown cannot overtake an end that another task has found.
     pub(crate) fn tell_ended(&self, waker: impl Fn(u64) -> Waker, tell: impl Fn(u64, Terminated)) {

@@ -28,7 +28,7 @@ pub(crate) struct PendingReply {
 }
 
 impl PendingReply {
-    /// Sends a call. It stays behind the earlier requests to its own actor, or else to the actor `behind`.
+    /// Sends a call. It does not overtake the earlier requests to the actor `behind`, or to its own if that is `None`.
     #[inline(always)]
     pub(crate) fn begin(
         link: Arc<PeerLink>,

@@ -125,7 +125,7 @@ impl Forwarder {
             queue.is_lost = true;
             queue.in_flight.values().cloned().collect()
         };
-        // The latest comes first, so that none leaves in the place of an earlier one.
+        // The latest is taken back first. Otherwise it could leave while an earlier one waits again, and overtake that.
         for entry in in_flight.iter().rev() {
             if !entry.change(|state| entry.take_back(self, state, error)) {
                 break;

@@ -120,7 +120,7 @@ impl<S: ActorSystem> AnyWork<S> for Option<OnClone<S>> {
     }
 }
 
-/// The clone of one call.
+/// The clone of the server on which one call runs.
 struct Cloned<S: ActorSystem>(Access<S>);
 
 impl<S: ActorSystem> Cloned<S> {

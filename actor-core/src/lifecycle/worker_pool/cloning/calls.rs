@@ -25,7 +25,7 @@ struct CallsState<S: ActorSystem> {
     /// The workers, by the numbers of their calls.
     running: BTreeMap<u64, Arc<ActorCell<S>>>,
     idle: Vec<Arc<ActorCell<S>>>,
-    /// The ids of the running calls from which others can descend.
+    /// The ids that running calls have in the chains of calls. They are not the numbers in `running`.
     open: BTreeSet<u64>,
     /// The number of running calls that have not reached an await.
     beginning: usize,
@@ -92,7 +92,7 @@ impl<S: ActorSystem> Calls<S> {
         is_idle
     }
 
-    /// Notes a running call from which others can descend.
+    /// Records the id of a running call. The front then recognizes the calls that it makes, directly or through others.
     pub(super) fn open(&self, call: u64) {
         lock(&self.0).open.insert(call);
     }
@@ -171,7 +171,7 @@ pub(super) struct CloneTurn<S: ActorSystem> {
 }
 
 impl<S: ActorSystem> CloneTurn<S> {
-    /// Notes that the method has reached an await.
+    /// Notes that the method has reached an await, so that it no longer counts towards `BEGINNING_MAX`.
     pub(super) fn waits(&mut self) {
         if self.has_begun {
             return;
