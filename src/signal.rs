@@ -53,6 +53,7 @@ pub fn wait_for_exit() -> impl Future<Output = ()> + Send {
     }
 }
 
+/// Exits the process at the next signal, but ignores the signals that arrive within `REPEATED_WITHIN`.
 fn exit_at_the_next(mut signals: Signals) {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else { return };
     let code = runtime.block_on(async {

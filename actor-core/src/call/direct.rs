@@ -72,7 +72,7 @@ pub(crate) struct Attempt<'a, S: ActorSystem> {
     pub(crate) begun: Begun,
 }
 
-/// How far a method has come in such an attempt.
+/// How far a method has come in an `Attempt`.
 #[derive(Clone, Copy)]
 pub(crate) enum Begun {
     Returned,

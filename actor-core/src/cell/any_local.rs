@@ -206,7 +206,7 @@ impl<S: ActorSystem> AnyLocal<S> {
         self.0.mailbox.is_stopping() || self.0.mailbox.has_ended()
     }
 
-    /// Has the pending methods polled again.
+    /// Wakes the pending methods, for example so that they notice that a shutdown has begun.
     pub(crate) fn wake_running(&self) {
         self.0.take_over_from_caller();
         self.0.mailbox.wake_running();

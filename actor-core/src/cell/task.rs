@@ -53,7 +53,7 @@ pub(super) struct ActorTask<S: ActorSystem> {
 
 impl<S: ActorSystem> ActorTask<S> {
     pub(super) fn new(cell: Arc<ActorCell<S>>, rest: Rest<S>) -> Self {
-        // Callers need not wait a moment for the state.
+        // The task may keep the state for long, so callers should queue their calls instead of waiting for it.
         let is_short = false;
         cell.mailbox.begins(is_short);
         Self { cell, rest: Some(rest), short_polls_needed: 0 }
@@ -127,7 +127,7 @@ impl<S: ActorSystem> ActorTask<S> {
         Some(HeldWakes::begin(settings))
     }
 
-    /// Has the work go on after a poll without a waker.
+    /// Schedules the work that is left after a turn in a round, which polls methods without a waker.
     ///
     /// A method that `has_yielded` waits for nothing, but has made many short calls. In a round, it takes turns with the actors
     /// that it calls, so they all stay on one thread.
@@ -195,7 +195,7 @@ impl<S: ActorSystem> ActorTask<S> {
     }
 }
 
-/// A method that has only yielded.
+/// Polls a pending method in a round. If it is still pending, it stays in rounds only if it has yielded.
 impl<S: ActorSystem> Ready for ActorTask<S> {
     fn run(mut self: Box<Self>) -> u32 {
         let began = now();

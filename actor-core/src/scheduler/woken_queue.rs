@@ -46,7 +46,7 @@ impl WokenQueue {
         lock(&self.0).task.take()
     }
 
-    /// Has `task` woken when a future is, or no task. Returns how many futures were woken already.
+    /// Sets the task that the next wake of a future wakes, or clears it. Returns how many keys are queued already.
     pub fn listen(&self, task: Option<&Waker>) -> usize {
         // Dropped after the lock.
         let _replaced;

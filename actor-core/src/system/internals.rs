@@ -31,10 +31,12 @@ pub trait Internals<S: ActorSystem> {
     /// Such a handle does not keep the node running.
     fn only_way_to(&self, id: &S::ActorId) -> Option<&S>;
 
-    /// Returns the handle for a reference that is decoded. May replace an id that its sender must not use.
+    /// Returns the handle for a reference that is decoded. Replaces a guest's alias in `id` by the guest's own node id,
+    /// and an id that a guest may not pass by one that no actor has.
     fn for_reference(&self, id: &mut S::ActorId) -> S;
 
-    /// Returns the id under which the reference with this handle is encoded now, unless that is its own.
+    /// Returns the id with the guest's alias, under which a reference to a guest's actor is encoded. Returns `None` if
+    /// `id` itself is encoded.
     fn encoded_id(&self, id: &S::ActorId) -> Option<S::ActorId>;
 
     /// Returns `true` if the node has stopped its actors because its last handle was dropped. Errors then say so.
@@ -46,7 +48,8 @@ pub trait Internals<S: ActorSystem> {
     /// Returns `true` if the node has learned that a remote actor has ended, or has lost that actor's node.
     fn knows_as_gone(&self, id: &S::ActorId) -> bool;
 
-    /// Keeps an id known that stands for a name, while a weak reference has it.
+    /// Returns a guard for a weak reference to a service or an entity. While it lives, the node remembers which name
+    /// the id stands for.
     fn hold_name(&self, id: &S::ActorId) -> Option<Hold>;
 }
 

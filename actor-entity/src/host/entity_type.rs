@@ -144,6 +144,8 @@ where
     }
 }
 
+/// Connects an entity's cell to its host. A call such as `self.confirm()` does not recurse: it reaches the inherent
+/// method of `Entity`, which does not depend on the actor's type.
 impl<A: DistributedActor> Storage<A> for Entity<A::System> {
     fn presence(&self) -> &Arc<Presence> {
         &self.presence

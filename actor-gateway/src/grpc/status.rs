@@ -39,7 +39,7 @@ pub(super) fn of_method(failure: Failure, method: &Method) -> Status {
     }
 }
 
-/// Returns the status for the message that stands for a `GrpcStatus`.
+/// Returns the status for an encoded `GrpcStatus`, which a method's result carries in place of a message.
 pub(super) fn of_envelope(status: &[u8]) -> Status {
     let default = failure(Code::FailedPrecondition, "", Outcome::Executed);
     with_status(default, status, None).unwrap_or_else(bad_result)

@@ -68,6 +68,7 @@ impl Events {
         // nginx would otherwise hold events back.
         let mut response = (headers, [("x-accel-buffering", "no")], Body::new(events)).into_response();
         if client != EventClient::Plain {
+            // `handover.rs` then takes an HTTP/1.1 connection from hyper, which saves memory for each subscriber.
             response.extensions_mut().insert(Lasting);
         }
         response

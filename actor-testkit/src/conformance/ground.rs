@@ -131,6 +131,7 @@ impl NodePlan<'_> {
         self.start_with(|builder| builder).await
     }
 
+    /// Starts the node with a builder that `build` has changed. Retries for a while if the address was set by `at`.
     pub(super) async fn start_with(self, build: impl Fn(NodeBuilder) -> NodeBuilder) -> (Node, Faults) {
         let was_in_use = self.address.is_some();
         let address = match self.address {
@@ -217,7 +218,7 @@ pub type Test = fn(&Ground) -> Case<'_>;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Health {
     Unknown,
-    /// One of the tests named `streams` has failed.
+    /// One of the tests in `streams` has failed.
     Faulty,
 }
 

@@ -1,4 +1,4 @@
-//! Takes deleted data off the disk. Cleaning alone would leave it there for as long as little is written.
+//! Takes deleted data off the disk. The cleaning of segments would leave it there while little is written.
 
 use std::{
     io,
@@ -13,7 +13,7 @@ use std::{
 use super::table::RowTable;
 
 const PERIOD: Duration = Duration::from_secs(3600);
-/// The first look comes early, for programs that never run for a whole period.
+/// The first pass comes early, for programs that never run for a whole period.
 const FIRST_PAUSE: Duration = Duration::from_secs(60);
 /// The pause between two segments, in which changes get their turn.
 pub(super) const SEGMENT_PAUSE: Duration = Duration::from_millis(2);

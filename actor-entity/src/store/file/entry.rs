@@ -95,7 +95,7 @@ impl<'a> LogEntry<'a> {
         Some(entry)
     }
 
-    /// Reads the action, the id, and the length of the state.
+    /// Reads the action, the id, and the length of the state. The rest of the entry may be damaged.
     pub(super) fn decode_start(fields: &mut Fields<'a>) -> Option<(Action, &'a [u8], u32)> {
         let action = match fields.u8()? {
             1 => Action::Replace,
@@ -179,6 +179,7 @@ impl<'a> LogEntry<'a> {
         Some((fields.bytes(length)?, fields.0))
     }
 
+    /// Returns whether the entry has a live state, a deleted entity, or no record.
     pub(super) fn content(self) -> RecordKind {
         let Some(bytes) = self.state.get(encoded::HEAD_LENGTH..) else { return RecordKind::Nothing };
         // A state is not copied to find out that it is one.

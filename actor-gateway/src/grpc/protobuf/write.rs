@@ -14,6 +14,8 @@ use super::{
 };
 
 /// Follows a type through the encoded value in `input`, and appends its fields to `out`.
+///
+/// In its methods, `at` is the node of `ty` that describes the next value, and `number` is a field's number.
 pub(super) struct MessageWriter<'a> {
     pub(super) ty: &'a Type,
     pub(super) input: Reader<'a>,
@@ -28,7 +30,7 @@ pub(super) struct MessageWriter<'a> {
 type Written = Result<(), Invalid>;
 
 impl<'a> MessageWriter<'a> {
-    /// Writes a value as fields of the message that begins at `start`.
+    /// Writes a value as fields of the message that begins at the position `start` in `out`.
     pub(super) fn message(&mut self, at: u32, start: usize) -> Written {
         match self.ty.node(at) {
             TypeNode::Unit => {}

@@ -67,7 +67,7 @@ pub(super) static RELEASE: Operation<ReferenceCounts, ()> =
     Operation::new(Permission::new("distributed_actor::Node::release"), Needs::Nothing);
 
 impl Inner {
-    /// Describes a reference that is being encoded.
+    /// Describes a reference that is being encoded: its id, and what can keep its actor alive for the receiver.
     pub(crate) fn passed(self: &Arc<Self>, id: &ActorId) -> Passed {
         let keep = match self.extensions.route(id) {
             Some(route) => route.hold(self, id).map(KeepAlive::Routed),
@@ -102,14 +102,14 @@ impl Inner {
         held
     }
 
-    /// Counts a reference for which `peer` keeps the actor alive.
+    /// Counts a reference for which `peer` keeps the actor alive. Starts the search for cycles of loans if necessary.
     fn count_loan(self: &Arc<Self>, held: &HeldActor, peer: NodeId) {
         if held.arrived_from(peer) {
             self.clone().run_until_closed(break_cycles);
         }
     }
 
-    /// Returns the actor for a reference that has just arrived.
+    /// Returns the actor for a reference that has just arrived. The first one starts the task that reports releases.
     fn held_actor(self: &Arc<Self>, id: &ActorId) -> Arc<HeldActor> {
         let (held, is_first) = self.held.get_or_insert(id);
         if is_first {
@@ -306,6 +306,7 @@ impl PeerLink {
     fn pass_some(&self, mut references: Vec<Passed>, body: &mut EncodeBuffer) -> Result<(), Box<str>> {
         let streams = references.extract_if(.., |passed| !matches!(passed, Passed::Actor { .. })).collect();
         send_streams(self, streams, body)?;
+        // The routes take all entities out of `references`, so those that a guest needs on loan are copied first.
         let entities = self.entities_to_lend(&references);
         let mut names = EntityNames::default();
         for route in self.inner.extensions.routes() {

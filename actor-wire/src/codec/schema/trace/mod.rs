@@ -91,7 +91,8 @@ fn names(shape: &Shape) -> impl Iterator<Item = &str> {
     shape.members().iter().map(Member::name)
 }
 
-/// Returns a hash of the structure of a type with structs that read no names, which are given lists to see their fields.
+/// Returns a hash of the type's structure if it has structs whose visitors read no field names. The `first` trace
+/// cannot see their fields, so the type is traced again, and these structs are given their fields as lists.
 fn outline(ty: UserType, first: &Tracer) -> Option<u64> {
     // Most types have no such struct.
     first.nameless().next()?;
@@ -171,6 +172,7 @@ struct TracedNode {
     was_read: bool,
     /// `true` if the type asks what comes next.
     needs_names: bool,
+    /// `true` if the visitor of a struct is neither derived nor one of serde's own.
     is_by_hand: bool,
     /// `true` if the visitor of a struct has asked for the name of a field.
     reads_names: bool,
@@ -318,8 +320,8 @@ impl Tracer {
         self.nodes.iter().filter(is_nameless).map(|node| node.ty)
     }
 
-    /// An adjacently tagged enum is read as a struct with a field of its own type. That place has another shape for each
-    /// variant, and only the first was noted.
+    /// Returns `true` if `field` is the content of an adjacently tagged enum, which is read as a struct with a field of
+    /// its own type. That place has another shape for each variant, and only the first was noted.
     fn is_tagged_content(&self, whole: &TracedNode, field: &Member) -> bool {
         !whole.ty.is_empty() && self.nodes[field.node as usize].ty == whole.ty
     }
@@ -341,7 +343,7 @@ impl Tracer {
         }
     }
 
-    /// Marks the places where there is more to learn.
+    /// Prepares a run: clears the state of the last one, and marks the places where there is more to learn.
     fn begin(&mut self) {
         self.path.clear();
         self.open.clear();
@@ -450,8 +452,8 @@ impl Tracer {
         }
     }
 
-    /// serde lists the aliases of a variant among the variants, so there are fewer variants than names. Which names
-    /// belong together is not visible.
+    /// Cuts an enum down to its `count` real variants, and names each by its position and the list of all names. serde
+    /// lists aliases among the variants, and does not show which names belong together.
     fn hide_aliases(&mut self, at: u32, count: usize) {
         if let Some(Shape::Enum(_, variants)) = &mut self.at(at).shape {
             let all = variants.iter().map(Member::name).collect::<Vec<_>>().join("|");
