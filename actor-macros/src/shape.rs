@@ -164,7 +164,7 @@ impl BorrowShape {
         match peeled(ty) {
             Type::Slice(slice) => Some(Self::Slice(Self::of(&slice.elem, used_as).into())),
             Type::TraitObject(_) => None,
-            // The checks ask whether `#[ctx]` is missing.
+            // A `&Context<..>` gets no shape: the checks report that it lacks `#[ctx]`.
             _ if last.is_some_and(|last| last.ident == "Context" && !last.arguments.is_none()) => None,
             ty => Some(Self::Reference(Self::of(ty, used_as).into())),
         }

@@ -28,8 +28,8 @@ pub(crate) struct Candidate {
 }
 
 impl Passing {
-    /// Returns the position of a message that goes before the other `waiting` ones, and counts it. `None` stands for a
-    /// cancelled message.
+    /// Returns the position of a message that goes before the other `waiting` ones, and counts its cost. In `waiting`,
+    /// `None` stands for a cancelled message.
     ///
     /// Only the first short message may pass, so the short ones keep their order.
     pub(crate) fn choose(
@@ -58,7 +58,7 @@ impl Passing {
         None
     }
 
-    /// Notes that a message of the queue begins.
+    /// Notes that a message of the queue begins to be sent. A large one renews the budget for passing messages.
     #[inline]
     pub(crate) fn begin(&mut self, is_large: bool) {
         if is_large {

@@ -77,7 +77,8 @@ pub(crate) enum Packet {
     AskLoad,
     /// The sender's load.
     Load(u64),
-    /// The sender asks for the receiver's vote for a singleton. `at` comes back with the answer.
+    /// Asks for the receiver's vote for a singleton. `at` is the time since the sender's start in nanoseconds, and
+    /// comes back with the answer.
     Ask { name: String, at: u64 },
     /// Answers an `Ask`.
     Vote { name: String, at: u64, answer: Ballot },
@@ -91,7 +92,8 @@ pub(crate) enum Packet {
 pub(crate) enum Ballot {
     Yes,
     No,
-    /// The member abstains, because it has started only recently, though at least [`CANDIDACY`] ago.
+    /// The member abstains, because it has started recently, and may have forgotten an earlier vote. During its first
+    /// `CANDIDACY` (see `votes.rs`), it answers `No` instead.
     Abstained,
 }
 

@@ -20,7 +20,7 @@ impl Table {
         self.rows.push(cells.map(|cell| printable(&cell)).into());
     }
 
-    /// Returns the table, or `otherwise` if it has no rows.
+    /// Returns the titles and at most `rows_max` rows, with a count of the rest. Returns `otherwise` without any rows.
     pub(super) fn text(&self, rows_max: usize, otherwise: &str) -> String {
         let [titles, rows @ ..] = self.rows.as_slice() else { return String::new() };
         if rows.is_empty() {

@@ -94,7 +94,8 @@ impl<'a, M: Method<A>, A: ?Sized + Callable> Call<'a, M, A> {
         }
     }
 
-    /// Repeats a call whose arguments were decoded, and so can be copied without a message.
+    /// Repeats a call that is passed on, under the key or the number that its client has given it. The arguments are
+    /// copied without the system's codec, so this does not need the bound `SpawnSystem`.
     pub(crate) fn repeated(self, by: Repeat) -> Repeating<'a, M, A> {
         Box::pin(repeat(self, Some(by), |target, args| {
             let context = DecodeContext::new(target.system().clone());
@@ -346,7 +347,8 @@ pub fn calendar_distance(one: SystemTime, other: SystemTime) -> Duration {
     other.duration_since(one).unwrap_or_else(|back| back.duration())
 }
 
-/// Returns the id of a call that its caller identifies itself.
+/// Returns the id of a call whose caller has given it an idempotency key or a number. The id of a key includes a
+/// *fingerprint* of the method and its arguments, by which the entity notices that the key is reused for another call.
 fn given_id<S: ActorSystem>(
     by: Repeat,
     callee: Callee<'_, S>,
@@ -429,9 +431,9 @@ async fn call_here<S: ActorSystem>(
 /// Counts a call among its system's pending ones until it is dropped. The actor keeps the call's result for that long.
 struct UnansweredCall<S: ActorSystem> {
     system: S,
-    /// `None` if the call has an id of its own.
+    /// The call's place among the numbered calls of its system. It is `None` if `own` is the call's id.
     ticket: Option<OnceTicket>,
-    /// The id that the caller has given. If the system does not number its calls, each is the first of its own caller.
+    /// The id that the caller has given. Without one, this is the first call of a new caller.
     own: OnceId,
 }
 

@@ -111,7 +111,7 @@ impl Settings {
         self
     }
 
-    /// Returns the timeout that a call gets for the one that it has asked for.
+    /// Cuts a call's timeout to `call_timeout_max`, and to `FOR_EVER`.
     #[inline]
     pub(crate) fn shorten(&self, timeout: Duration) -> Duration {
         // Whole seconds are cheaper to compare, and settle it for nearly all calls.
@@ -119,6 +119,7 @@ impl Settings {
         if is_short { timeout } else { self.shorten_exactly(timeout) }
     }
 
+    /// Does the work of `shorten`, and warns the first time that a timeout exceeds `call_timeout_max`.
     #[cold]
     fn shorten_exactly(&self, timeout: Duration) -> Duration {
         let timeout = timeout.min(FOR_EVER);

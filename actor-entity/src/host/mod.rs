@@ -1,4 +1,4 @@
-//! All entities of one type on one node, and each of them: what connects its actor with the store.
+//! The host of all entities of one type on one node, and `Entity`, which connects one entity's actor with the store.
 
 pub(crate) mod activation;
 pub(crate) mod any_host;
@@ -170,7 +170,8 @@ impl<S: ActorSystem> HostCore<S> {
         Some(actor)
     }
 
-    /// Makes this node the owner of an entity, and reads its state.
+    /// Makes this node the owner of an entity, and reads its state. A former owner is asked to let go of the entity,
+    /// and is replaced anyway after `LET_GO_TIME_MAX`.
     pub(crate) async fn claim(&self, id: &EntityId) -> Result<(Epoch, Option<Record>, Option<RowVersion>), StoreError> {
         let mut replaces = None;
         let mut pauses = PAUSES;
@@ -269,7 +270,8 @@ impl<S: ActorSystem> HostCore<S> {
         }
     }
 
-    /// Notes that an entity was loaded. Unloads another one if there are too many.
+    /// Notes that an entity was loaded. Unloads another one if there are too many, and starts the checks for idle
+    /// entities unless they are running.
     pub(crate) fn was_loaded(&self, entity: &Arc<Entity<S>>) {
         let (victim, begins) = {
             let mut loaded = lock(&self.loaded);
@@ -453,7 +455,7 @@ impl<S: ActorSystem> AnyHost<S> for HostCore<S> {
                     entity.let_go(actor).await;
                 }
             }
-            // Even an entity that is gone may have changes on their way.
+            // Even an entity that is gone may have changes that are not saved yet.
             if waits {
                 committer.flushed().await;
             }
@@ -569,7 +571,7 @@ impl<S: ActorSystem> Entity<S> {
         Some(self.lock().as_ref()?.activation.clone())
     }
 
-    /// Called by the regular check. Unloads the entity when several ones in a row have found it unused.
+    /// Unloads the entity if `UNUSED_CHECKS` checks in a row have found it without calls and without posts to send.
     fn unload_if_idle(&self) {
         let is_posting = || self.activation().and_then(|it| it.with_ledger(|open| open.ledger.outbox.has_work()));
         if self.presence.take_called() || is_posting() == Some(true) {

@@ -17,7 +17,8 @@ use crate::{
 
 /// How many keys are read at once.
 const PAGE: usize = 1024;
-/// The rows are gone through again after a failure: that member may have claimed one in between.
+/// Limits the passes over the rows. A pass is repeated after a failure, because the member of version 0.1.1 may have
+/// claimed a row in between.
 const PASSES_MAX: usize = 10;
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -29,7 +30,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 }
 
-/// Goes through the rows that have a time at which they are due, as a long ledger with posts or results has.
+/// Shortens the ledgers of all rows with a due time, which a long ledger with posts or results has. Returns `None` if
+/// the host is closed before that is done.
 async fn shorten_all<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     for pass in 0..PASSES_MAX {

@@ -187,7 +187,7 @@ impl Binder {
         Self { ty: Type { is_foreign: true, ..ty }, usage, known: Vec::new() }
     }
 
-    /// Matches a parameter or an error that is called `name` with a message.
+    /// Matches a parameter or an error with a message. `name` is the field that is tried first.
     fn part(mut self, name: &str, message: &MessageDescriptor, occupancy: Occupancy) -> Result<Part, String> {
         let message = self.place(0, name, message, occupancy)?;
         Ok(Part { ty: self.ty, message, envelope: None })
@@ -215,7 +215,8 @@ impl Binder {
         Ok(Part { ty: self.ty, message: at, envelope })
     }
 
-    /// Finds where a value is in a message, and returns the new node for that.
+    /// Finds where a value is in a message, and returns the new node for that. Here and below, `at` is the index of a
+    /// node in `self.ty`.
     ///
     /// It tries the field with the value's name, then the whole message, then the message's only field.
     fn place(&mut self, at: u32, name: &str, message: &MessageDescriptor, occupancy: Occupancy) -> Result<u32, String> {
@@ -487,7 +488,8 @@ impl Binder {
     }
 }
 
-/// Returns `true` for the type of the standard library that stands for a well-known type.
+/// Returns `true` if a struct has the fields that serde gives to a `Duration`, or to a `SystemTime` if `known` is
+/// `Timestamp`.
 fn is_time(named: &Named, known: &str) -> bool {
     let names: Vec<_> = named.members.iter().map(Member::name).collect();
     let expected = if known == "Duration" { ["secs", "nanos"] } else { ["secs_since_epoch", "nanos_since_epoch"] };

@@ -62,7 +62,7 @@ impl Session {
         self.replies_in.end(answered);
     }
 
-    /// Ends the protocol. The peer is told why, and nothing else is sent.
+    /// Ends the protocol, and always returns `Err(reason)`. The peer gets a goodbye, and nothing is sent after that.
     pub(super) fn fail<T>(&mut self, reason: CloseReason) -> Result<T, CloseReason> {
         if self.is_attached() {
             let goodbye = reason.goodbye();
@@ -75,6 +75,7 @@ impl Session {
             }
         }
         self.failed = Some(reason.clone());
+        // A session that was still listening after its own goodbye stops doing so.
         self.leaving = self.leaving.min(Leaving::Finishing);
         Err(reason)
     }

@@ -1,4 +1,5 @@
-//! The versions of the methods that a row has encoded values of. Each is stored once.
+//! The signatures of the arguments and results that are encoded in a row. A *signature* describes one version of a
+//! method, so that another version can read its values. Each is stored once.
 
 use actor_core::{Postcard, Signature, StoredValues};
 use bytes::Bytes;
@@ -47,7 +48,7 @@ impl Signatures {
         self.all.iter().find(|signature| signature.results == results)
     }
 
-    /// Encodes all for a record without a ledger.
+    /// Encodes all signatures for a record that has stored results, but no ledger.
     pub(crate) fn to_bytes(&self) -> Bytes {
         postcard::to_allocvec(&self.all).unwrap_or_default().into()
     }
@@ -82,6 +83,7 @@ impl Signatures {
         }
     }
 
+    /// Adds a signature from an entry of a long ledger. Returns `None` if the entry cannot be decoded.
     pub(crate) fn read_entry(&mut self, entry: &LedgerEntry<'_>) -> Option<()> {
         self.all.push(entry.value()?);
         Some(())

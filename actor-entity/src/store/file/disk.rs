@@ -38,6 +38,7 @@ impl Damage {
     }
 }
 
+/// Returns `true` if a file's content is not what was written, as in the errors that `damaged` creates.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     error.kind() == ErrorKind::InvalidData
 }
@@ -58,7 +59,7 @@ pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// Returns a function that adds the path to an error, for a file that must exist.
+/// Returns a function that adds the path to an error, and reports a missing or too short file as damage.
 pub(super) fn required(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| match error.kind() {
         ErrorKind::NotFound => damaged(path, "is missing"),

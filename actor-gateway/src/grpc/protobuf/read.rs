@@ -101,7 +101,8 @@ impl MessageReader<'_> {
         self.element(variant.node, content).map_err(|error| error.within(variant.name()))
     }
 
-    /// Writes a variant that the enum does not have. An open enum reads it as its variant for all others.
+    /// Handles an unknown variant. For an open enum, it writes the index after the last variant, which the enum reads
+    /// as its variant for all others. For any other enum, it fails.
     fn other(&mut self, named: &Named) -> Done {
         if !named.is_open {
             let names: Vec<_> = named.members.iter().map(Member::name).collect();
@@ -218,7 +219,7 @@ impl MessageReader<'_> {
         Ok(count)
     }
 
-    /// Reads a value that is there.
+    /// Converts the content of one field, or one element of a list, and appends it to `out`.
     fn element(&mut self, at: u32, content: Content<'_>) -> Done {
         if content.wire_type() != self.ty.wire_type(at) {
             return Err(Invalid::wrong_type());

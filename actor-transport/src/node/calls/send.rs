@@ -59,7 +59,8 @@ impl Node {
         Box::pin(TypedReply { inner: &self.inner, method: request.method, sending: self.send(request, waker) })
     }
 
-    /// Sends a request to a peer, once this node has caught up with its connections and knows that the peer reads it.
+    /// Sends a request that has to wait first. After a stall of the runtime, it waits until the node has caught up with
+    /// its connections. A call in JSON waits until the peer is known to take JSON.
     #[cold]
     fn send_later(self, mut request: Request) -> Replying {
         let inner = self.inner.clone();
@@ -168,7 +169,8 @@ impl SentCall {
         Self { method, header: request.header.times(), instance: request.target.instance(), is_attempt }
     }
 
-    /// Notes the failure of a call that was given to a link. Returns its error.
+    /// Does what `failed` does, for a call that was given to a link. If the peer does not know the actor, this also
+    /// notes that the actor has ended.
     #[cold]
     fn failed_at(&self, link: &PeerLink, error: SystemError) -> SystemError {
         if matches!(error, SystemError::UnknownActor { .. }) {

@@ -1,8 +1,9 @@
 //! Finds an encoding for a value that was not written as its `Deserialize` is known to expect.
 //!
-//! The sender reads each candidate itself, and compares the result with the value. The compact bytes come first, if the
-//! type's schema describes them: without that, another version of the type could misread them. Then come the dialects of
-//! the encoding with names. If none comes back, the value is refused. Nothing is learned from one value for another.
+//! The sender reads each candidate itself. The value *comes back* in a candidate if the result equals it. The compact
+//! bytes are tried first, if the type's schema describes them: without that, another version of the type could misread
+//! them. Then come the dialects of the encoding with names. If the value comes back in none, it is refused. Nothing is
+//! learned from one value for another.
 
 use std::{fmt::Display, ptr};
 
@@ -30,7 +31,7 @@ const PLAIN_LENGTH_MAX: usize = 4 * 1024 * 1024 - 16 * 1024;
 
 /// Replaces what `out` has from `start` on with an encoding in which `value` comes back.
 ///
-/// `first` is the result of writing the compact encoding there, by `plan`.
+/// `first` is the result of writing the compact encoding there, by `plan`. `wants_names` rules that encoding out.
 #[cold]
 pub(super) fn choose(
     value: &dyn Subject,
@@ -112,8 +113,8 @@ fn fits_completed_plan(value: &dyn Subject, ty: UserType, first: &Plan) -> bool 
     is_as_planned(&written, plan, &out)
 }
 
-/// Appends a `serde_json::Value`, which needs names, and which comes back without a check unless it is unusual. Returns
-/// `false` if it has to be checked.
+/// Appends a `serde_json::Value` with names, without reading it back. Appends nothing and returns `false` if the value
+/// is not certain to come back, or if the receiver reads no names.
 #[inline(never)]
 pub(super) fn put_json_value(value: &dyn Subject, out: &mut EncodeBuffer) -> bool {
     let mut writer = Writer::new(Dialect::Binary);

@@ -7,7 +7,8 @@ use crate::codec::{
     schema::{Quirk, Shape},
 };
 
-/// What one enum has made of the positions and the names that it was given. Equal numbers stand for equal variants.
+/// The variant that an enum's `Deserialize` has returned for each position and each name that it was given. A variant
+/// is known only by a hash, so equal numbers stand for equal variants.
 #[derive(Default)]
 pub(super) struct Aliases {
     pub(super) names: &'static [&'static str],
@@ -16,12 +17,12 @@ pub(super) struct Aliases {
 }
 
 impl Aliases {
-    /// Notes the variant that the enum has made of this position.
+    /// Notes the variant that the enum has returned for this position.
     pub(super) fn chosen(&mut self, position: usize, variant: u64) {
         self.by_position.insert(position, variant);
     }
 
-    /// Notes the variant that the enum has made of the next of its names. They are tried in order.
+    /// Notes the variant that the enum has returned for the next of its names. They are tried in order.
     pub(super) fn tried(&mut self, variant: u64) {
         self.by_name.push(variant);
     }
