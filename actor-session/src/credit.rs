@@ -35,7 +35,8 @@ impl CreditOut {
         Self { window, most, available: most, withheld: reserve }
     }
 
-    /// Releases as much of the reserve as it takes to have `bytes` in flight, and withholds the rest.
+    /// Releases as much of the reserve as it takes to have `bytes` in flight, and withholds the rest. `bytes` is what
+    /// keeps a path with a long round trip full, and 0 for other paths.
     pub(crate) fn cover(&mut self, bytes: u64) {
         // Some free credit stays, so that small messages do not wait for a slow actor that holds the reserve.
         let spare = self.available.saturating_sub(BATCH_MAX).max(self.withheld);
@@ -151,7 +152,8 @@ impl CreditIn {
         self.window
     }
 
-    /// Ends the credit when the connection has ended. Only `held` is still in use, and nothing is returned any more.
+    /// Stops returning credit, because the connection has ended. `held` is the cost of the messages that remain in
+    /// memory, such as replies that their callers have not taken yet.
     #[inline]
     pub(crate) fn end(&mut self, held: u64) {
         *self = Self { held: self.held.min(held), consumed: 0, threshold: u64::MAX, ..*self };

@@ -141,7 +141,8 @@ pub(super) async fn await_children<S: ActorSystem>(
     mut children: Vec<Child<S>>,
 ) {
     let settings = parent.system.settings();
-    // A child may wait for the parent in a way that is not recorded, as through a channel. Its hook has to outlast that.
+    // A child's stop hook may wait for the parent in a way that is not recorded, as through a channel. The limit is
+    // below `hook_time_max`, so that the parent gives up before that hook is cut short.
     let limit = settings.hook_time_max / 10 * 9;
     let deadline = after(limit);
     let killed_deadline = after(KILLED_TIME_MAX);

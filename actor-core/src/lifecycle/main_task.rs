@@ -35,7 +35,7 @@ const WOKEN: u8 = 1;
 /// The work is being polled.
 const RUNNING: u8 = 2;
 
-/// A task that also runs in [rounds](super::round).
+/// A task that also runs in rounds (`scheduler/round.rs`).
 ///
 /// If its polls are short, and an actor or another such task wakes it, it runs soon after on the same thread, as a ready
 /// actor does. Tasks that wake each other all the time would otherwise be moved from thread to thread by tokio. Longer
@@ -151,7 +151,8 @@ impl<S: ActorSystem> SharedTask<S> {
         self.is_short.store(work.short_polls >= SHORT_MIN, Ordering::Relaxed);
     }
 
-    /// Has woken work polled: in this thread's round if it is short, and otherwise on its tokio task.
+    /// Schedules the next poll after a wake. Short work joins this thread's round, if that is one of its system and on
+    /// its runtime. Otherwise the tokio task polls the work.
     fn schedule(self: Arc<Self>) {
         let is_elsewhere = || self.runtime.as_ref().is_some_and(|own| own.is_elsewhere(&self.system));
         if self.is_short.load(Ordering::Relaxed) && is_here(&self.system) && !is_elsewhere() {

@@ -88,7 +88,8 @@ impl<A: DistributedActor> Context<A> {
         })
     }
 
-    /// Starts an input whose items are times. `tick` queues the job for one of them.
+    /// Starts a task that calls `tick` after `delay`, and then once every `period`. `tick` queues a job, and returns a
+    /// latch for its end, or `None` to end the timer. The task waits for that latch, so only one job is pending.
     fn timer(
         &self,
         delay: Duration,
@@ -111,7 +112,8 @@ impl<A: DistributedActor> Context<A> {
     }
 }
 
-/// Queues the closure of a timer. Returns a latch that is set when its job has ended, or `None` if the state has.
+/// Queues the closure of a timer. Returns a latch that is set when its job has ended, or `None` if the actor's state
+/// has ended.
 fn run_on_state<A: DistributedActor>(
     input: &Arc<Input<A::System>>,
     run: impl FnOnce(&mut A, &Context<A>) + Send + 'static,

@@ -36,7 +36,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 }
 
-/// Has the subscribers read again, unless the store shows that no other node has had the entity. Does not load it.
+/// Asks the store whether another node has claimed the entity, and so may have changed it. If so, or if that is not
+/// certain, `doubt` makes the subscribers read again. Does not load the entity.
 async fn check<S: ActorSystem>(entity: &Entity<S>) {
     let committer = entity.host.committer();
     let id = &entity.id;
@@ -53,6 +54,7 @@ async fn check<S: ActorSystem>(entity: &Entity<S>) {
         let committer = committer.clone();
         let id = id.clone();
         let watchers = watchers.clone();
+        // The task drops `done` at its end, so the lock is held until then, unless this check is cancelled.
         let (done, is_done) = tokio::sync::oneshot::channel::<()>();
         // A task of its own gives the row up again, even if the watch ends meanwhile.
         drop(entity.host.system().execute(Box::pin(async move {

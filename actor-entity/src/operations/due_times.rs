@@ -37,8 +37,8 @@ impl<S: ActorSystem> HostCore<S> {
     }
 }
 
-/// Runs each pass once this member would run the kind's empty key, so that one member has the job. Repeats a failed
-/// pass.
+/// Runs the passes, and repeats one that fails. Only the member on which the entity with the empty key is placed runs
+/// them. The others keep checking, because the placement may change. Returns `None` if the host is closed first.
 async fn run_passes<S: ActorSystem>(host: Weak<HostCore<S>>) -> Option<()> {
     let open = || host.upgrade().filter(|host| !host.is_closed());
     let first = if open()?.rules().lifetime.is_some() { 0 } else { 1 };
@@ -86,6 +86,7 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
                 is_done = (pass..PASSES).any(|pass| noted == note(pass));
                 None
             };
+            // `read` returns `None`, so this only reads the note.
             committer.write_own(&key, read).await?;
             if is_done {
                 return Ok(());
@@ -101,6 +102,7 @@ async fn correct_all<S: ActorSystem>(host: &HostCore<S>, pass: u8) -> Result<(),
             let (held, corrected) = correct(host, ids).await;
             drop(running);
             result = result.and(corrected);
+            // Other nodes own the rows in `held`. Report them as due, so that the nodes that run them load them.
             // Loading corrects a row, too, and takes it from an owner that has crashed.
             if !held.is_empty() {
                 let mut waking = host.placement().pass_reminders(host.kind(), &held);

@@ -1,5 +1,6 @@
 //! Streams for large messages (`docs/protocol.md`, section 6).
 //!
+//! A *lane* is a queue for large messages, and for those that must stay behind them.
 //! If a connection has such streams, all lanes use them, and each lane uses one at a time. A lost packet of a large
 //! message then delays neither small messages nor lanes on other streams.
 //!
@@ -52,7 +53,7 @@ impl Session {
     }
 
     /// Returns how many bytes of `input` are whole frames that need not wait, and the error in the frame after them, if
-    /// there is one.
+    /// there is one. A `Frame::Behind` waits until its number of `bytes` has arrived on the first stream.
     pub(super) fn whole_of_bulk(
         &mut self,
         stream: usize,
@@ -117,6 +118,7 @@ impl Session {
         };
         let bulk = self.wire.get_mut(Some(stream));
         bulk.output.frame(&Frame::Cancel { id });
+        // The call's slot must not be reused until this frame has arrived, too.
         let end = bulk.end_after(bulk.output.len());
         if let Some(flight) = self.flights.get_mut(id.slot) {
             flight.bulk_end = Some((stream, end));

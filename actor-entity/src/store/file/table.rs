@@ -94,6 +94,7 @@ impl RowTable {
     /// Claims rows, and reads the states of those that are won. If a row has a state, only its new holder is logged.
     pub(super) fn claim(&mut self, owner: NodeId, claims: Vec<Claim>) -> io::Result<Vec<Claimed>> {
         let claims = claims.into_iter().map(|Claim { id, replaces }| (id, replaces));
+        // A new row begins above the highest epoch of the removed rows, so that no epoch of an id is used twice.
         let removed = self.index.removed();
         self.run(RequestKind::Holds, claims, |log, id, indexed, replaces| {
             let mut row = holder(indexed).row();
@@ -251,7 +252,8 @@ impl RowTable {
         Ok(left.start < left.end)
     }
 
-    /// Lets `decide` turn each request into its result and an entry. Returns the results once the entries are durable.
+    /// Lets `decide` turn each request into its result and an entry, and writes the entries. They are durable when this
+    /// returns, except that claims and releases stay in memory if the disk is full.
     fn run<R, T>(
         &mut self,
         kind: RequestKind,
@@ -284,7 +286,7 @@ impl RowTable {
         Ok(results)
     }
 
-    /// Makes a backup a store of its own, before its first change.
+    /// Removes the file that marks the folder as an unchanged backup, if there is one. Called before each change.
     fn begin_change(&mut self) -> io::Result<()> {
         if let Some(mark) = &self.backup_mark {
             optional(fs::remove_file(mark), mark)?;
@@ -442,6 +444,7 @@ impl RowTable {
             }
             Some(())
         })?;
+        // The removals go with the segment. A `Floor` entry keeps the highest epoch of the removed rows.
         if has_removals {
             live.push(LogEntry::floor(self.index.removed()));
         }

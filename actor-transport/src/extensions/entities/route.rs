@@ -70,7 +70,8 @@ impl Route for Entities {
                 let entity = Self::of(&node.inner).host(id.kind()).and_then(|host| host.entity(id.key()));
                 run_here(&node.inner, entity.ok_or(SystemError::ShuttingDown), request)
             } else {
-                // The entity runs here. The error has the call repeated, as a local one.
+                // The entity runs here. `arrive` lets references call it directly, and after this error the call is
+                // repeated as a local one.
                 arrive(&node.inner, &id);
                 failed(moving(&id))
             };
@@ -170,7 +171,8 @@ pub(crate) async fn deliver_messages(inner: &Arc<Inner>, id: &EntityId) {
     }
     let entity = id.clone();
     let timeout = inner.settings.call_timeout;
-    // A look-up follows the messages on their connection.
+    // The look-up waits in the forwarder behind those messages, and then follows them on their connection. So its
+    // answer shows that they have arrived.
     let look_up = move |node: Node, there: Option<ActorId>| -> BoxFuture<'static, _> {
         let id = entity.clone();
         Box::pin(async move {

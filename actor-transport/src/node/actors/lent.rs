@@ -169,7 +169,8 @@ impl LentActors {
         loans.count > 0 && !mem::replace(&mut loans.is_checking, true)
     }
 
-    /// Records that the peer has dropped references. Returns the actors to which a guest keeps its right for the moment.
+    /// Records that the peer has dropped references, and ends the loans that have none left. A guest's loans stay, and
+    /// are returned: the caller passes them to `confirm_release`, which asks the guest before it ends them.
     pub(crate) fn release(&self, link: &PeerLink, released: ReferenceCounts) -> LoanVersions {
         // Dropped without the lock, because these may be the actors' last references.
         let mut gone = Vec::new();
@@ -281,7 +282,7 @@ impl LentActors {
         for ((id, version), holds) in asked.iter().zip(holds) {
             let Some(loan) = loans.get_mut(id).filter(|loan| loan.version == *version) else { continue };
             if *holds {
-                // A guest may have released an earlier loan of the same actor.
+                // The count may be 0 although a guest has a reference, if its release was for an earlier loan.
                 loan.references = loan.references.max(1);
                 // A reference to an entity is never released, so the node has to keep asking.
                 loan.check_at =

@@ -36,6 +36,7 @@ pub struct EncodedReply {
     pub(crate) is_json: bool,
     /// `Some` for a gateway that reads the result by its schema. `Some(true)` asks for the encoding with names.
     pub(crate) wants_names: Option<bool>,
+    /// Looks at the method's own error before its type is lost. Its result becomes the `verdict` of the `ErrorReport`.
     /// Boxed, so that the handler of a peer's call is cheap to move.
     pub(crate) judge: Option<Box<ErrorJudge>>,
 }

@@ -403,7 +403,7 @@ impl Shape {
         }
     }
 
-    /// Returns the node of one field of a tuple.
+    /// Returns the node of one field of a tuple, or `NOWHERE` if there is no such field.
     pub(in crate::codec) fn part(&self, position: usize) -> u32 {
         if let Self::Tuple(parts) = self { parts.get(position).copied().unwrap_or(NOWHERE) } else { NOWHERE }
     }
@@ -492,7 +492,7 @@ impl Member {
         self.names.iter().any(|known| **known == *name)
     }
 
-    /// Returns the first name that the other side knows, too.
+    /// Returns the first of the name and the aliases for which `known` is `true`, so that the reading type accepts it.
     pub(in crate::codec) fn name_among(&self, mut known: impl FnMut(&str) -> bool) -> Option<&str> {
         self.names.iter().map(|name| &**name).find(|name| known(name))
     }
