@@ -44,7 +44,7 @@ pub(crate) struct Driver {
     /// When the next summary of the registry is sent, and which member received the last one.
     summary_at: Instant,
     told: NodeId,
-    /// The members as users see them, except for their states.
+    /// The members as users see them, except for their states. The number is the `life` of the member's `Identity`.
     members: BTreeMap<NodeId, (u32, Member)>,
     /// The former members as they were last posted.
     departed: BTreeMap<NodeId, Member>,
@@ -91,7 +91,7 @@ impl Driver {
         Self {
             registry,
             summary_at: now(),
-            // Each member begins behind itself. Otherwise all would send to the same two, and the rest would get nothing.
+            // Summaries go first to the members after this node's id, so that not all nodes send to the same ones.
             told: own.id(),
             contacts: Contacts::new(&host, times.contact_pause_max),
             swim: Swim::new(identity, times, packet_length, now()),
@@ -222,7 +222,7 @@ impl Driver {
         }
     }
 
-    /// Asks all members for their load while that is needed. This node's own load is known already.
+    /// Records this node's load, and asks all members for theirs, while actors are placed by load.
     fn ask_loads(&mut self) {
         if self.registry.wants_loads() {
             // Making a summary records this node's own load. The summary itself is not needed.

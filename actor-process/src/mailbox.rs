@@ -254,6 +254,7 @@ pub struct Registered(pub &'static GlobalMailbox);
 
 inventory::collect!(Registered);
 
+/// Encodes a message of the type `T`. `reads_names` is `false` if the receiver knows only the compact encoding.
 fn encode<T: Serialize + DeserializeOwned + 'static>(
     message: &(dyn Any + Send),
     reads_names: bool,

@@ -98,6 +98,7 @@ impl Output {
         self.write(head, frame.tail(), pieces);
     }
 
+    /// Writes a PAUSE frame, which asks the peer to hold back its casts to one actor, or to resume them.
     pub(crate) fn pause(&mut self, pause: Pause) {
         let mut room = Head::ROOM;
         let mut head = Head::new(&mut room);

@@ -188,7 +188,7 @@ async fn keep_name(shared: Arc<Shared>, mut lease: NameLease, name: String, acto
 struct NameLease {
     store: Box<dyn StateStore>,
     id: EntityId,
-    /// Stands for this lease alone, not for the whole node.
+    /// The owner that the store records. It is made up for this lease, so that two leases of one node are rivals, too.
     owner: NodeId,
     /// The epoch that was seen last, and since when.
     latest: Option<(Epoch, Instant)>,

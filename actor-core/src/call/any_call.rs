@@ -31,16 +31,17 @@ pub(crate) struct MethodFacts {
     pub(crate) types: MethodTypes,
     pub(crate) delegates: bool,
     pub(crate) can_wait: bool,
-    /// `true` if `ActorCell::try_begin` is for this method.
+    /// `true` if a caller may try to begin the method on its own task, with `ActorCell::try_begin`.
     pub(crate) may_begin_now: bool,
     /// Returns the name of the actor or the protocol.
     pub(crate) actor: fn() -> &'static str,
-    /// Only programs with entities compile this.
+    /// Converts a stored result that another version of the method has written. Only entities need this.
     #[cfg(feature = "keys")]
     pub(crate) convert: super::once::Convert,
 }
 
 impl MethodFacts {
+    /// Returns the description of the method. For a generic protocol, it is that of the instance.
     #[inline]
     pub(crate) fn info(&self) -> &'static MethodInfo {
         self.instance.map_or(self.info, |instance| instance())
@@ -76,7 +77,7 @@ pub(crate) trait AnyCall<S: ActorSystem>: Send {
         header: Header,
         waker: &Waker,
     ) -> Awaited<'a, S>;
-    /// Runs a `fn`.
+    /// Runs a method that cannot wait, and keeps its result. Does nothing for other methods.
     fn run(&mut self, actor: &mut dyn AnyActor<S>, recipient: &mut dyn Recipient<S>);
     /// Returns an `Option` of the arguments, the place for the result, and the methods of a protocol's implementation.
     fn parts(&mut self) -> (&mut dyn Any, &mut dyn AnyResult<S>, Option<MethodTable<S>>);

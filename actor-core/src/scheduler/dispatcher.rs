@@ -97,9 +97,9 @@ impl Dispatcher {
         }
         let runtime = Handle::try_current().map_err(io::Error::other)?;
         let shared = Arc::<DispatcherState>::default();
-        // Created before the thread runs: dropping the strand has to find this flag set.
         let is_brief = false;
         let strand = Strand::new(shared.clone(), is_brief, None);
+        // Set before the thread starts, because the strand clears this flag when it ends.
         lock(&shared.queue).is_driven = true;
         let driver = runtime.clone();
         thread::Builder::new().name(name).spawn(move || {
@@ -179,6 +179,7 @@ impl Dispatcher {
         self.add(system, StrandWork::Ready(ready));
     }
 
+    /// Queues work, and wakes the strand or starts one.
     fn add(&self, system: &impl ActorSystem, task: StrandWork) {
         let shared = &self.0.shared;
         // A strand is started on demand, except on a dedicated thread, whose one strand is created with it.
@@ -323,6 +324,7 @@ impl DispatcherState {
         Some(Entered { outer: CURRENT.replace(self.address()), _turn: Some(turn) })
     }
 
+    /// Changes the queue, and wakes the strand so that it sees the change.
     fn change(&self, change: impl FnOnce(&mut StrandQueue)) {
         let waker = {
             let mut queue = lock(&self.queue);
@@ -370,7 +372,8 @@ impl Strand {
         Self { shared, activities: FutureSet::new(), is_brief, has_ended: false, woken_first: false, pool }
     }
 
-    /// Runs the strand on this thread. Within tokio's `block_on`, methods could not call `blocking_recv` or `block_on`.
+    /// Runs the strand on this thread until it ends. It does not use tokio's `block_on`, within which methods could not
+    /// call `blocking_recv` or `block_on`.
     fn drive(mut self, runtime: &Handle) {
         let _runtime = runtime.enter();
         let thread_waker = Arc::<ThreadWaker>::default();

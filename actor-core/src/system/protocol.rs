@@ -74,6 +74,7 @@ pub const fn sharing<A: ReentrantState + Callable<Context = Context<A>> + 'stati
     Sharing { share: |actor| actor, lend: lend_into::<A> }
 }
 
+/// Puts the `LendOf<A>` into `slot`, which is an `Option` of it. `lend_for` takes it from there.
 fn lend_into<A: ReentrantState + Callable<Context = Context<A>> + 'static>(slot: &mut dyn Any) {
     if let Some(slot) = slot.downcast_mut() {
         *slot = Some(lend::<A>());
@@ -134,14 +135,14 @@ pub trait IsProtocol {}
 pub struct MaybeProtocol<P: ?Sized>(PhantomData<P>);
 
 impl<P: ?Sized + IsProtocol> MaybeProtocol<P> {
-    /// It is one.
+    /// `P` is a protocol. This constant takes precedence over that of `NotProtocol`.
     pub const IS_PROTOCOL: bool = true;
 }
 
 /// See [`MaybeProtocol`].
 #[doc(hidden)]
 pub trait NotProtocol {
-    /// It is another trait.
+    /// `P` is not a protocol.
     const IS_PROTOCOL: bool = false;
 }
 

@@ -128,7 +128,8 @@ impl<S: ActorSystem> Committer<S> {
         }
     }
 
-    /// Sends the replies that have waited for a batch. Returns the rows that were written.
+    /// Sends the replies that have waited for a batch, and fails those of fenced rows. Returns the rows that were
+    /// written. `was_sent` means that an earlier, failed request had these rows, and may have written them.
     fn reply(&self, rows: Vec<Saving<S>>, results: Vec<Saved>, was_sent: bool) -> Vec<Saving<S>> {
         let mut written = Vec::with_capacity(rows.len());
         for (row, saved) in rows.into_iter().zip(results) {

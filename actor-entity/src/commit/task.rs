@@ -54,6 +54,7 @@ pub(super) async fn run<S: ActorSystem>(mut running: CommitterTask<S>) {
             saved += batch.len();
             committer.save_all(batch, &mut postponed).await;
         }
+        // Dropping the senders in `flushes` and `releasing` notifies the tasks that wait for them.
         let releasing = postponed.hold(&mut released, &mut claims, flushes, releasing);
         committer.release_all(released).await;
         drop(releasing);

@@ -66,7 +66,8 @@ impl Watched {
         let Some(watchers) = self.get(change.id.key()) else { return };
         watchers.count(|progress| {
             progress.commits += 1;
-            // Without a doubt, the followers of a log would take a deletion for an unload.
+            // Raising `doubts` makes the followers of a log read again. They would otherwise take a deletion for an
+            // unload.
             if change.record.as_deleted().is_some() {
                 progress.doubts += 1;
             }

@@ -40,12 +40,14 @@ pub(crate) enum Json {
     Object(Vec<(String, Self)>),
 }
 
-/// Returns what stands for a byte string, if that is not to be shown as one.
+/// Returns the JSON for a byte string, or `None` to show it as `$bytes`. An export uses this to replace the marker of a
+/// collection with its entries.
 pub(crate) type ShowBytes<'a> = &'a dyn Fn(&[u8]) -> Result<Option<Json>, Box<str>>;
-/// Returns the byte string for a key with `$` that is not one of the table above.
+/// Returns the byte string for a key with `$` that is not in the table above. An import uses this to turn a collection
+/// back into its marker.
 pub(crate) type TakeTagged<'a> = &'a mut dyn FnMut(&str, &Json) -> Result<Vec<u8>, Box<str>>;
 
-/// Returns the state in a record.
+/// Returns the state in a record as JSON. `show` is asked for each byte string.
 pub(crate) fn state_of(record: &[u8], show: ShowBytes<'_>) -> Result<Json, Box<str>> {
     let Sections { dialect, state, names, .. } = Sections::parse(record).map_err(text)?;
     if state.depth > DEPTH_MAX {
@@ -69,7 +71,7 @@ pub(crate) fn reminders_of(record: &[u8]) -> Result<Reminders, Box<str>> {
     Sections::parse(record).and_then(|sections| sections.reminders.map_or(Ok(Reminders::default()), note)).map_err(text)
 }
 
-/// Returns the record of a state.
+/// Encodes a state from its JSON, and returns a record with that state and these reminders.
 pub(crate) fn record_of(state: &Json, reminders: &Reminders, take: TakeTagged<'_>) -> Result<Bytes, Box<str>> {
     let (dialect, names, state) = match state.as_tagged() {
         Some(("$record", Json::List(parts))) => match &parts[..] {

@@ -15,7 +15,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    /// Gives the row to `by`, unless another node has it and `replaces` is not its epoch.
+    /// Gives the row to `by`, unless it has an owner and `replaces` is not its epoch. That owner may be `by` itself.
     ///
     /// A new row begins above `removed`, the highest epoch of all rows that the store has removed.
     pub(crate) fn claim(&mut self, by: NodeId, replaces: Option<Epoch>, removed: Option<Epoch>) -> Claimed {

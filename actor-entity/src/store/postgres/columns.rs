@@ -26,10 +26,12 @@ pub(super) fn number_of(epoch: Epoch) -> i64 {
     i64::try_from(epoch.get()).unwrap_or(i64::MAX)
 }
 
+/// Converts a time to a `bigint`. A time beyond its range becomes its maximum.
 pub(super) fn time_of(milliseconds: u64) -> i64 {
     i64::try_from(milliseconds).unwrap_or(i64::MAX)
 }
 
+/// Reads an id. The statement has to select the kind and the key as columns 0 and 1.
 pub(super) fn id_of(row: &Row) -> Result<EntityId, StoreError> {
     Ok(EntityId::new(column(row, 0)?, column(row, 1)?))
 }
@@ -44,6 +46,7 @@ pub(super) fn owner_of(row: &Row, position: usize) -> Result<Option<NodeId>, Sto
     Ok(Some(NodeId::from_bits(u128::from_be_bytes(owner.try_into().map_err(|_| damaged())?))))
 }
 
+/// Reads `state`, `version` and `remind_at` from columns 3 to 5. Returns `None` if the state is `NULL`.
 pub(super) fn record_of(row: &Row) -> Result<Option<Record>, StoreError> {
     let Some(bytes) = column::<Option<&[u8]>>(row, 3)? else { return Ok(None) };
     let version = u32::try_from(column::<i64>(row, 4)?).map_err(|_| damaged())?;

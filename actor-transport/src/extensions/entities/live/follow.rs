@@ -115,7 +115,8 @@ where
     M: Method<A, Reply: Reply<Postcard, Value = Entries<T>>>,
     A: Callable<System = Node> + ?Sized + 'static,
 {
-    /// Calls the method until it has a result.
+    /// Calls the method on the entity's node, and returns its result. The call is repeated after a transient error, and
+    /// when the feed's session changes, as it does when the entity moves.
     async fn open(&mut self) -> Result<Entries<T>, CallError<ThrownOf<M, A>>> {
         let mut states = self.visit.feed.state.clone();
         let check = self.visit.check;
@@ -139,7 +140,8 @@ where
         }
     }
 
-    /// Returns the next line, unless the method refuses the reader in the state that has this line, or in a later one.
+    /// Returns the next line, for a method that may refuse its reader. Lines are read into `accepted`, and passed on
+    /// only after another call of the method has succeeded. A commit without a line causes such a call, too.
     async fn next_accepted(&mut self, entries: &mut Entries<T>, accepted: &mut VecDeque<Line<T>>) -> Option<Line<T>> {
         while accepted.is_empty() {
             let heeds_commits = true;
