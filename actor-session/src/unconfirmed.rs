@@ -1,6 +1,7 @@
 //! The casts that were sent, and are not known to have arrived (`docs/protocol.md`, section 7).
 //!
-//! No frame acknowledges a cast. But a byte stream keeps its order, so the answer to anything that was sent later does.
+//! A *cast* is a one-way message. No frame acknowledges it. But a byte stream keeps its order, so the answer to
+//! anything that was sent later does. A call's *generation* counts the session's calls, and so shows which came later.
 //!
 //! The session remembers where these casts went, so that the node can report them if no receipt comes.
 

@@ -116,7 +116,8 @@ impl MethodFrame {
         self.scope.get()
     }
 
-    /// Returns the scope, and creates it if necessary. A call with rare fields or metadata has to do this when it begins.
+    /// Returns the scope, and creates it if necessary. A call with rare fields or metadata has to do this when it
+    /// begins, because `enter` sets `HAS_TRACE` and `HAS_METADATA` only from a scope that exists.
     pub(crate) fn open(&self, actor: &dyn OpensScope) -> Option<&CallScope> {
         if let Some(scope) = self.scope() {
             return Some(scope);

@@ -228,7 +228,7 @@ impl CallOptions {
         self.extras.as_mut()?.span.take()
     }
 
-    /// A method that takes a stream runs for as long as the stream does, so the default timeout is not for it.
+    /// Makes the longest timeout the default for a method that takes a stream, which runs as long as the stream does.
     #[inline]
     fn allow_for_streams(&mut self, system: &impl ActorSystem, method: &MethodInfo) {
         if method.takes_stream() && self.timeout.is_none() {
@@ -297,7 +297,8 @@ impl CallOptions {
         span
     }
 
-    /// Prepares a local call for a move of its actor.
+    /// Lets a local call start again until `deadline`. Returns the place where its arguments come back if its actor
+    /// moves away before the method has run.
     #[cold]
     pub(super) fn expect_move(&mut self, deadline: Option<Instant>) -> Arc<Unsent> {
         let extras = self.extras.get_or_insert_default();
@@ -311,7 +312,7 @@ impl CallOptions {
         lock(&unsent.0).take()
     }
 
-    /// Returns the time that a call has left to start again.
+    /// Returns the time that a call has left to start again. This takes `retry_until`, which the next attempt may set.
     pub(super) fn time_to_retry(&mut self) -> Option<Duration> {
         let deadline = self.extras.as_mut()?.retry_until.take()?;
         let left = deadline.checked_duration_since(now())?;
@@ -339,7 +340,8 @@ impl CallOptions {
     /// Returns the trace context that the call carries. The caller's own choice goes before the `inherited` one.
     fn trace(&self, inherited: Option<TraceParent>, system: &impl ActorSystem) -> Option<TraceParent> {
         let own = self.extras.as_ref().and_then(|extras| extras.rare.trace);
-        // An exported span is the parent itself. Otherwise, the call stands for the span that it would have.
+        // With a propagator, the callee's parent is a span that is exported, so its context is passed on unchanged.
+        // Otherwise the call gets a new span id in the same trace.
         if let Some(propagator) = system.settings().propagator()
             && let Some(trace) = own.or_else(|| propagator.current())
         {

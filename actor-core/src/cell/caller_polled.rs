@@ -88,6 +88,7 @@ impl<S: ActorSystem> ActorCell<S> {
         method: BegunMethod<S>,
         caller: &Waker,
     ) -> u64 {
+        // The method keeps the state across its await, so other callers should not wait for the state.
         let is_short = false;
         self.mailbox.begins(is_short);
         job.waits_with_caller(self);

@@ -1,4 +1,6 @@
 //! Loads and saves the state of one entity, and does what is due for it.
+//!
+//! An *activation* is a loaded entity. It lasts until the entity is unloaded, or a change cannot be saved.
 
 use std::{
     any::Any,
@@ -121,6 +123,7 @@ impl<S: ActorSystem> HostCore<S> {
     }
 
     /// Reads a row that this node has claimed. Deletes its state if that has expired.
+    /// Returns the state for the cell, and what the new activation has to know of the row.
     async fn open(&self, id: &EntityId, epoch: Epoch, record: Option<Record>) -> Result<(AnyState, Stored), Box<str>> {
         if record.as_ref().is_some_and(|record| record.remind_at.is_some()) {
             self.alarm().note_used();
@@ -137,6 +140,7 @@ impl<S: ActorSystem> HostCore<S> {
             entries = Box::pin(self.read_entries(id, epoch, ledger, failed.as_deref())).await?;
         }
         let are_outside = ledger.as_ref().is_some_and(|ledger| ledger.tables.are_outside());
+        // An entity that has failed before keeps a copy of its entries, which spares a read after its next failure.
         let table_entries =
             if failed.is_some() && are_outside { Some(entries.iter().cloned().collect()) } else { None };
         drop(failed);
@@ -180,6 +184,7 @@ impl<S: ActorSystem> HostCore<S> {
         match failed.and_then(|it| it.with_ledger(|open| open.take_table_entries(&ledger.tables))?) {
             Some(entries) => Ok(entries.into_iter().collect()),
             None if ledger.tables.are_outside() => {
+                // The ledger's own entries have keys below `END`, so this reads only those of the tables.
                 Ok(read(Some(Bytes::from_static(&journal::END))).await.map_err(|error| error.to_string())?)
             }
             None => Ok(Vec::new()),
@@ -251,7 +256,8 @@ impl<S: ActorSystem> Entity<S> {
         courier.start(activation);
     }
 
-    /// Does what is due. Removes the next reminder that is due and was not tried yet, and returns its name.
+    /// Tends the ledger. Then removes the next reminder that is due and was not tried yet, and returns its name.
+    /// An entity with stuck posts, or a reminder without a method, stays due. So the alarm pauses for it.
     fn take_due(&self, tried: &Tried) -> Option<Box<str>> {
         let activation = self.activation()?;
         self.tend(&activation);
@@ -273,7 +279,8 @@ impl<S: ActorSystem> Entity<S> {
         activation.with_notes(|notes| notes.reminders.take_due(now, &mut lock(tried)))
     }
 
-    /// Returns all that a method has changed.
+    /// Collects what a method has changed, for the committer. The update has no state if the entity is being deleted,
+    /// or if it is new and the method has left it as it was.
     fn update(
         &self,
         activation: &Activation<S>,
@@ -292,6 +299,7 @@ impl<S: ActorSystem> Entity<S> {
                 }
             }
         }
+        // A method with `&mut self`, or one that takes the result of a post, starts the entity's lifetime again.
         let renews = reply.is_mutating() || effects.as_ref().is_some_and(|effects| effects.replied.is_some());
         let is_initial = || host.plain(state).is_some_and(|plain| activation.is_initial(&plain));
         // A post or an expiry creates the entity. Otherwise, code that posts `if is_new` would post again with each
@@ -436,6 +444,7 @@ impl<S: ActorSystem> Entity<S> {
             }
             drop(actor);
         } else if let Some(me) = self.me.upgrade() {
+            // No activation has begun, as after a failed load, for which `activate` leaves `is_loading` set.
             self.is_loading.store(false, Ordering::SeqCst);
             me.rebalance();
         }

@@ -16,7 +16,8 @@ use crate::{
     tokens,
 };
 
-/// Generates the items that [`MethodNames`] calls `is_result`, `checked` and `form`.
+/// Generates three items for a method. The constant `is_result` says whether it returns a `Result`, and contains the
+/// checks. The alias `checked` makes a type depend on that constant. The constant `form` says how its error travels.
 pub(crate) fn expand(common: &Common<'_>, method: &Method) -> TokenStream {
     let condition = &method.condition;
     let MethodNames { is_result, checked, form, .. } = MethodNames::of(method);

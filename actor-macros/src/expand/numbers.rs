@@ -73,7 +73,7 @@ pub(crate) fn earlier(support: &TokenStream, ty: &TokenStream, mark: &TokenStrea
 }
 
 /// Declares `__Choice`, a function on types that maps `true` to `ty` and `false` to an unused type. [`chosen`] applies
-/// it.
+/// it. It is an `FnOnce` because the compiler looks through that trait when other crates check impls for overlap.
 pub(crate) fn choice(support: &TokenStream, ty: &TokenStream) -> TokenStream {
     quote! {
         enum __Nobody {}

@@ -123,6 +123,7 @@ impl ActorSystem for Node {
     }
 
     fn remote_stop(&self, target: &ActorId) {
+        // The request goes out even though its future is dropped.
         drop(request(self, target, StopTime::AfterMethod));
     }
 

@@ -247,7 +247,8 @@ const fn may_be_byte_string<T>() -> bool {
         && (size_of::<T>() == size_of::<Bytes>() || size_of::<T>() == size_of::<Vec<u8>>())
 }
 
-/// Returns the plan by which the encoding of a type's values is chosen. Plain types have theirs ready.
+/// Returns the plan by which the encoding of a type's values is chosen. *Plain* types, such as the integers, have a
+/// fixed one, because looking it up would cost more than encoding the value.
 #[cfg_attr(not(debug_assertions), inline(always))]
 fn plan_of(ty: UserType) -> &'static Plan {
     match top_level::plain(ty.id) {
@@ -256,7 +257,8 @@ fn plan_of(ty: UserType) -> &'static Plan {
     }
 }
 
-/// Ends a value that was `written` from `start` on. Unless it is as its `plan` expects, it may get another encoding.
+/// Keeps the compact bytes from `start` on if they were written as `plan` expects, and do not begin like a value with
+/// names. Otherwise, or if the reader wants names, `choose` decides on the encoding.
 #[inline(never)]
 fn conclude(
     value: &dyn Subject,

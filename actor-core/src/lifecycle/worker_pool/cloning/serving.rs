@@ -1,4 +1,6 @@
 //! The activity of the front, which hands out jobs. It lasts until no call is queued or running.
+//!
+//! The *front* is the actor that references point to. Its state is the *original*, of which each call gets a clone.
 
 use std::{
     collections::VecDeque,
@@ -158,7 +160,8 @@ impl<S: ActorSystem> ClonerActivity<S> {
         room > 0
     }
 
-    /// Returns the next job whose condition holds. `may_be_ready` is reset once those that were set aside have been checked.
+    /// Returns the next job whose condition holds, and sets aside those whose condition does not. `may_be_ready` is
+    /// reset once none of the jobs that were set aside is ready, so that `hand_out_jobs` does not check them again.
     fn next_job(&mut self, original: &mut CellState<S>, may_be_ready: &mut bool) -> Option<Envelope<S>> {
         let Self { front, unchecked, .. } = self;
         if !front.actor_type.has_conditions {
@@ -201,7 +204,7 @@ impl<S: ActorSystem> ClonerActivity<S> {
             }
             return self.marks.push_back((self.next_number, job));
         } else if purpose == Purpose::Input && self.calls.are_all_inputs() {
-            // This activity has two references to the front, like that of methods which interleave.
+            // `Shared` makes the check expect two references to the front, which is what this activity has.
             pause_if_abandoned(front, MethodKind::Shared);
         }
         let clone = match as_method(|| catch_panic(|| (self.clone)(&mut *original.actor))) {

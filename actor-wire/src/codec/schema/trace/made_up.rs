@@ -1,4 +1,7 @@
 //! Makes up the values that the tracer gives to a type.
+//!
+//! A *place* is a position in the type, such as a field or the element of a list. `at` is the index of its node in
+//! `Tracer::nodes`. A *run* reads one made-up value, and `learned` counts all that the runs have found out.
 
 use std::hash::{DefaultHasher, Hasher};
 
@@ -50,12 +53,13 @@ impl<'de> Source<'de> for Tracer {
         Ok(Entered::at(at))
     }
 
+    /// Ends the innermost place, and the types that were kept open in it. Records whether its value could be read.
     fn leave(&mut self, _: Entered, is_read: bool) -> Result<(), Fault> {
         let Some(Step { at, open }) = self.path.pop() else { return Ok(()) };
         for node in self.open.split_off(open) {
             self.at(node).open -= 1;
             self.at(node).was_read |= is_read;
-            // The content of a variant is a place, too.
+            // An open node without a type is the content of a variant, which counts as a place that has failed.
             if !is_read && self.at(node).ty.is_empty() {
                 self.failed.push(node);
             }
@@ -92,6 +96,7 @@ impl<'de> Source<'de> for Tracer {
         })
     }
 
+    /// Begins the kind of value that the type asks for, and records that as the shape of the place.
     fn open(&mut self, at: u32, parts: &mut Parts<'de>) -> Result<Token<'de>, Fault> {
         parts.at = at;
         let inner = match parts.want {
@@ -132,6 +137,7 @@ impl<'de> Source<'de> for Tracer {
         Ok(Token::Some)
     }
 
+    /// Ends what `open` has begun. Fails if the type has left an element or a field unread.
     fn close(&mut self, parts: &mut Parts<'de>, is_read: bool) -> Result<(), Fault> {
         let unread = match (parts.form, parts.want) {
             (Form::Inner, _) => return self.leave(parts.inner, is_read),
@@ -352,7 +358,7 @@ impl Tracer {
         let new = find(|content| content.shape.is_none() && content.named.is_none());
         let wanted = find(|content| content.is_wanted);
         let read = find(|content| content.was_read);
-        // Inside itself, an enum has to come to an end.
+        // An enum that is nested in itself prefers a variant that was read before, so that the value is finite.
         let is_inside = self.nodes[node as usize].open > 0;
         let choice = if is_inside { read.or(new) } else { new.or(wanted).or(read) };
         let Some(index) = choice.or_else(|| find(|_| true)) else { return Err(Fault::TooDeep) };
@@ -376,13 +382,13 @@ impl Tracer {
         !shape.parts().any(|part| self.nodes[self.named(part) as usize].is_incomplete)
     }
 
-    /// Notes that a type asks what comes next, which only a value with names says.
+    /// Refuses a type that needs a self-describing format, and notes that its values have to be written with names.
     fn needs_names(&mut self, at: u32) -> Fault {
         self.at(at).needs_names = true;
         self.refuse(at)
     }
 
-    /// Notes that a type cannot be read this way.
+    /// Marks the structure of a place as unknown, unless it has a shape already. Returns the error for the type.
     fn refuse(&mut self, at: u32) -> Fault {
         let ty = self.at(at).ty;
         self.shape(at, |_| Shape::opaque(ty));
@@ -395,7 +401,7 @@ impl Tracer {
         self.open.push(node);
     }
 
-    /// Returns the shape at this place, which `make` tells when it is reached for the first time.
+    /// Returns the shape at this place. On the first visit, `make` creates it, and it is recorded.
     fn shape(&mut self, at: u32, make: impl FnOnce(&mut Self) -> Shape) -> Shape {
         self.given = Given::Nothing;
         if let Some(shape) = &self.at(at).shape {
@@ -426,7 +432,7 @@ impl Tracer {
         names.iter().map(member).collect()
     }
 
-    /// Returns the number of the made-up value to give at this place.
+    /// Returns the index of the first made-up value that this place has not refused. Fails if it has refused them all.
     fn candidate(&mut self, at: u32, shape: Shape) -> Result<usize, Fault> {
         self.shape(at, |_| shape);
         let node = &self.nodes[at as usize];
