@@ -562,7 +562,8 @@ mod tests {
         window.round_trip = Some((NEAR, now));
         assert_eq!(fill(&mut window, now), WINDOW_MIN / SHARED);
         let longer = WINDOW_MIN + u64::from(CHUNK);
-        (window.length, window.round_trip) = (longer, Some((NEAR, now)));
+        window.length = longer;
+        window.round_trip = Some((NEAR, now));
         assert_eq!(fill(&mut window, now), longer);
         // The round trip is measured again first.
         assert_eq!(fill(&mut window, now + SAMPLE_AGE), WINDOW_MIN);

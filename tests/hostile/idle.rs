@@ -25,7 +25,8 @@ fn an_idle_connection_takes_little_memory_even_after_large_calls() {
     const CLIENTS: usize = 50;
     isolated(async {
         let mut limits = Limits::default();
-        (limits.ping_interval, limits.silence_max) = (Duration::from_millis(100), 60 * SECOND);
+        limits.ping_interval = Duration::from_millis(100);
+        limits.silence_max = 60 * SECOND;
         let start = || Node::builder().limits(limits.clone());
         let server = start().listen("tcp://127.0.0.1:0").start().await.unwrap();
         server.register("echo", &server.spawn(Echo)).unwrap();

@@ -125,7 +125,8 @@ fn the_first_refused_send_of_each_actor_is_logged() {
     in_own_process(|| {
         let log = CapturedLog::start();
         let mut limits = Limits::default();
-        (limits.calls_waiting_max, limits.casts_in_flight_max) = (4, 4);
+        limits.calls_waiting_max = 4;
+        limits.casts_in_flight_max = 4;
         alone_in_virtual_time(async {
             let (server, client) = pair_with("mem://?", limits).await;
             let small = || server.spawn_with(Worker::default(), SpawnOptions::new().mailbox(2));

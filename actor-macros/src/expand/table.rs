@@ -54,11 +54,11 @@ fn actor_constants(common: &Common<'_>) -> TokenStream {
     let Common { support, actor, .. } = common;
     let name = actor.options.name.as_ref().map_or_else(|| tokens::plain_name(&actor.ident), syn::LitStr::value);
     let completes = actor.options.cancellation.as_ref().map(|choice| {
-let completes = choice.completes;
-quote! {
+        let completes = choice.completes;
+        quote! {
             const __COMPLETES: ::core::option::Option<::core::primitive::bool> = ::core::option::Option::Some(#completes);
         }
-});
+    });
     let name = quote! {
         #completes
         const __NAME: ::core::option::Option<&'static ::core::primitive::str> = ::core::option::Option::Some(#name);

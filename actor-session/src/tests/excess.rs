@@ -136,7 +136,8 @@ fn calls_that_end_at_their_deadlines_leave_nothing_behind() {
         assert!(round == 0 || now.1 <= sizes.1 + 40 * 1024, "{sizes:?} {now:?}");
         sizes = (sizes.0.max(now.0), sizes.1.max(now.1));
         let fresh = Pair::with(patient(), patient());
-        (pair.client, pair.server) = (fresh.client, fresh.server);
+        pair.client = fresh.client;
+        pair.server = fresh.server;
     }
 }
 

@@ -233,7 +233,8 @@ impl Side {
             OutgoingItems::default()
         });
         while self.session.poll_send_items(now, 1, items, Waker::noop()).is_ready() {
-            (items.count, items.body) = (1, message(item.clone()));
+            items.count = 1;
+            items.body = message(item.clone());
         }
     }
 

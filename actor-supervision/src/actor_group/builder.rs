@@ -83,13 +83,14 @@ impl<S: SpawnSystem> ActorGroupBuilder<S> {
     {
         self.add(name.as_ref(), move |system, members, dispatcher| {
             // The text of a panic is dropped here, because the panic hook has reported it.
-            let made =
-                match catch_panic(|| make(members)) {
-                    Ok(Ok(actor)) => Ok(Box::new(RestartableActor::build_of(system, actor, options(dispatcher)))
-                        as Box<dyn ChildDriver<S>>),
-                    Ok(Err(error)) => Err(ExitReason::new(Exit::StartFailed, error)),
-                    Err(_) => Err(ExitReason::new(Exit::Panicked, "the function that makes it panicked")),
-                };
+            let made = match catch_panic(|| make(members)) {
+                Ok(Ok(actor)) => {
+                    let driver = RestartableActor::build_of(system, actor, options(dispatcher));
+                    Ok(Box::new(driver) as Box<dyn ChildDriver<S>>)
+                }
+                Ok(Err(error)) => Err(ExitReason::new(Exit::StartFailed, error)),
+                Err(_) => Err(ExitReason::new(Exit::Panicked, "the function that makes it panicked")),
+            };
             Box::pin(std::future::ready(made))
         })
     }

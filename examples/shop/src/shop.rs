@@ -101,7 +101,8 @@ impl Order {
     #[distributed]
     fn place(&mut self, #[ctx] ctx: &Context<Self>, customer: String, items: Items) {
         if ctx.is_new() {
-            (self.customer, self.wanted) = (customer, items);
+            self.customer = customer;
+            self.wanted = items;
             self.go_on(ctx);
         }
     }

@@ -42,7 +42,8 @@ async fn accepted_guests_count_like_the_connections_of_a_listener() {
 #[tokio::test(start_paused = true)]
 async fn a_greedy_guest_leaves_references_for_the_others() {
     let mut limits = Limits::default();
-    (limits.references_max, limits.connections_per_listener_max) = (100, 10);
+    limits.references_max = 100;
+    limits.connections_per_listener_max = 10;
     let scene = Scene::with(|builder| builder.limits(limits)).await;
     let mut kept = Vec::new();
     for expected in [50, 3, 3] {
@@ -62,7 +63,8 @@ async fn a_greedy_guest_leaves_references_for_the_others() {
 #[tokio::test(start_paused = true)]
 async fn guests_that_come_one_after_the_other_leave_references_for_the_others() {
     let mut limits = Limits::default();
-    (limits.references_max, limits.connections_per_listener_max) = (100, 10);
+    limits.references_max = 100;
+    limits.connections_per_listener_max = 10;
     let scene = Scene::with(|builder| builder.limits(limits)).await;
     let mut kept = Vec::new();
     for _ in 0..30 {

@@ -202,7 +202,8 @@ async fn a_peer_that_claims_the_id_of_another_does_not_throw_it_out() {
         assert!(matches!(connect(&switch, "other", pair, Duration::MAX).await, Err(SystemError::Connect { .. })));
     }
     let mut hello = HelloConfig::new(client.id(), Limits::default());
-    (hello.expected, hello.sessions) = (Some(server.id()), u64::MAX);
+    hello.expected = Some(server.id());
+    hello.sessions = u64::MAX;
     let (near, far) = duplex(4096);
     let mut raw = RawPeer::over(near.into());
     let (accepted, greeted) = tokio::join!(server.accept(far), raw.dial(hello));

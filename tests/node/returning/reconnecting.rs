@@ -155,7 +155,8 @@ async fn a_guest_of_the_chat_hears_the_room_after_a_reset_and_after_a_restart() 
 #[test]
 fn requests_after_a_rest_of_the_runtime_go_out_on_a_new_connection_in_order() {
     let mut limits = Limits::default();
-    (limits.ping_interval, limits.silence_max) = (100 * MS, 2 * SECOND);
+    limits.ping_interval = 100 * MS;
+    limits.silence_max = 2 * SECOND;
     let serving = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let resting = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let server = serving.block_on(Node::builder().limits(limits.clone()).listen("tcp://127.0.0.1:0").start()).unwrap();

@@ -235,7 +235,8 @@ async fn a_former_sender_that_is_silent_does_not_delay_the_stop_of_actors() {
 async fn messages_to_a_service_of_the_own_node_are_limited() {
     let switch = Switch::default();
     let mut limits = Limits::default();
-    (limits.calls_waiting_max, limits.mailbox_length_max) = (100, 10);
+    limits.calls_waiting_max = 100;
+    limits.mailbox_length_max = 10;
     let server = switch.builder().limits(limits).listen(SERVERS[0]).start().await.unwrap();
     server.register("worker", &server.spawn(Worker::default())).unwrap();
     let worker: ActorRef<Worker> = server.service(SERVERS[0], "worker").unwrap();

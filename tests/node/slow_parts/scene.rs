@@ -25,7 +25,8 @@ pub(super) struct Scene {
 impl Scene {
     pub(super) async fn new(configure: fn(NodeBuilder) -> NodeBuilder) -> Self {
         let mut limits = Limits::default();
-        (limits.ping_interval, limits.silence_max) = (SILENCE / 10, SILENCE);
+        limits.ping_interval = SILENCE / 10;
+        limits.silence_max = SILENCE;
         let runtime = Builder::new_multi_thread().worker_threads(4).enable_all().build().unwrap();
         let builder = Node::builder().listen(TCP).limits(limits.clone());
         let server = runtime.spawn(configure(builder).start()).await.unwrap().unwrap();

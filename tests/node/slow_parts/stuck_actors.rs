@@ -49,7 +49,9 @@ async fn a_healthy_subscriber_gets_all_lines_beside_a_stuck_one_which_gets_them_
 #[tokio::test]
 async fn stuck_actors_take_neither_all_casts_nor_all_bytes_of_a_connection() {
     let mut limits = Limits::default();
-    (limits.casts_in_flight_max, limits.message_length_max, limits.inbound_bytes_max) = (16, 64 << 10, 512 << 10);
+    limits.casts_in_flight_max = 16;
+    limits.message_length_max = 64 << 10;
+    limits.inbound_bytes_max = 512 << 10;
     for (actors, casts, length) in [(1, 100, 0), (5, 100, 0), (100, 3, 0), (1, 40, 60_000), (20, 1, 30_000)] {
         let (server, client) = pair_with(TCP, limits.clone()).await;
         let ballast = Bytes::from(vec![0; length]);
@@ -82,7 +84,9 @@ async fn stuck_actors_take_neither_all_casts_nor_all_bytes_of_a_connection() {
 #[tokio::test]
 async fn the_sender_to_a_stuck_actor_waits_and_is_refused_in_the_end_while_others_go_on() {
     let mut limits = Limits::default();
-    (limits.casts_in_flight_max, limits.calls_waiting_max, limits.calls_waiting_bytes_max) = (8, 100, 1 << 20);
+    limits.casts_in_flight_max = 8;
+    limits.calls_waiting_max = 100;
+    limits.calls_waiting_bytes_max = 1 << 20;
     for length in [0, 50_000] {
         let (server, client) = pair_with(TCP, limits.clone()).await;
         let stuck = stuck(&server, &client).await;

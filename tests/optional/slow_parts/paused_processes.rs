@@ -25,8 +25,11 @@ const SILENCE: Duration = Duration::from_millis(1500);
 async fn the_other_process() {
     let Ok(contact) = env::var(CONTACT) else { return };
     let mut limits = Limits::default();
-    (limits.ping_interval, limits.silence_max, limits.write_stall_max) = (SILENCE / 10, SILENCE, SILENCE);
-    (limits.message_stall_max, limits.stream_idle_max) = (SILENCE, SILENCE);
+    limits.ping_interval = SILENCE / 10;
+    limits.silence_max = SILENCE;
+    limits.write_stall_max = SILENCE;
+    limits.message_stall_max = SILENCE;
+    limits.stream_idle_max = SILENCE;
     let contacts = Some(&contact).filter(|contact| !contact.is_empty());
     let node = Node::builder().listen(TCP).limits(limits).join(contacts).start().await.unwrap();
     node.register("room", &node.spawn(Part::default())).unwrap();

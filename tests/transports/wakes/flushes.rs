@@ -49,7 +49,8 @@ impl Valve {
 
     fn open(&self) {
         let mut state = self.state();
-        (state.holds_flush, state.holds_close) = (false, false);
+        state.holds_flush = false;
+        state.holds_close = false;
         drop(state);
         self.wake();
     }
@@ -97,7 +98,8 @@ impl Drop for Held {
 
 async fn node() -> Node {
     let mut limits = without_timers();
-    (limits.write_stall_max, limits.handshake_time_max) = (STALL, Limits::default().handshake_time_max);
+    limits.write_stall_max = STALL;
+    limits.handshake_time_max = Limits::default().handshake_time_max;
     Node::builder().limits(limits).start().await.unwrap()
 }
 

@@ -15,10 +15,14 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Returns limits with which no timer of a connection fires during a test, and so none makes up for a lost wake.
 fn without_timers() -> Limits {
     let mut limits = Limits::default();
-    (limits.ping_interval, limits.silence_max) = (DAY, DAY * 2);
-    (limits.call_deadline, limits.call_deadline_max) = (DAY, DAY);
-    (limits.write_stall_max, limits.message_stall_max) = (DAY, DAY);
-    (limits.handshake_time_max, limits.dial_time_max) = (DAY, DAY);
+    limits.ping_interval = DAY;
+    limits.silence_max = DAY * 2;
+    limits.call_deadline = DAY;
+    limits.call_deadline_max = DAY;
+    limits.write_stall_max = DAY;
+    limits.message_stall_max = DAY;
+    limits.handshake_time_max = DAY;
+    limits.dial_time_max = DAY;
     limits
 }
 

@@ -191,7 +191,8 @@ mod tests {
     #[test]
     fn system_messages_beyond_a_peers_share_are_dropped_and_others_are_not() {
         let mut limits = Limits::default();
-        (limits.system_messages_per_peer_max, limits.system_messages_max) = (2, 3);
+        limits.system_messages_per_peer_max = 2;
+        limits.system_messages_max = 3;
         let membership_queue = MembershipQueue::default();
         let one = NodeId::from_bits(1);
         let other = NodeId::from_bits(2);

@@ -685,7 +685,8 @@ mod tests {
         let first = take(&hello).unwrap();
         assert!(matches!(take(&hello), Err(Reject::Duplicate)));
 
-        (hello.expected, hello.sessions) = (Some(OWN), 1);
+        hello.expected = Some(OWN);
+        hello.sessions = 1;
         let second = take(&hello).unwrap();
         assert!(!Arc::ptr_eq(&second.link, &first.link) && Arc::ptr_eq(&second.superseded.unwrap(), &first.link));
     }

@@ -53,7 +53,8 @@ impl Link {
     fn new() -> Arc<Self> {
         let now = Instant::now();
         let mut limits = Limits::default();
-        (limits.silence_max, limits.ping_interval) = (DAY * 2, DAY);
+        limits.silence_max = DAY * 2;
+        limits.ping_interval = DAY;
         let mut session = Session::new(limits.clone());
         session.attach(now, accepted(&limits), false);
         let key = session.call(now, &lasting(now, LONG / 2), body()).unwrap();

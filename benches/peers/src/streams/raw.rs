@@ -63,7 +63,8 @@ impl Streams for Raw {
             while block.len() < LONG {
                 while filled - taken < HEAD + FRAME {
                     buffer.copy_within(taken..filled, 0);
-                    (filled, taken) = (filled - taken, 0);
+                    filled -= taken;
+                    taken = 0;
                     filled += socket.read(&mut buffer[filled..]).await.unwrap();
                 }
                 let (head, frame) = buffer[taken..taken + HEAD + FRAME].split_at(HEAD);

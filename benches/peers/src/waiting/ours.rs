@@ -48,7 +48,8 @@ pub(crate) struct Ours {
 impl Callee for Ours {
     async fn serve() -> (String, Kept) {
         let mut limits = Limits::default();
-        (limits.connections_per_listener_max, limits.connections_per_address_max) = (20_000, 20_000);
+        limits.connections_per_listener_max = 20_000;
+        limits.connections_per_address_max = 20_000;
         let node = Node::builder().limits(limits).listen("tcp://127.0.0.1:0").start().await.unwrap();
         for number in 0..CALLERS_MAX {
             node.register(format!("desk-{number}"), &node.spawn(Desk)).unwrap();

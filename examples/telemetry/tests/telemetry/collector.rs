@@ -114,7 +114,8 @@ impl Collector {
                 Err(_) => panic!("{} of {count} spans were received: {spans:#?}", spans.len()),
             };
             if line.starts_with("ResourceSpans #") {
-                (resource, is_resource) = (Span::new(), true);
+                resource = Span::new();
+                is_resource = true;
             } else if line.starts_with("Span #") {
                 spans.push(resource.clone());
                 is_resource = false;
