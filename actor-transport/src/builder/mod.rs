@@ -476,7 +476,8 @@ impl NodeBuilder {
     /// If no contact answers, the node forms a new cluster. Others join it when they are started with this node's
     /// address. Nodes can be started in any order: each contact is tried until it has answered once.
     ///
-    /// Can be called several times. With an empty list or `None`, the node is the first of its cluster.
+    /// Can be called several times, and takes the first 1,024 contacts each time. With an empty list or `None`, the
+    /// node is the first of its cluster.
     ///
     /// The node must [`listen`](Self::listen) on an address that the other members can reach, or
     /// [`advertise`](Self::advertise) one. `0.0.0.0` is not such an address. The node does not start if a contact can
