@@ -188,7 +188,7 @@ impl Shared {
     }
 
     /// Ends the time in which this node's claims are provisional, if no member was found to catch up with, or if
-    /// catching up takes too long. `is_alone` means that no member is known yet. `is_first` means that this node has
+    /// catching up takes too long. `is_alone` means that no other member is known. `is_first` means that this node has
     /// no other contact and no discovery, so it does not wait at all.
     pub(crate) fn catch_up_in_time(&self, is_alone: bool, is_first: bool) {
         let time = if is_alone { CATCH_UP_TIME_ALONE } else { CATCH_UP_TIME };

@@ -20,7 +20,7 @@ impl Table {
         self.rows.push(cells.map(|cell| printable(&cell)).into());
     }
 
-    /// Returns the titles and at most `rows_max` rows, with a count of the rest. Returns `otherwise` without any rows.
+    /// Returns the titles, at most `rows_max` rows and a count of the rest, or `otherwise` if there are no rows.
     pub(super) fn text(&self, rows_max: usize, otherwise: &str) -> String {
         let [titles, rows @ ..] = self.rows.as_slice() else { return String::new() };
         if rows.is_empty() {

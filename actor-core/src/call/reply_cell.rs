@@ -185,7 +185,7 @@ impl<V: Send, E: Send, F: From<SystemError> + Send> ReplyReceiver for ReplyCell<
 }
 
 /// Wakes a caller that still waits at the system's next tick (`scheduler/tick.rs`). The caller sets the timer of its
-/// deadline only then, because a timer costs more than most calls.
+/// deadline only when it is polled again, because a timer costs more than most calls.
 impl<V: Send, E: Send, F: Send> Listed for ReplyCell<V, E, F> {
     fn tick(&self) {
         let caller = lock(&self.state).caller.take();

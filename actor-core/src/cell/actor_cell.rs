@@ -407,7 +407,7 @@ impl<S: ActorSystem> ActorCell<S> {
         }
     }
 
-    /// Moves the arguments of waiting messages that the state has taken back to the mailbox, which outlives the state.
+    /// Moves the arguments of waiting messages from the state back to the mailbox, which outlives the state.
     pub(crate) fn return_messages(&self, state: &mut CellState<S>) {
         if std::mem::take(&mut state.packed) > 0 {
             self.mailbox.with_packed(|queued| state.actor.return_messages(queued));

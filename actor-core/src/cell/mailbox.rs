@@ -460,8 +460,8 @@ impl<S, J: MailboxItem> Mailbox<S, J> {
         self.update(&mut inner);
     }
 
-    /// Queues a job that a running method waits for ahead of all others, although the mailbox is closed. Returns the
-    /// job if the actor has ended.
+    /// Queues a job ahead of all others, although the mailbox is closed, because a running method waits for it.
+    /// Returns the job if the actor has ended.
     pub(crate) fn push_despite_close(&self, job: J) -> Result<(), J> {
         let mut inner = self.lock();
         if inner.ended {

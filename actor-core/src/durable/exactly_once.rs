@@ -433,7 +433,7 @@ struct UnansweredCall<S: ActorSystem> {
     system: S,
     /// The call's place among the numbered calls of its system. It is `None` if `own` is the call's id.
     ticket: Option<OnceTicket>,
-    /// The id that the caller has given. Without one, this is the first call of a new caller.
+    /// The id that the caller has given, or else a made-up one: call number 1 of a new caller.
     own: OnceId,
 }
 

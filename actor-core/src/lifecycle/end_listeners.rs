@@ -157,7 +157,7 @@ impl<S: ActorSystem> EndListeners<S> {
         if link_state.links.asked_clients {
             kind.client = false;
         }
-        // Nothing is left of a request that only asked to be a client.
+        // If the peer only asked to be a client, and was refused above, there is nothing to record.
         if kind == LinkKind::default() {
             return Ok(Added::Known);
         }

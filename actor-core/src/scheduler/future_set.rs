@@ -58,8 +58,8 @@ impl<T> FutureSet<T> {
         }
     }
 
-    /// Adds a member that has to be polled. With `None`, only an empty place is woken. Returns the waker of the task
-    /// that polls the set, which the caller has to wake.
+    /// Adds a member that has to be polled, if one is given. In both cases, returns the waker of the task that polls
+    /// the set, which the caller has to wake.
     pub(crate) fn add_woken(&mut self, member: Option<T>) -> Option<Waker> {
         let task = self.queue.take_task();
         let (place, waker) = self.reserve();
